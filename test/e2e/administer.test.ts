@@ -1,4 +1,4 @@
-/** An administrator's commands at a real member: users, doctor, exit codes, and messages that name the true cause. */
+/** Administrator commands on a real member node: `user`, `doctor`, exit codes, and error messages. */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
@@ -44,7 +44,8 @@ beforeAll(async () => {
   await Promise.all([network.startCoordinator(), start()]);
   await network.join('uppsala');
   await network.stopNode('uppsala');
-  // From here on it listens on a fixed port, as members do, and the coordinator has tried its URL before.
+  // Restart the node, so that it listens on a fixed port like any member and the coordinator has already probed its
+  // URL.
   await start();
 });
 
@@ -56,17 +57,17 @@ afterAll(async () => {
 
 describe('messages', () => {
   it("tell a restarted node's operator that the public URL has a self-signed certificate", async () => {
-    const mend = /self.signed certificate.*NODE_EXTRA_CA_CERTS/;
-    await eventually('the log says it', async () => mend.test(network.node('uppsala').program.errors.join('\n')));
-    expect((await command('status')).stdout).toMatch(mend);
+    const hint = /self.signed certificate.*NODE_EXTRA_CA_CERTS/;
+    await eventually('the hint is logged', async () => hint.test(network.node('uppsala').program.errors.join('\n')));
+    expect((await command('status')).stdout).toMatch(hint);
   });
 
-  it('say to a running member with a second invitation that it is a member', async () => {
+  it('report that a running node with a second invitation is already a member', async () => {
     const { error } = await json('join', await network.invite('Second Institute', undefined));
     expect(error.code).toBe('join/already-member');
   });
 
-  it('do not blame the directory for a wrong address, and let a short name in', async () => {
+  it('do not report an unknown login as a directory failure, and a short username can sign in', async () => {
     for (const login of ['', 'x', 'y'.repeat(300)]) {
       await expect(callControl(data, 'user-link', { login })).rejects.toMatchObject({ code: 'command/no-user' });
       await expect(new SimulatedUser(url).signIn(login || 'ada', login)).rejects.toThrow(/invalid password|400/);
@@ -75,24 +76,24 @@ describe('messages', () => {
     await new SimulatedUser(url).signIn('al', passwordOf('al'));
   });
 
-  it("name the other program for the other program's folder", async () => {
-    const asked = await runProgramToExit('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
-    expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('Use `galaxy-coordinator` for it') });
+  it('name the right program when given the data folder of the other one', async () => {
+    const result = await runProgramToExit('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('Use `galaxy-coordinator` for it') });
   });
 
-  it('say that a folder may not be read, and not that nothing runs there', async () => {
-    // Root reads everything, unless it gives that right up.
+  it('report an unreadable data folder as a permission error, not as a stopped node', async () => {
+    // Root can read any folder unless it drops these capabilities.
     const launcher = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : [];
     chmodSync(data, 0);
-    const asked = await runProgramToExit('galaxy-node', ['status', '--data', data], { launcher }).finally(() =>
+    const result = await runProgramToExit('galaxy-node', ['status', '--data', data], { launcher }).finally(() =>
       chmodSync(data, 0o700),
     );
-    expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('You may not read') });
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('You do not have permission to read') });
   });
 });
 
 describe('users', () => {
-  it('are listed, limited, disabled, let in again and deleted', async () => {
+  it('can be listed, given a quota, disabled, enabled and deleted', async () => {
     const { visitor, history } = await newVisitor(url, 'ada');
     await visitor.waitForDataset((await visitor.paste(history, 'ACGT\n'.repeat(1000))).id);
     const ada = 'ada@example.org';
@@ -122,8 +123,8 @@ describe('users', () => {
   });
 });
 
-describe("the operator's page", () => {
-  it("gets a report of the member's jobs from the real usage tables, in the form that it draws", async () => {
+describe('the operator dashboard', () => {
+  it('gets a job report from the real usage tables, in the format that its chart expects', async () => {
     const link = await runProgramToExit('galaxy-coordinator', ['dashboard', '--data', network.folderOf('coordinator')]);
     const api = `${network.networkUrl}/operator/api`;
     const signedIn = await fetch(`${api}/session`, {
@@ -147,7 +148,8 @@ describe('doctor', () => {
     expect(byCheck(findings)).toMatchObject({
       ...{ folder: { level: 'ok' }, coordinator: { level: 'ok' }, key: { level: 'ok' }, credential: { level: 'ok' } },
       privacy: { level: 'ok' },
-      // The URL is a flag of the running node, so only its options in force can tell that it is HTTPS.
+      // The public URL was passed as a flag, so `doctor` must read the running node's effective options to see that it
+      // is HTTPS.
       HTTPS: { level: 'warning', mend: expect.stringContaining('trustedProxies') },
       certificate: { level: 'warning', found: expect.stringMatching(/cannot use https.*self.signed/) },
       'public URL': { level: 'warning', mend: expect.stringContaining('certificate') },
@@ -159,10 +161,16 @@ describe('doctor', () => {
     });
   });
 
-  it('says why a stopped node would not start, and exits with 1; users are listed there too', async () => {
+  it('explains why a stopped node would not start and exits with 1; `user list` still works', async () => {
     await network.stopNode('uppsala');
-    const taken = `listen=127.0.0.1:${(selfSigned.address() as AddressInfo).port}`;
-    const { code, stdout } = await command('doctor', '--set', taken, '--set', 'storage.minFreeBytes=1000000000000000');
+    const portInUse = `listen=127.0.0.1:${(selfSigned.address() as AddressInfo).port}`;
+    const { code, stdout } = await command(
+      'doctor',
+      '--set',
+      portInUse,
+      '--set',
+      'storage.minFreeBytes=1000000000000000',
+    );
     expect(code).toBe(1);
     expect(stdout).toMatch(/FAILED +disk/);
     expect(stdout).toMatch(/FAILED +ports +\S+ is used by another program\.\n +→ Stop that program/);

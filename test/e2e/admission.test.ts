@@ -1,4 +1,7 @@
-/** An institution's rules for accounts in a network: in Galaxy's client, and for users who come through another node. */
+/**
+ * An institution's sign-up and sign-in rules in a network, in Galaxy's client and for users who arrive through another
+ * node.
+ */
 import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
@@ -18,11 +21,11 @@ const NODES = ['uppsala', 'freiburg'] as const;
 type NodeId = (typeof NODES)[number];
 
 const urlOf = (id: NodeId) => network.node(id).ready.url;
-const set = (id: NodeId, name: string, value: unknown) =>
+const setOption = (id: NodeId, name: string, value: unknown) =>
   callControl(network.node(id).folder, 'option', { name, value });
 
-/** Goes through the network's address, and returns who is signed in afterwards. */
-async function nameOf(user: SimulatedUser): Promise<string | undefined> {
+/** Visits the network's address and returns the name of the user who is signed in afterwards. */
+async function getSignedInName(user: SimulatedUser): Promise<string | undefined> {
   await user.open(`${network.networkUrl}/network/go?to=/`);
   return (await user.api<{ username: string } | null>('/api/whoami'))?.username;
 }
@@ -54,31 +57,31 @@ afterAll(async () => {
 
 it('revokes the session at the network’s address too', async () => {
   const ulla = await signIn('freiburg', 'ulla');
-  expect(await nameOf(ulla)).toBe('ulla');
+  expect(await getSignedInName(ulla)).toBe('ulla');
   const revoked = await callControl(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
   expect(revoked).toMatchObject({ networkSessionsEnded: true });
-  expect(await nameOf(ulla)).toBeUndefined();
+  expect(await getSignedInName(ulla)).toBeUndefined();
 });
 
-it('refuses its own user’s password from another node, and still signs in other institutions’ users', async () => {
+it('with providerOnly, rejects its own user’s password via another node but signs in other institutions’ users', async () => {
   const provider = await openIdProvider();
   onTestFinished(() => provider.close());
-  await set('uppsala', 'openid.providers', [{ id: 'uni', issuer: provider.issuer, clientId: CLIENT.id }]);
-  await set('uppsala', 'accounts.providerOnly', true);
-  expect(await nameOf(await signIn('freiburg', 'ulla'))).toBeUndefined();
-  expect(await nameOf(await signIn('uppsala', 'fritz'))).toBe('fritz');
+  await setOption('uppsala', 'openid.providers', [{ id: 'uni', issuer: provider.issuer, clientId: CLIENT.id }]);
+  await setOption('uppsala', 'accounts.providerOnly', true);
+  expect(await getSignedInName(await signIn('freiburg', 'ulla'))).toBeUndefined();
+  expect(await getSignedInName(await signIn('uppsala', 'fritz'))).toBe('fritz');
 });
 
 itWith('chromium')('leads a new user through address verification and the terms of use', async () => {
   const [smtp, browser] = await Promise.all([openSmtpServer(), TestBrowser.open('admission')]);
   onTestFinished(async () => void (await Promise.all([smtp.close(), browser.close()])));
-  await set('freiburg', 'mail.from', 'galaxy@example.org');
-  await set('freiburg', 'mail.security', 'none');
-  await set('freiburg', 'mail.server', smtp.address);
+  await setOption('freiburg', 'mail.from', 'galaxy@example.org');
+  await setOption('freiburg', 'mail.security', 'none');
+  await setOption('freiburg', 'mail.server', smtp.address);
   const terms = fastify({ forceCloseConnections: true });
   terms.get('/', async () => 'For research only.');
   onTestFinished(() => terms.close());
-  await set('freiburg', 'accounts.termsUrl', await terms.listen({ host: '127.0.0.1', port: 0 }));
+  await setOption('freiburg', 'accounts.termsUrl', await terms.listen({ host: '127.0.0.1', port: 0 }));
   const { page } = browser;
   await page.goto(`${urlOf('freiburg')}/register/start`);
   await page.frameLocator('.terms-iframe').getByText('For research only.').waitFor();

@@ -1,4 +1,4 @@
-/** What a node answers has the shape that Galaxy's own types say: for every endpoint that it serves and that they know. */
+/** Type-checks a node's responses against Galaxy's API types, for every served endpoint that those types describe. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Difference, differences, type RecordedAnswer } from '../support/answer-shapes.js';
@@ -8,14 +8,14 @@ import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { passwordOf } from '../support/stand-alone.js';
 
 /**
- * Differences that are right: what the compiler says, and why it stays so. An entry that is not needed any more fails the
- * test, so the list only gets shorter.
+ * Accepted differences from Galaxy's types, each with the compiler's message and the reason. An obsolete entry fails
+ * the test.
  */
-const RIGHT: readonly { endpoint: string; message: string; why: string }[] = [
+const ACCEPTED_DIFFERENCES: readonly { endpoint: string; message: string; why: string }[] = [
   {
     endpoint: 'GET /api/configuration/decode/{encoded_id}',
     message: "Type 'string' is not assignable to type 'number'.",
-    why: 'an id of a node has no number behind it; BioBlend hands back what it gets',
+    why: 'our ids do not encode a number; BioBlend returns the value unchanged',
   },
   {
     endpoint: 'GET /api/histories/{history_id}/exports',
@@ -25,7 +25,7 @@ const RIGHT: readonly { endpoint: string; message: string; why: string }[] = [
   {
     endpoint: 'GET /api/folders/{folder_id}/contents',
     message: "The types of 'metadata.full_path' are incompatible",
-    why: 'each is a pair, which the compiler cannot see in what was recorded',
+    why: 'each item is a tuple, which the compiler cannot infer from recorded JSON',
   },
   {
     endpoint: 'GET /api/configuration/tool_lineages',
@@ -34,19 +34,19 @@ const RIGHT: readonly { endpoint: string; message: string; why: string }[] = [
   },
 ];
 
-/** GET requests that this node, with what the test makes on it, refuses rightly. */
-const REFUSED: Record<string, string> = {
+/** GET endpoints that are expected to return an error with this test's data, each with the reason. */
+const EXPECTED_ERRORS: Record<string, string> = {
   'GET /api/datasets/{history_content_id}/metadata_file': 'a table has no such file',
   'GET /api/histories/{history_id}/contents/{history_content_id}/metadata_file': 'a table has no such file',
-  'GET /api/datasets/{dataset_id}/converted/{ext}': 'no table becomes a BAM',
+  'GET /api/datasets/{dataset_id}/converted/{ext}': 'a table cannot be converted to BAM',
   'GET /api/datasets/{dataset_id}/extra_files/raw/{filename}': 'a table has no such file',
-  'GET /ga4gh/drs/v1/objects/{object_id}/access/{access_id}': 'an object says its address itself',
+  'GET /ga4gh/drs/v1/objects/{object_id}/access/{access_id}': 'the DRS object already contains its URL',
   'GET /api/genomes/{id}': 'no genome is installed',
   'GET /api/genomes/{id}/indexes': 'no genome is installed',
   'GET /api/genomes/{id}/sequences': 'no genome is installed',
-  'GET /api/invocations/{invocation_id}/report.pdf': 'no PDF is made',
-  'GET /api/workflows/{workflow_id}/invocations/{invocation_id}/report.pdf': 'no PDF is made',
-  'GET /api/workflows/{workflow_id}/usage/{invocation_id}/report.pdf': 'no PDF is made',
+  'GET /api/invocations/{invocation_id}/report.pdf': 'PDF export is not supported',
+  'GET /api/workflows/{workflow_id}/invocations/{invocation_id}/report.pdf': 'PDF export is not supported',
+  'GET /api/workflows/{workflow_id}/usage/{invocation_id}/report.pdf': 'PDF export is not supported',
   'GET /api/libraries/{library_id}/contents/{id}': 'the library is empty',
   'GET /api/quotas/deleted/{id}': 'none was deleted',
   'GET /api/proxy': 'it needs a remote file and returns its bytes; links.test.ts covers it',
@@ -61,8 +61,8 @@ const REFUSED: Record<string, string> = {
   'GET /api/tool_requests/{id}/state': 'nothing was requested',
 };
 
-interface Wish {
-  /** Each is asked for. */
+interface RequestOptions {
+  /** Query strings to try, one request each. */
   queries?: readonly string[];
   headers?: Record<string, string>;
   body?: unknown;
@@ -80,10 +80,10 @@ const USER_TOOL = {
 };
 
 /**
- * What is sent beyond the path. A request that is not here is made without a body; when a change is refused like that, it
- * is left out.
+ * Returns the queries, headers and body to send to each endpoint. Unlisted endpoints get an empty body; a write request
+ * that is rejected is not type-checked.
  */
-function wishes({ things }: Person): Record<string, Wish> {
+function buildRequestOptions({ things }: Person): Record<string, RequestOptions> {
   const [history, dataset] = [things.get('histories'), things.get('datasets')];
   const items = [{ id: dataset, history_content_type: 'dataset' }];
   const identifiers = [{ name: 'one', src: 'hda', id: dataset }];
@@ -137,22 +137,22 @@ function wishes({ things }: Person): Record<string, Wish> {
 }
 
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
-/** After these, others are refused. */
-const ENDS = /\/archive$|^DELETE .*(\/api_key|users\/\{user_id\})$/;
+/** Endpoints that must be called last, because later requests would be rejected. */
+const CALLED_LAST = /\/archive$|^DELETE .*(\/api_key|users\/\{user_id\})$/;
 
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
 const scratch = scratchFolder('answers-');
-let world: ApiWorld;
+let fixture: ApiWorld;
 let ada: Person;
 
 beforeAll(async () => {
-  world = await openApiWorld({
+  fixture = await openApiWorld({
     folder: join(scratch.path, 'node'),
     listen: '127.0.3.21',
     more: ['--set', 'tools.userTools=everyone'],
   });
-  ada = await world.newPerson('ada', { admin: true });
-  const gone = await world.newPerson('gone');
+  ada = await fixture.newPerson('ada', { admin: true });
+  const gone = await fixture.newPerson('gone');
   await ada.send('DELETE', `/api/users/${gone.account}`, {});
   ada.things.set('users/deleted', gone.account);
   const tool = await ada.send<{ uuid: string }>('POST', '/api/unprivileged_tools', {
@@ -168,44 +168,45 @@ afterAll(async () => {
   scratch.remove();
 });
 
-/** Reading first, then changes, and last what ends a thing: inner things before outer ones. */
-function inOrder(endpoints: readonly Endpoint[]): Endpoint[] {
-  const rank = (endpoint: Endpoint) => METHODS.indexOf(endpoint.method) + (ENDS.test(nameOf(endpoint)) ? 10 : 0);
+/** Sorts endpoints: reads, then writes, then deletions, with nested resources before their parents. */
+function sortEndpoints(endpoints: readonly Endpoint[]): Endpoint[] {
+  const rank = (endpoint: Endpoint) => METHODS.indexOf(endpoint.method) + (CALLED_LAST.test(nameOf(endpoint)) ? 10 : 0);
   return [...endpoints].sort((a, b) => rank(a) - rank(b) || b.path.split('/').length - a.path.split('/').length);
 }
 
-it('every answer has the shape of Galaxy’s types', async () => {
+it('every response matches Galaxy’s API types', async () => {
   const typed = new Set(galaxyEndpoints().map(nameOf));
-  const answers: RecordedAnswer[] = [];
-  const refused = new Map<string, string>();
-  const wished = wishes(ada);
-  for (const endpoint of inOrder(world.served)) {
+  const responses: RecordedAnswer[] = [];
+  const rejected = new Map<string, string>();
+  const requestOptions = buildRequestOptions(ada);
+  for (const endpoint of sortEndpoints(fixture.served)) {
     const name = nameOf(endpoint);
     if (!typed.has(name) || !METHODS.includes(endpoint.method)) continue;
     const filled = await fill(ada, endpoint);
-    const { queries = [''], headers = {}, body = {} } = wished[name] ?? {};
+    const { queries = [''], headers = {}, body = {} } = requestOptions[name] ?? {};
     for (const query of queries) {
       if (filled === undefined) {
-        refused.set(name, 'there is no id for it: test/support/api-world.ts says how one is made');
+        rejected.set(name, 'no id for this path; add one in test/support/api-world.ts');
         continue;
       }
       const asked = filled.path + query;
       const request = { method: endpoint.method, path: asked, headers };
-      const answer = await ada.ask(endpoint.method === 'GET' ? request : { ...request, body });
-      if (answer.status >= 400) refused.set(name, `${asked}: ${answer.status} ${answer.text.slice(0, 300)}`);
-      else if (answer.json !== undefined) answers.push({ endpoint, asked, status: answer.status, body: answer.json });
+      const response = await ada.ask(endpoint.method === 'GET' ? request : { ...request, body });
+      if (response.status >= 400) rejected.set(name, `${asked}: ${response.status} ${response.text.slice(0, 300)}`);
+      else if (response.json !== undefined)
+        responses.push({ endpoint, asked, status: response.status, body: response.json });
     }
   }
 
-  const isExpected = ([name]: [string, string]) => !name.startsWith('GET ') || REFUSED[name] !== undefined;
-  expect([...refused].filter((one) => !isExpected(one))).toEqual([]);
-  expect(Object.keys(REFUSED).filter((name) => !refused.has(name))).toEqual([]);
-  // As many as there were when this was written; a table that is not read would hold against anything.
-  expect(answers.length).toBeGreaterThan(120);
+  const isExpected = ([name]: [string, string]) => !name.startsWith('GET ') || EXPECTED_ERRORS[name] !== undefined;
+  expect([...rejected].filter((one) => !isExpected(one))).toEqual([]);
+  expect(Object.keys(EXPECTED_ERRORS).filter((name) => !rejected.has(name))).toEqual([]);
+  // Guard against a vacuous pass: without recorded responses, the type check would find no differences.
+  expect(responses.length).toBeGreaterThan(120);
 
-  const found = differences(answers, join(scratch.path, 'answers.ts'));
-  const isOf = (one: Difference) => (known: (typeof RIGHT)[number]) =>
+  const found = differences(responses, join(scratch.path, 'answers.ts'));
+  const matches = (one: Difference) => (known: (typeof ACCEPTED_DIFFERENCES)[number]) =>
     known.endpoint === one.endpoint && one.message.includes(known.message);
-  expect(found.filter((one) => !RIGHT.some(isOf(one)))).toEqual([]);
-  expect(RIGHT.filter((known) => !found.some((one) => isOf(one)(known)))).toEqual([]);
+  expect(found.filter((one) => !ACCEPTED_DIFFERENCES.some(matches(one)))).toEqual([]);
+  expect(ACCEPTED_DIFFERENCES.filter((known) => !found.some((one) => matches(one)(known)))).toEqual([]);
 });

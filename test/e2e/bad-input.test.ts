@@ -1,4 +1,4 @@
-/** What bad input gets: one clear line and code 1, or Galaxy's error shape; and nothing is changed by it. */
+/** Invalid input changes nothing and gets a one-line error with exit code 1, or a response in Galaxy's error format. */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { newVisitor, passwordOf, startArguments, startStandAlone } from '../supp
 const ADDRESS = '127.0.3.3';
 
 const scratch = scratchFolder();
-/** A node with a user and her dataset, stopped in order; tests damage copies of it. */
+/** Data folder of a cleanly stopped node with one user and some datasets. Tests damage copies of this folder. */
 const good = join(scratch.path, 'good');
 let dataset: string;
 let copies = 0;
@@ -32,7 +32,7 @@ afterAll(() => scratch.remove());
 const node = (args: string[], environment: Record<string, string> = {}) =>
   runProgramToExit('galaxy-node', args, { environment, cwd: scratch.path });
 const coordinator = (args: string[]) => runProgramToExit('galaxy-coordinator', args, { cwd: scratch.path });
-type Ended = Awaited<ReturnType<typeof node>>;
+type ExitResult = Awaited<ReturnType<typeof node>>;
 
 function copyOfGood(): string {
   const copy = join(scratch.path, `copy-${++copies}`);
@@ -40,8 +40,8 @@ function copyOfGood(): string {
   return copy;
 }
 
-/** Code 1 and one line that a person understands. */
-function expectRefusal({ code, stdout, stderr }: Ended, line: RegExp): void {
+/** Expects exit code 1 and a one-line error message without a stack trace. */
+function expectRejection({ code, stdout, stderr }: ExitResult, line: RegExp): void {
   expect(stderr).toMatch(line);
   expect(stderr.split('\n')).toHaveLength(1);
   expect(stderr).not.toMatch(/\bat .*:\d+:\d+|\bError:|node:internal/);
@@ -49,13 +49,13 @@ function expectRefusal({ code, stdout, stderr }: Ended, line: RegExp): void {
   expect(code).toBe(1);
 }
 
-async function expectRefusedStart(folder: string, line: RegExp): Promise<void> {
+async function expectStartFailure(folder: string, line: RegExp): Promise<void> {
   const before = folderHash(folder);
-  expectRefusal(await node(plainStart(folder)), line);
+  expectRejection(await node(plainStart(folder)), line);
   expect(folderHash(folder)).toEqual(before);
 }
 
-/** Without --json, as a person starts it. */
+/** Returns the `start` arguments without `--json` and `--init`, as an operator would type them. */
 function plainStart(folder: string): string[] {
   return startArguments({ folder, listen: ADDRESS }).filter(
     (argument) => argument !== '--json' && argument !== '--init',
@@ -69,7 +69,7 @@ async function expectGoodStart(folder: string): Promise<void> {
   expect((await visitor.dataset(dataset)).state).toBe('ok');
 }
 
-describe('on the command line', () => {
+describe('invalid command-line input', () => {
   it.each([
     [['strat'], /unknown command 'strat'.*Did you mean start\?/],
     [['start', '--lisen', 'x'], /unknown option '--lisen'.*Did you mean --listen\?/],
@@ -77,7 +77,7 @@ describe('on the command line', () => {
     [['join'], /missing required argument 'line'/],
     [['user', 'create'], /required option '--email <email>' not specified/],
     [['start', '--log-level', 'loud'], /'loud' is invalid. Allowed choices are silent, error, warn, info, debug/],
-    [['config', 'show', '--set', 'jobs.slots'], /--set takes option=value, not "jobs\.slots"/],
+    [['config', 'show', '--set', 'jobs.slots'], /--set expects option=value, but got "jobs\.slots"/],
     [
       ['config', 'show', '--set', 'jobs.slot=3'],
       /Unknown option "jobs\.slot" in the command line\. Did you mean "jobs\.slots"\?/,
@@ -87,11 +87,11 @@ describe('on the command line', () => {
     [['config', 'show', '--config', 'nowhere.yml'], /The configuration file nowhere\.yml cannot be read/],
     [['drain', '--accept-copies', 'few'], /'few' is invalid. It must be a whole number above 0/],
     [['start', '--data', 'nothing-here'], /There is no node in .*nothing-here yet\. Run `galaxy-node init` first/],
-    [['stop', '--data', 'nothing-here'], /No process runs on .*nothing-here/],
-    [['init', '--data', 'good'], /good already holds a node/],
+    [['stop', '--data', 'nothing-here'], /No process is running on .*nothing-here/],
+    [['init', '--data', 'good'], /good already contains a node/],
   ])('galaxy-node %j', async (args, line) => {
     const before = readdirSync(scratch.path);
-    expectRefusal(await node(args), line);
+    expectRejection(await node(args), line);
     expect(readdirSync(scratch.path)).toEqual(before);
   });
 
@@ -103,40 +103,43 @@ describe('on the command line', () => {
     [['config', 'show', '--set', 'networkName=No Spaces'], /Option "networkName" .*lower-case letters/],
     [['receipt', 'verify', 'nowhere.receipt'], /nowhere\.receipt cannot be read/],
     [['start', '--data', 'good'], /good belongs to a node, not to a coordinator/],
-    [['invite', '--name', 'X', '--data', 'nothing-here'], /No process runs on .*nothing-here/],
+    [['invite', '--name', 'X', '--data', 'nothing-here'], /No process is running on .*nothing-here/],
   ])('galaxy-coordinator %j', async (args, line) => {
     const before = folderHash(good);
-    expectRefusal(await coordinator(args), line);
+    expectRejection(await coordinator(args), line);
     expect(folderHash(good)).toEqual(before);
   });
 
-  it('an unknown or wrong option in the file or the environment, named with where it stands', async () => {
+  it('names an unknown or invalid option and the file or environment variable that sets it', async () => {
     const folder = copyOfGood();
     const file = join(folder, 'galaxy-node.yml');
-    const refusedWith = async (text: string, line: RegExp) => {
+    const expectConfigError = async (text: string, line: RegExp) => {
       writeFileSync(file, text);
-      await expectRefusedStart(folder, line);
+      await expectStartFailure(folder, line);
     };
-    await refusedWith(
+    await expectConfigError(
       'jobs:\n  slotz: 3\n',
       /Unknown option "jobs\.slotz" in .*galaxy-node\.yml\. Did you mean "jobs\.slots"\?/,
     );
-    await refusedWith('sessionHours: 13\n', /Option "sessionHours" in .*galaxy-node\.yml: /);
-    await refusedWith('name: [unclosed\n', /galaxy-node\.yml is not valid YAML: /);
-    await refusedWith('just words\n', /galaxy-node\.yml is not valid YAML: it must be a list/);
+    await expectConfigError('sessionHours: 13\n', /Option "sessionHours" in .*galaxy-node\.yml: /);
+    await expectConfigError('name: [unclosed\n', /galaxy-node\.yml is not valid YAML: /);
+    await expectConfigError(
+      'just words\n',
+      /galaxy-node\.yml is not valid YAML: it must consist of `option: value` lines/,
+    );
     rmSync(file);
-    expectRefusal(
+    expectRejection(
       await node(['config', 'show', '--data', folder], { GALAXY_NODE_SLOTS: '3' }),
       /Unknown option "GALAXY_NODE_SLOTS" in the environment/,
     );
-    expectRefusal(
+    expectRejection(
       await node(['config', 'show', '--data', folder], { GALAXY_NODE_JOBS_SLOTS: 'none' }),
       /Option "jobs\.slots" in the environment variable GALAXY_NODE_JOBS_SLOTS: /,
     );
     await expectGoodStart(folder);
   });
 
-  it('says the same to a script, as JSON with a code', async () => {
+  it('is reported as JSON with an error code under --json', async () => {
     const { code, stdout, stderr } = await node(['start', '--json', '--data', 'nothing-here']);
     expect(code).toBe(1);
     expect(JSON.parse(stdout)).toMatchObject({ error: { code: 'folder/not-initialised' } });
@@ -144,72 +147,72 @@ describe('on the command line', () => {
   });
 });
 
-describe('a start', () => {
-  let taken: Server | undefined;
-  afterEach(() => taken?.close());
+describe('starting a node', () => {
+  let portBlocker: Server | undefined;
+  afterEach(() => portBlocker?.close());
 
-  it('on a port that is taken names it, and leaves the folder free', async () => {
+  it('fails on a port in use, names the port and unlocks the data folder', async () => {
     const folder = copyOfGood();
     const server = createServer();
-    taken = server;
+    portBlocker = server;
     await new Promise<void>((resolve) => server.listen(0, ADDRESS, resolve));
     const { port } = server.address() as { port: number };
     const args = startArguments({ folder, listen: `${ADDRESS}:${port}` }).filter((argument) => argument !== '--json');
-    expectRefusal(await node(args), new RegExp(`${ADDRESS}:${port} is used by another program`));
+    expectRejection(await node(args), new RegExp(`${ADDRESS}:${port} is already in use by another program`));
     expect(readdirSync(folder)).not.toContain('process.lock');
     await expectGoodStart(folder);
   });
 
-  it('on a folder that another process uses names that process, which goes on', async () => {
+  it('fails on a data folder in use and names the other process, which keeps running', async () => {
     const folder = copyOfGood();
     const { ready, url } = await startStandAlone({ folder, listen: ADDRESS });
-    expectRefusal(await node(plainStart(folder)), new RegExp(`in use by process ${ready.pid}\\b.*galaxy-node stop`));
+    expectRejection(await node(plainStart(folder)), new RegExp(`in use by process ${ready.pid}\\b.*galaxy-node stop`));
     expect((await fetch(`${url}/api/version`)).status).toBe(200);
-    // Not by the lock file alone, which a careless hand may remove.
+    // The store has its own lock, in case the lock file is deleted by mistake.
     rmSync(join(folder, 'process.lock'));
-    expectRefusal(await node(plainStart(folder)), /is open in another process/);
+    expectRejection(await node(plainStart(folder)), /is open in another process/);
     expect((await new SimulatedUser(url).signIn('ada', passwordOf('ada'))).status).toBe(200);
   });
 
-  it('with the key of another node, without a key, or with one that others can read', async () => {
+  it('fails if the key belongs to another node, is missing, or is readable by other users', async () => {
     const folder = copyOfGood();
     const other = join(scratch.path, 'other');
     await node(['init', '--data', other]);
     const key = join(folder, 'node.key');
     const own = readFileSync(key);
     writeFileSync(key, readFileSync(join(other, 'node.key')));
-    await expectRefusedStart(folder, /belongs to 12D3KooW\w+, but its key file is that of 12D3KooW\w+/);
+    await expectStartFailure(folder, /belongs to peer 12D3KooW\w+, but its key file belongs to peer 12D3KooW\w+/);
     truncateSync(key, 20);
-    await expectRefusedStart(folder, /The key file .*node\.key is not an Ed25519 key/);
+    await expectStartFailure(folder, /The key file .*node\.key is not an Ed25519 key/);
     rmSync(key);
-    await expectRefusedStart(folder, /The key file .*node\.key does not exist/);
+    await expectStartFailure(folder, /The key file .*node\.key does not exist/);
     writeFileSync(key, own, { mode: 0o644 });
-    await expectRefusedStart(folder, /node\.key can be read by other users of this machine \(mode 644\)/);
+    await expectStartFailure(folder, /node\.key can be read by other users of this machine \(mode 644\)/);
     rmSync(key);
     writeFileSync(key, own, { mode: 0o600 });
     await expectGoodStart(folder);
   });
 
-  it('on a folder of a newer version, or with a damaged identity', async () => {
+  it('fails on a data folder from a newer version, or with a damaged folder.json', async () => {
     const folder = copyOfGood();
     const file = join(folder, 'folder.json');
     const text = readFileSync(file, 'utf8');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(text), format: 99, unheardOf: true }));
-    await expectRefusedStart(folder, /was written by a newer version \(format 99; this program reads up to 3\)/);
+    await expectStartFailure(folder, /was written by a newer version \(format 99; this program reads up to 3\)/);
     writeFileSync(file, text.slice(0, 40));
-    await expectRefusedStart(folder, /folder\.json is damaged: it is not JSON/);
+    await expectStartFailure(folder, /folder\.json is damaged: it is not JSON/);
     writeFileSync(file, text);
     await expectGoodStart(folder);
   });
 
-  it('on a folder that cannot be written', async () => {
+  it('fails on a data folder that is not writable', async () => {
     const file = join(scratch.path, 'a-file');
     writeFileSync(file, 'not a folder');
     for (const folder of [join(file, 'below'), '/proc/galaxy-data']) {
       for (const args of [['init', '--data', folder], [...startArguments({ folder, listen: ADDRESS })]]) {
-        expectRefusal(
+        expectRejection(
           await node(args.filter((argument) => argument !== '--json')),
-          new RegExp(`${folder}\\S* (cannot be written|is damaged)`),
+          new RegExp(`Cannot write to ${folder}\\S*: |${folder}\\S* is damaged`),
         );
       }
     }
@@ -249,26 +252,30 @@ describe('a damaged store', () => {
       /the file CURRENT is damaged/,
     ],
     ['no store at all', (folder) => rmSync(join(folder, 'store'), { recursive: true }), /its files are missing/],
-    ['half a key for sealing', (folder) => truncateSync(join(folder, 'sealing.key'), 9), /sealing\.key cannot be used/],
-  ])('with %s is refused by name and left as it is', async (_what, damage, line) => {
+    [
+      'a truncated sealing key',
+      (folder) => truncateSync(join(folder, 'sealing.key'), 9),
+      /sealing\.key cannot be used/,
+    ],
+  ])('with %s is rejected with the cause and left unchanged', async (_what, damage, line) => {
     const folder = copyOfGood();
     damage(folder);
-    await expectRefusedStart(folder, line);
+    await expectStartFailure(folder, line);
   });
 
-  it('is refused by the commands that work on a stopped node, too', async () => {
+  it('is also rejected by commands that work on a stopped node', async () => {
     const folder = copyOfGood();
     flip(store(folder, LOG));
     const before = folderHash(folder);
     const args = ['user', 'passwd', 'ada', '--password-stdin', '--data', folder];
-    expectRefusal(
+    expectRejection(
       await runProgramToExit('galaxy-node', args, { input: 'a new password\n' }),
       /the file \d+\.log has changed/,
     );
     expect(folderHash(folder)).toEqual(before);
   });
 
-  it('after a crash, with a changed byte before its end, is refused as well; with a torn end it is not', async () => {
+  it('is rejected after a crash if its log is corrupt in the middle, but accepted if only the last write is torn', async () => {
     const folder = copyOfGood();
     const { program } = await startStandAlone({ folder, listen: ADDRESS });
     const url = (await program.ready).url;
@@ -279,13 +286,16 @@ describe('a damaged store', () => {
     const torn = join(scratch.path, 'torn');
     cpSync(folder, torn, { recursive: true });
     flip(store(folder, LOG));
-    await expectRefusedStart(folder, /the file \d+\.log cannot be read at byte \d+, and later changes follow/);
+    await expectStartFailure(
+      folder,
+      /the file \d+\.log is corrupt at byte \d+, and has further changes after that point/,
+    );
     truncateSync(store(torn, LOG), statSync(store(torn, LOG)).size - 3);
     await expectGoodStart(torn);
   });
 });
 
-describe('a line to join with', () => {
+describe('a malformed invitation', () => {
   const lines: [string, string, RegExp][] = [
     ['other words', 'please let me in', /This is not an invitation: it does not begin with "galaxy-invite:"/],
     ['nothing', '', /This is not an invitation: it is empty/],
@@ -294,26 +304,26 @@ describe('a line to join with', () => {
     ['far too much', `galaxy-invite:${'A'.repeat(20_000)}`, /This is not an invitation: it is too long/],
   ];
 
-  it('that is malformed is refused on a stopped node', async () => {
+  it('is rejected on a stopped node', async () => {
     const folder = copyOfGood();
-    for (const [, line, refusal] of lines.slice(0, 2)) {
-      expectRefusal(await node(['join', line, '--data', folder]), refusal);
+    for (const [, line, message] of lines.slice(0, 2)) {
+      expectRejection(await node(['join', line, '--data', folder]), message);
     }
     await expectGoodStart(folder);
   });
 
-  it('that is malformed is refused on a running node, which stays alone and goes on', async () => {
+  it('is rejected on a running node, which keeps running standalone', async () => {
     const folder = copyOfGood();
     const { url } = await startStandAlone({ folder, listen: ADDRESS });
-    for (const [, line, refusal] of lines) expectRefusal(await node(['join', line, '--data', folder]), refusal);
+    for (const [, line, message] of lines) expectRejection(await node(['join', line, '--data', folder]), message);
     const { stdout } = await node(['status', '--json', '--data', folder]);
     expect(JSON.parse(stdout).network).toBeNull();
     expect((await fetch(`${url}/api/version`)).status).toBe(200);
   });
 });
 
-describe('over HTTP', () => {
-  it('gets Galaxy’s error shape, whatever is wrong with the request, and changes nothing', async () => {
+describe('an invalid HTTP request', () => {
+  it('gets a response in Galaxy’s error format and changes nothing', async () => {
     const { url } = await startStandAlone({ folder: copyOfGood(), listen: ADDRESS });
     const { visitor, history } = await newVisitor(url, 'grace');
     const before = await visitor.contents(history);
@@ -326,37 +336,37 @@ describe('over HTTP', () => {
     });
     const text = (body: string) => ({ method: 'POST', headers: typed, body: Buffer.from(body) });
     const cases: [string, string, Parameters<SimulatedUser['fetch']>[1], number, number][] = [
-      ['JSON that breaks off', '/api/histories', text('{"name": "x"'), 400, 400008],
-      ['a body that is no object', '/api/histories', text('[1, 2]'), 400, 400008],
+      ['truncated JSON', '/api/histories', text('{"name": "x"'), 400, 400008],
+      ['a body that is not an object', '/api/histories', text('[1, 2]'), 400, 400008],
       ['a wrong type', '/api/histories', post({ name: 7 }), 400, 400008],
       ['a name that is too long', '/api/histories', post({ name: 'x'.repeat(300) }), 400, 400008],
       ['a malformed id', '/api/histories/nonsense', {}, 400, 400009],
       ['an id in capitals', `/api/histories/${none.toUpperCase()}`, {}, 400, 400009],
       ['an id with a path in it', '/api/datasets/..%2f..%2fetc%2fpasswd', {}, 400, 400009],
       ['a malformed id in a body', '/api/tools/fetch', post({ history_id: 'x', targets: [] }), 400, 400009],
-      ['an id that is nobody’s', `/api/histories/${none}`, {}, 404, 404001],
-      ['a dataset that is nobody’s', `/api/datasets/${none}`, {}, 404, 404001],
+      ['an id that does not exist', `/api/histories/${none}`, {}, 404, 404001],
+      ['a dataset that does not exist', `/api/datasets/${none}`, {}, 404, 404001],
       ['another user’s dataset', `/api/datasets/${dataset}`, { method: 'DELETE', headers: typed }, 404, 404001],
       ['an unknown tool', '/api/tools', post({ history_id: history, tool_id: 'none', inputs: {} }), 404, 404001],
-      ['a resource that is not there', '/api/nonsense', {}, 404, 404001],
-      ['a query that is no number', '/api/histories?limit=many', {}, 400, 400008],
+      ['an unknown resource', '/api/nonsense', {}, 404, 404001],
+      ['a query value that is not a number', '/api/histories?limit=many', {}, 400, 400008],
       ['too much in one request', '/api/histories', post({ name: 'x'.repeat(17 * 2 ** 20) }), 413, 413001],
       ['an upload that is too large', '/api/upload/resumable_upload', upload(2 ** 50), 413, 413001],
       ['an upload without its length', '/api/upload/resumable_upload', upload(''), 400, 400008],
       ['another site’s request', '/api/histories', post({ name: 'x' }, { origin: 'http://a.example' }), 403, 403002],
     ];
-    const wrong: string[] = [];
+    const failures: string[] = [];
     for (const [what, path, options, status, code] of cases) {
-      const answer = await visitor.fetch(path, options);
-      const body = answer.body.toString('utf8');
+      const response = await visitor.fetch(path, options);
+      const body = response.body.toString('utf8');
       const shape = /^\{"err_msg":"[^"]/.test(body)
         ? (JSON.parse(body) as { err_code: number }).err_code
         : body.slice(0, 200);
-      if (answer.status !== status || shape !== code)
-        wrong.push(`${what}: ${answer.status} ${shape}: ${body.slice(0, 120)}`);
-      if (/node_modules|\.ts:|\.js:\d/.test(body)) wrong.push(`${what}: shows a stack`);
+      if (response.status !== status || shape !== code)
+        failures.push(`${what}: ${response.status} ${shape}: ${body.slice(0, 120)}`);
+      if (/node_modules|\.ts:|\.js:\d/.test(body)) failures.push(`${what}: shows a stack`);
     }
-    expect(wrong).toEqual([]);
+    expect(failures).toEqual([]);
     expect(await visitor.contents(history)).toEqual(before);
   });
 });

@@ -1,4 +1,4 @@
-/** What a node does when its machine is not well, the disk full or the clock wrong, and when a message is over its limit. */
+/** How a node handles a full disk, a wrong clock, and messages that exceed their size limit. */
 import { spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
@@ -34,12 +34,12 @@ afterAll(() => {
   scratch.remove();
 });
 
-/** A small disk of its own; false where this user may not mount one. */
+/** Mounts a small tmpfs at `folder`. Returns false if the current user may not mount file systems. */
 function mountSmallDisk(folder: string, megabytes: number): boolean {
   mkdirSync(folder, { recursive: true });
-  const made = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', folder]);
-  if (made.status === 0) mounted.add(folder);
-  return made.status === 0;
+  const result = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', folder]);
+  if (result.status === 0) mounted.add(folder);
+  return result.status === 0;
 }
 
 function unmount(folder: string): void {
@@ -57,7 +57,7 @@ function canMount(): boolean {
 describe('a full disk', () => {
   const itWithDisk = it.skipIf(process.env.CI !== 'true' && !canMount());
 
-  itWithDisk('refuses what does not fit, serves nothing half-written, and goes on when there is room', async () => {
+  itWithDisk('rejects uploads that do not fit, serves no partial data, and recovers when space is freed', async () => {
     const folder = join(scratch.path, 'disk');
     expect(mountSmallDisk(folder, 96)).toBe(true);
     const { program, url } = await startStandAlone({
@@ -66,8 +66,8 @@ describe('a full disk', () => {
       more: ['--set', `storage.minFreeBytes=${MiB}`],
     });
     const { visitor, history } = await newVisitor(url, 'ada');
-    const kept = await visitor.paste(history, 'from before\n');
-    await visitor.waitForDataset(kept.id);
+    const earlier = await visitor.paste(history, 'from before\n');
+    await visitor.waitForDataset(earlier.id);
     const bytes = randomBytes(4 * MiB);
     const begun = await tusCreate(visitor, bytes.length);
     expect(await tusSend(visitor, begun, 0, bytes.subarray(0, MiB))).toMatchObject({ status: 204 });
@@ -78,13 +78,13 @@ describe('a full disk', () => {
       writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - freeBytes)), { flag: 'a' });
     };
     fillTo(2 * MiB);
-    // Said before a byte of it is sent.
+    // A new upload that cannot fit is rejected before any content is sent.
     const refused = await visitor.fetch('/api/upload/resumable_upload/', {
       method: 'POST',
       headers: { 'tus-resumable': '1.0.0', 'upload-length': String(20 * MiB), origin: url },
     });
     expect([refused.status, refused.body.toString()]).toEqual([507, expect.stringMatching(/space|disk/i)]);
-    // Said in the middle: there was room for some of it.
+    // An upload in progress is rejected midway, when the free space runs out.
     const cut = await tusSend(visitor, begun, MiB, bytes.subarray(MiB));
     expect([cut.status, cut.body.toString()]).toEqual([507, expect.stringMatching(/space|disk/i)]);
     fillTo(0);
@@ -100,7 +100,7 @@ describe('a full disk', () => {
     );
     expect(early).toMatch(/: (4\d\d|507) \{"err_msg":"/);
     expect(await visitor.contents(history)).toEqual(before);
-    expect((await visitor.download(kept.id)).sha256).toBe(sha256('from before\n'));
+    expect((await visitor.download(earlier.id)).sha256).toBe(sha256('from before\n'));
 
     rmSync(filler);
     const offset = await tusOffset(visitor, begun);
@@ -117,8 +117,8 @@ describe('a full disk', () => {
   });
 });
 
-describe('a message over its limit', () => {
-  it('on the control socket, in a header and on a member’s stream ends that conversation and nothing else', async () => {
+describe('an oversized message', () => {
+  it('on the control socket, in an HTTP header or on a peer stream closes only that connection or stream', async () => {
     const folder = join(scratch.path, 'limits');
     const { url, program } = await startStandAlone({ folder, listen: ADDRESS });
     const socket = connect(join(folder, 'control.sock'));
@@ -132,10 +132,10 @@ describe('a message over its limit', () => {
     const { hostname, port } = new URL(url);
     const http = connect(Number(port), hostname);
     http.write(`GET /api/version HTTP/1.1\r\nHost: x\r\nX-Long: ${'x'.repeat(20_000)}\r\n\r\n`);
-    let answer = '';
-    for await (const chunk of http) answer += chunk;
-    expect(answer).toMatch(/^HTTP\/1\.1 431 /);
-    expect(answer).toMatch(/\{"err_msg":"[^"]+","err_code":\d+\}$/);
+    let response = '';
+    for await (const chunk of http) response += chunk;
+    expect(response).toMatch(/^HTTP\/1\.1 431 /);
+    expect(response).toMatch(/\{"err_msg":"[^"]+","err_code":\d+\}$/);
     expect((await fetch(`${url}/api/version`)).status).toBe(200);
     await program.stop();
 
@@ -152,8 +152,8 @@ describe('a message over its limit', () => {
       const stream = await host.openStream(coordinator, PROTOCOLS.join, createTimeoutSignal(PROCESS_HANG_MS));
       const reader = new FrameReader(stream);
       await writeFrame(stream, new Uint8Array(PROTOCOL_LIMITS.join.messageBytesMax + 1)).catch(() => {});
-      const said = Buffer.from((await reader.readFrame(PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
-      expect(said).toContain('"wire/too-large"');
+      const reply = Buffer.from((await reader.readFrame(PROTOCOL_LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
+      expect(reply).toContain('"wire/too-large"');
       stream.abort(new Error('seen'));
       const request = {
         network: 'demo',
@@ -175,31 +175,31 @@ describe('a message over its limit', () => {
 });
 
 describe('a clock that is off by more than 60 s', () => {
-  /** For Node: a clock that is ahead, before anything of the program is loaded. */
-  const ahead = (seconds: number) => [
+  /** Returns Node.js flags that shift `Date.now` by `seconds` before the program loads. */
+  const clockOffsetFlags = (seconds: number) => [
     '--import',
     `data:text/javascript,const now = Date.now; Date.now = () => now() + ${seconds * 1000};`,
   ];
 
-  it('keeps a node out, at its join and at a later start, and says so; put right, it is let in', async () => {
+  it('gets a node rejected with the reason, at join and at a later start, until it is corrected', async () => {
     const network = new DemoNetwork({ folder: join(scratch.path, 'clock'), logLevel: 'warn', port: 0 });
     await network.startCoordinator();
     const folder = network.folderOf('late');
     const start = async (seconds: number) => {
       const more = ['--set', 'network.listen=["/ip4/127.0.3.4/tcp/0"]', '--name', 'Late Institute'];
       const args = startArguments({ folder, listen: ADDRESS, more });
-      const program = runProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : ahead(seconds) });
+      const program = runProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : clockOffsetFlags(seconds) });
       await program.ready;
       return program;
     };
     const line = await network.invite('Late Institute', undefined);
-    const present = () => runJsonCommand('galaxy-node', ['join', line, '--data', folder]);
+    const joinNetwork = () => runJsonCommand('galaxy-node', ['join', line, '--data', folder]);
     const state = async () =>
       ((await callControl(folder, 'status', {})) as { network: { registered: boolean; problem: string } | null })
         .network;
 
     const wrong = await start(120);
-    const error = await present().then(
+    const error = await joinNetwork().then(
       () => undefined,
       (reason: unknown) => reason,
     );
@@ -209,11 +209,11 @@ describe('a clock that is off by more than 60 s', () => {
     await wrong.stop();
 
     const right = await start(0);
-    expect(await present()).toMatchObject({ name: 'Late Institute', running: true });
+    expect(await joinNetwork()).toMatchObject({ name: 'Late Institute', running: true });
     await right.stop();
 
     const wrongAgain = await start(-90);
-    await eventually('it is refused and says why', async () =>
+    await eventually('the node reports the clock offset', async () =>
       /clock.* (89|90|91) s/i.test((await state())?.problem ?? ''),
     );
     expect(await state()).toMatchObject({ registered: false });
@@ -221,7 +221,7 @@ describe('a clock that is off by more than 60 s', () => {
     await wrongAgain.stop();
 
     await start(30);
-    await eventually('it is let in', async () => (await state())?.registered === true);
+    await eventually('the node is registered', async () => (await state())?.registered === true);
   });
 });
 

@@ -1,4 +1,6 @@
-/** Tools and reference data go from node to node, with real processes. Each test builds on the ones before it. */
+/**
+ * Distributing tools and reference data between real node processes as bundles. Each test builds on the previous ones.
+ */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -47,7 +49,7 @@ const install = async (id: Id, name: string, more = {}) =>
   (await bundle(id, 'install', { names: [name], ...more })).bundles[0];
 const listed = async (id: Id, name: string) => (await bundle(id, 'list')).bundles.find((one) => one.name === name);
 const command = (id: Id, ...words: string[]) => runProgramToExit('galaxy-node', [...words, '--data', at(id)]);
-const until = (what: string, look: () => Promise<boolean>) => eventually(what, PROCESS_HANG_MS, look);
+const until = (what: string, condition: () => Promise<boolean>) => eventually(what, PROCESS_HANG_MS, condition);
 
 function addGenome(id: Id, value: string, content: string | Buffer) {
   return addDataTableRow(at(id, 'tool-data'), 'all_fasta', {
@@ -182,7 +184,7 @@ it('installs nothing of a changed file, and resumes after a crash while the coor
   await network.startCoordinator();
 });
 
-it("keeps to the sender's bandwidth cap, and speeds up when it is lifted", async () => {
+it("respects the sender's bandwidth cap, and speeds up when it is lifted", async () => {
   const setCap = (value: number | null) =>
     callControl(at('uppsala'), 'option', { name: 'replication.maxBytesPerSecond', value });
   const name = 'data:all_fasta/capped';
@@ -219,9 +221,9 @@ it('stores a file once, also when two bundles contain it', async () => {
   expect(fs.readFileSync(pathOf('melbourne', 'fasta_indexes', 'large')).equals(INDEX)).toBe(true);
 });
 
-it('a subscription takes new bundles within its budget, and says what it left out', async () => {
+it('a subscription installs new bundles within its budget, and reports those it skipped', async () => {
   const { stdout } = await command('freiburg', 'bundle', 'subscribe', UPPSALA, '--budget', '1MB');
-  expect(stdout).toMatch(/data:all_fasta\/large: skipped.*\n.*does not fit/);
+  expect(stdout).toMatch(/data:all_fasta\/large: skipped.*\n.*budget has only .* left/);
   expect(stdout).toMatch(/repository:iuc\/base@\w+: skipped.*\n.*without --allow-code/);
   for (const key of ['first', 'second']) {
     await addGenome('uppsala', key, Buffer.alloc(600_000, key));
@@ -235,7 +237,7 @@ it('a subscription takes new bundles within its budget, and says what it left ou
   expect(await stateOf('first')).toBe('skipped');
 });
 
-it('a subscriber that was stopped takes what was published meanwhile', async () => {
+it('a subscriber installs bundles that were published while it was stopped', async () => {
   await network.node('freiburg').command('stop');
   await network.node('freiburg').program.exited;
   await addGenome('uppsala', 'missed', '>missed\n');
@@ -244,10 +246,10 @@ it('a subscriber that was stopped takes what was published meanwhile', async () 
   await until('it is installed', async () => pathOf('freiburg', 'all_fasta', 'missed') !== '');
 });
 
-it('a drain reports the bundles that nobody took', async () => {
+it('a drain reports the bundles that no other node installed', async () => {
   await until('all nodes serve', async () => (await network.peers()).every(({ presence }) => presence === 'alive'));
   const preview = await command('uppsala', 'drain', '--dry-run');
-  expect(preview.stdout).toMatch(/data:all_fasta\/large .*Freiburg: It does not fit/);
+  expect(preview.stdout).toMatch(/data:all_fasta\/large .*Freiburg: The bundle needs .* budget has only/);
   const { safe, bundlesNotTaken } = await network.node('uppsala').command('drain');
   expect(safe).toBe(true);
   expect((bundlesNotTaken as { name: string }[]).map(({ name }) => name.replace(/@\w{12}$/, '')).sort()).toEqual([

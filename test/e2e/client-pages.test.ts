@@ -1,7 +1,4 @@
-/**
- * Every page that the genuine client's menus lead to, opened by an admin: none says that something is not there, none fails,
- * and none loads for ever.
- */
+/** Opens every page in the Galaxy client's menus as an admin, and checks that none shows an error or loads forever. */
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
@@ -22,8 +19,8 @@ const PAGES = `
   admin/reset_metadata admin/sanitize_allow admin/toolbox_dependencies admin/toolshed
 `.match(/\S+/g) as string[];
 
-/** What a page says in such a frame although nothing is wrong. */
-const RIGHTLY_SAID: readonly RegExp[] = [
+/** Alert texts that are expected and do not indicate a problem. */
+const EXPECTED_ALERTS: readonly RegExp[] = [
   /This feature is currently in Beta/,
   /^says: No (display applications|metadata entries) available\.$/,
   /The notification system is disabled/,
@@ -53,39 +50,43 @@ afterAll(async () => {
 
 const ALERTS = '.alert-danger, .alert-warning, .toast-body';
 const LOADING = '.loading-span, .fa-spin, .spinner-border';
-const REST_MS = 60_000;
+const LOAD_TIMEOUT_MS = 60_000;
 
-/** What the page says is wrong once nothing in it loads any more. */
-async function troubles(page: Page): Promise<string[]> {
+/** Waits for the page to finish loading and returns its problems: unexpected alerts, or endless loading. */
+async function findPageProblems(page: Page): Promise<string[]> {
   const isLoading = async () => (await page.locator(LOADING).filter({ visible: true }).count()) > 0;
   await page.locator('#user, .navbar').first().waitFor();
-  const rests = await eventually('it comes to rest', async () => !(await isLoading()), REST_MS).catch(() => false);
+  const hasLoaded = await eventually('the page has loaded', async () => !(await isLoading()), LOAD_TIMEOUT_MS).catch(
+    () => false,
+  );
   const alerts = await page.locator(ALERTS).filter({ visible: true }).allInnerTexts();
-  const said = alerts.map((text) => `says: ${text.replace(/\s+/g, ' ').trim()}`);
+  const messages = alerts.map((text) => `says: ${text.replace(/\s+/g, ' ').trim()}`);
   return [
-    ...said.filter((text) => !RIGHTLY_SAID.some((words) => words.test(text))),
-    ...(rests ? [] : ['loads for ever']),
+    ...messages.filter((text) => !EXPECTED_ALERTS.some((words) => words.test(text))),
+    ...(hasLoaded ? [] : ['loads for ever']),
   ];
 }
 
-/** As the client goes there itself, without loading all of it again. */
+/** Navigates with the client's router, without reloading the page. */
 async function goTo(page: Page, path: string): Promise<void> {
-  const asked = page.waitForRequest((request) => request.url().includes('/api/'), { timeout: 1000 }).catch(() => {});
+  const firstRequest = page
+    .waitForRequest((request) => request.url().includes('/api/'), { timeout: 1000 })
+    .catch(() => {});
   await page.evaluate(`history.pushState({}, '', '${path}'); dispatchEvent(new PopStateEvent('popstate'))`);
-  // Most pages ask for what they show; then they show that they wait.
-  await asked;
+  // Most pages show their loading indicator only after their first API request.
+  await firstRequest;
 }
 
 describe('pages of the client', () => {
-  it('show what they are for, and fail at nothing', async () => {
-    const wrong: string[] = [];
+  it('load without errors', async () => {
+    const failures: string[] = [];
     for (const path of PAGES) {
       browser.problems.length = 0;
       await goTo(browser.page, `/${path}`);
-      const found = [...(await troubles(browser.page)), ...browser.unexpected()];
+      const found = [...(await findPageProblems(browser.page)), ...browser.unexpected()];
       await browser.screenshot(path.replaceAll('/', '-'));
-      if (found.length > 0) wrong.push(`${path}: ${[...new Set(found)].join(' | ')}`);
+      if (found.length > 0) failures.push(`${path}: ${[...new Set(found)].join(' | ')}`);
     }
-    expect(wrong).toEqual([]);
+    expect(failures).toEqual([]);
   });
 });

@@ -1,4 +1,6 @@
-/** The genuine web client in Chromium on a stand-alone node: a user's first hour, from sign-up to sign-in again. */
+/**
+ * Galaxy's web client in Chromium on a standalone node: a new user's first session, from sign-up to signing in again.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -13,7 +15,7 @@ import { eventually, startStandAlone } from '../support/stand-alone.js';
 const USER = { email: 'ada@example.org', username: 'ada', password: 'difference engine' };
 const TABLE = 'gene\tstart\tend\nnu1\t191\t736\nA\t711\t2636\n';
 const GENOME = gunzipSync(readFileSync(join(packageRoot(), 'test/data/lambda_virus.fa.gz')));
-/** None: whatever a page asks for on this way must be there. */
+/** Tolerated browser errors. The list is empty, because every request in this scenario must succeed. */
 const EXPECTED: Expected[] = [];
 
 const withBrowser = itWith('chromium');
@@ -26,18 +28,18 @@ const item = (hid: number, state?: string): Locator =>
 const historyName = () => browser.page.locator('[data-description="name display"]');
 const signedInAs = (name: string) => browser.page.locator('#user', { hasText: name });
 
-/** A field of the tab "Edit". */
+/** Locates a field on a dataset's "Edit" tab. */
 const field = (name: string) =>
   browser.page.locator(`#${name} input, #${name} textarea, input#${name}, textarea#${name}`).first();
 
-async function saved(button: string): Promise<object> {
-  const answer = await browser.answerTo(/^\/dataset\/set_edit$/, 'PUT', () =>
+async function saveEdits(button: string): Promise<object> {
+  const response = await browser.answerTo(/^\/dataset\/set_edit$/, 'PUT', () =>
     browser.page.locator(button).first().click(),
   );
-  return (await answer.json()) as object;
+  return (await response.json()) as object;
 }
 
-/** In the list of datatypes, which is searched by typing. */
+/** Selects a datatype by typing its extension into the searchable list. */
 async function chooseDatatype(extension: string): Promise<void> {
   const { page } = browser;
   await page.locator('.tab-pane.active .multiselect').first().click();
@@ -47,10 +49,10 @@ async function chooseDatatype(extension: string): Promise<void> {
 }
 
 let failed: string | undefined;
-/** The steps are one user's way: after one that failed the others are not waited for. */
+/** Defines one step of the scenario. Once a step has failed, the later steps fail immediately. */
 function it(name: string, work: () => unknown): void {
   withBrowser(name, async () => {
-    if (failed !== undefined) throw new Error(`not tried, because of the step "${failed}"`);
+    if (failed !== undefined) throw new Error(`skipped, because the step "${failed}" failed`);
     failed = name;
     try {
       await work();
@@ -63,7 +65,7 @@ function it(name: string, work: () => unknown): void {
 
 beforeAll(async () => {
   ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.1' }));
-  // A fresh checkout without the client fetches it now.
+  // In a fresh checkout, the node first has to download the web client.
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   browser = await TestBrowser.open('client');
 });
@@ -83,8 +85,8 @@ describe('the web client', () => {
       await page.fill(`input[name=${name}]`, value);
     }
     await browser.screenshot('1-sign-up');
-    const answer = await browser.answerTo(/^\/user\/create$/, 'POST', () => page.click('button[name=create]'));
-    expect(answer.status()).toBe(200);
+    const response = await browser.answerTo(/^\/user\/create$/, 'POST', () => page.click('button[name=create]'));
+    expect(response.status()).toBe(200);
     await signedInAs(USER.username).waitFor();
     await page.getByText('This history is empty.').waitFor();
     expect(await historyName().textContent()).toBe('Unnamed history');
@@ -96,7 +98,7 @@ describe('the web client', () => {
     await browser.screenshot('2-home');
   });
 
-  it('uploads a file and pasted text by its dialog, and both become green', async () => {
+  it('uploads a file and pasted text in the upload dialog, and both turn green', async () => {
     const { page } = browser;
     const file = join(scratch.path, 'lambda.fa');
     writeFileSync(file, GENOME);
@@ -125,10 +127,10 @@ describe('the web client', () => {
     await page.locator('.form-help strong', { hasText: 'What it does' }).waitFor();
     await page.getByText('2: Pasted Entry').first().waitFor();
     await browser.screenshot('4-tool-form');
-    const answer = await browser.answerTo(/^\/api\/(tools|jobs)$/, 'POST', () =>
+    const response = await browser.answerTo(/^\/api\/(tools|jobs)$/, 'POST', () =>
       page.locator('#execute').first().click(),
     );
-    expect(answer.status()).toBe(200);
+    expect(response.status()).toBe(200);
     await item(3, 'ok').waitFor();
     await browser.screenshot('5-ran');
   });
@@ -140,26 +142,26 @@ describe('the web client', () => {
     await shown.getByText('nu1').waitFor();
     await browser.screenshot('6-viewed');
     await item(3).locator('.content-title').click();
-    expect((await downloaded(item(3))).toString()).toBe(TABLE);
+    expect((await downloadItem(item(3))).toString()).toBe(TABLE);
     await item(1).locator('.content-title').click();
-    expect((await downloaded(item(1))).equals(GENOME)).toBe(true);
+    expect((await downloadItem(item(1))).equals(GENOME)).toBe(true);
     await item(1).getByText('fasta').waitFor();
     await browser.screenshot('7-expanded');
   });
 
-  it('renames the history; after a reload she is signed in and everything is there', async () => {
+  it('renames the history, and keeps the session and all datasets after a reload', async () => {
     const { page } = browser;
     await page.click('[data-description="editor toggle"]');
     await page.fill('[data-description="name input"]', 'Phage lambda');
-    const answer = await browser.answerTo(/^\/api\/histories\/[0-9a-f]{16}$/, 'PUT', () =>
+    const response = await browser.answerTo(/^\/api\/histories\/[0-9a-f]{16}$/, 'PUT', () =>
       page.click('[data-description="editor save button"]'),
     );
-    expect(answer.status()).toBe(200);
+    expect(response.status()).toBe(200);
     await page.goto(`${url}/`);
     await signedInAs(USER.username).waitFor();
     await historyName().filter({ hasText: 'Phage lambda' }).waitFor();
     for (const hid of [1, 2, 3]) await item(hid, 'ok').waitFor();
-    // Items that were open are open again, with all that their details say.
+    // Expanded history items are still expanded after the reload, with their details.
     await item(3).locator('.dataset-peek', { hasText: 'nu1' }).waitFor();
     await item(1).getByText('1 sequences').waitFor();
     await browser.screenshot('8-reloaded');
@@ -174,19 +176,19 @@ describe('the web client', () => {
     expect(list).toMatchObject([{ name: 'Phage lambda', count: 3, username: USER.username }]);
   });
 
-  it('opens a dataset by its address: what is in it, and how it was made', async () => {
+  it('opens the preview and the details of a dataset by URL', async () => {
     const { page } = browser;
     const [uploaded, id] = await Promise.all(
       [1, 3].map(async (hid) => (await item(hid).getAttribute('id'))?.slice(-16)),
     );
-    const answer = await page.goto(`${url}/datasets/${id}/preview`);
-    expect(answer?.headers()['content-type']).toContain('text/html');
+    const response = await page.goto(`${url}/datasets/${id}/preview`);
+    expect(response?.headers()['content-type']).toContain('text/html');
     await page.frameLocator('iframe[name="frame"]').getByText('nu1').waitFor();
     await page.goto(`${url}/datasets/${id}/details`);
     await page.getByText('Job Information').waitFor();
     await page.getByText('Command Line', { exact: true }).waitFor();
     await browser.screenshot('10-details');
-    // The client does not get what is kept for programs of version 0.1.0: repeated metrics, and the test tools.
+    // Duplicate metrics and test tools are served only for scripts written for 0.1.0, not to the web client.
     const fromPage = (path: string) => page.evaluate(async (one) => (await fetch(one)).json(), path);
     const metrics = (await fromPage(`/api/datasets/${id}/metrics`)) as { name: string }[];
     expect(metrics.filter(({ name }) => name === 'runtime_seconds')).toHaveLength(1);
@@ -197,7 +199,7 @@ describe('the web client', () => {
     expect(await page.evaluate('document.body.innerText')).not.toContain('[object Object]');
   });
 
-  it('changes name, info and datatype of a dataset by its tab "Edit", and the history shows them', async () => {
+  it('changes the name, info and datatype of a dataset on its "Edit" tab, and the history shows them', async () => {
     const { page } = browser;
     await item(2).locator('.content-title').click();
     await item(2).locator('.edit-btn').click();
@@ -206,7 +208,7 @@ describe('the web client', () => {
     await field('info').fill('copied from the paper');
     await field('annotation').fill('check the third one');
     await browser.screenshot('11-edit');
-    expect(await saved('#dataset-attributes-default-save')).toEqual({
+    expect(await saveEdits('#dataset-attributes-default-save')).toEqual({
       message: 'Attributes updated.',
       status: 'success',
     });
@@ -214,27 +216,27 @@ describe('the web client', () => {
     await item(2).getByText('Genes of the phage').waitFor();
     await item(2).getByText('copied from the paper').waitFor();
     await browser.screenshot('12-edited');
-    // What a person is told of a wish that cannot be had.
+    // An invalid edit shows an error message.
     await field('name').fill(' ');
-    expect(await saved('#dataset-attributes-default-save')).toMatchObject({ status: 'danger' });
+    expect(await saveEdits('#dataset-attributes-default-save')).toMatchObject({ status: 'danger' });
     await page.locator('.dataset-attributes-alert', { hasText: 'name must not be empty' }).waitFor();
 
     await page.locator('.dataset-edit-datatype-tab').click();
     await chooseDatatype('txt');
-    expect(await saved('.tab-pane.active button:has-text("Save")')).toMatchObject({ status: 'success' });
+    expect(await saveEdits('.tab-pane.active button:has-text("Save")')).toMatchObject({ status: 'success' });
     await item(2).locator('.datatype', { hasText: 'txt' }).waitFor();
     await browser.screenshot('13-datatypes');
-    // The client opens the page anew when it hears of the change: at a moment of its own, so we do.
+    // The client reloads this view at an unpredictable time after the change, so reload first to avoid a race.
     await page.goto(page.url());
     await page.locator('.dataset-edit-datatype-tab').click();
-    const detected = await saved('#dataset-attributes-autodetect-datatype');
+    const detected = await saveEdits('#dataset-attributes-autodetect-datatype');
     expect(detected).toEqual({ message: 'The type was detected and changed to tabular.', status: 'success' });
     await item(2).locator('.datatype', { hasText: 'tabular' }).waitFor();
     await browser.screenshot('14-detected');
-    const told = await page.evaluate<object>(
+    const dataset = await page.evaluate<object>(
       `fetch('/api/datasets/' + location.pathname.split('/')[2]).then((answer) => answer.json())`,
     );
-    expect(told).toMatchObject({
+    expect(dataset).toMatchObject({
       name: 'Genes of the phage',
       misc_info: 'copied from the paper',
       annotation: 'check the third one',
@@ -251,21 +253,21 @@ describe('the web client', () => {
     await browser.screenshot('15-signed-out');
     await page.fill('input[name=login]', USER.username);
     await page.fill('input[name=password]', USER.password);
-    const answer = await browser.answerTo(/^\/user\/login$/, 'POST', () => page.click('button[name=login]'));
-    expect(answer.status()).toBe(200);
+    const response = await browser.answerTo(/^\/user\/login$/, 'POST', () => page.click('button[name=login]'));
+    expect(response.status()).toBe(200);
     await signedInAs(USER.username).waitFor();
     await historyName().filter({ hasText: 'Phage lambda' }).waitFor();
     await item(3, 'ok').waitFor();
     await browser.screenshot('16-signed-in-again');
   });
 
-  it('met no error in its pages and no failed response on the whole way', () => {
+  it('had no page errors or failed responses during the scenario', () => {
     expect(browser.unexpected(EXPECTED)).toEqual([]);
   });
 });
 
-/** What the browser saves when the disk icon of an open item is clicked. */
-async function downloaded(opened: Locator): Promise<Buffer> {
+/** Clicks the download button of an expanded history item and returns the file's content. */
+async function downloadItem(opened: Locator): Promise<Buffer> {
   const [download] = await Promise.all([
     browser.page.waitForEvent('download'),
     opened.locator('.download-btn').first().click(),

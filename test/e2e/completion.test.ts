@@ -1,4 +1,4 @@
-/** Completion in the real shells, and the manual pages as groff sets them. */
+/** Tests tab completion in real shells, and renders the manual pages with groff. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ const cwd = join(scratch.path, 'here');
 const env = { PATH: `${scratch.path}/bin:${process.env.PATH}`, HOME: scratch.path, TERM: 'xterm', LC_ALL: 'C.UTF-8' };
 const options = { cwd, env, encoding: 'utf8', timeout: PROCESS_HANG_MS } as const;
 
-/** What is typed before Tab, and what stands there after it. */
+/** Pairs of a command line before and after pressing Tab. */
 const LINES = [
   ['conf', 'config'],
   ['config se', 'config set'],
@@ -37,7 +37,7 @@ const completed = LINES.map(([, after]) => after);
 beforeAll(async () => {
   for (const folder of ['here/folder', 'bin', 'functions']) mkdirSync(join(scratch.path, folder), { recursive: true });
   for (const name of ['wrapper.xml', 'form.txt']) writeFileSync(join(cwd, name), '');
-  // In place of the program stands one that notes its arguments.
+  // Replace `galaxy-node` with a stub that records its arguments.
   writeFileSync(join(scratch.path, 'bin/galaxy-node'), '#!/bin/sh\necho "$*" >> "$HOME/called"\n', { mode: 0o755 });
   for (const [shell, file] of Object.entries({ bash: 'bash', zsh: 'functions/_galaxy-node', fish: 'fish' })) {
     writeFileSync(join(scratch.path, file), (await runProgramToExit('galaxy-node', ['completion', shell])).stdout);
@@ -45,7 +45,7 @@ beforeAll(async () => {
 });
 afterAll(scratch.remove);
 
-/** Types each line with a Tab into a shell on a terminal. */
+/** Types each test line and a Tab into an interactive shell, and returns the completed arguments. */
 function typeInto(shell: string, first: string): string[] {
   writeFileSync(join(scratch.path, 'called'), '');
   const input = [first, ...LINES.map(([typed]) => `galaxy-node ${typed}\t`), 'exit', ''].join('\n');
@@ -58,18 +58,18 @@ itWith('bash', 'script')('bash completes commands, flags, values, files and the 
   expect(typeInto('bash --norc -i', 'source ~/bash')).toEqual(completed);
 });
 
-itWith('zsh', 'script')('so does zsh, from a folder of its functions and when the script is sourced', () => {
+itWith('zsh', 'script')('zsh completes the same, both from fpath and when the script is sourced', () => {
   const init = 'autoload compinit; compinit -u';
   expect(typeInto('zsh -f -i', `fpath=(~/functions $fpath); ${init}`)).toEqual(completed);
   expect(typeInto('zsh -f -i', `${init} -D; source ~/functions/_galaxy-node`)).toEqual(completed);
 });
 
-itWith('fish')('so does fish', () => {
+itWith('fish')('fish completes the same', () => {
   const script = LINES.map(([typed]) => `complete -C 'galaxy-node ${typed}'; echo END`).join('\n');
   const answers = execFileSync('fish', ['--no-config', '-c', `source ~/fish\n${script}`], options).split('END\n');
   const lines = LINES.map(([typed], index) => {
     const last = typed.split(' ').at(-1) ?? '';
-    // Fish also offers what merely contains the letters, and takes what begins with them first.
+    // Fish also lists substring matches but prefers prefix matches, so compare only the prefix matches.
     const offered = (answers[index] ?? '').split('\n').filter((line) => line.startsWith(last));
     const words = offered.map((line) => line.replace(/\/?(\t.*)?$/, ''));
     return words.length === 0 ? typed : typed.slice(0, -last.length) + words.join(' or ');
@@ -77,20 +77,23 @@ itWith('fish')('so does fish', () => {
   expect(lines).toEqual(completed);
 });
 
-itWith('groff')('the manual pages have commands, flags, examples and options, and groff finds no fault', async () => {
-  for (const [program, ...wanted] of [
-    [
-      'galaxy-node',
-      'galaxy-node user create',
-      '--password-stdin',
-      "$ galaxy-node join 'galaxy-invite:…'",
-      'GALAXY_NODE_JOBS_SLOTS',
-    ],
-    ['galaxy-coordinator', 'galaxy-coordinator receipt verify', 'networkName', '/var/lib/galaxy-coordinator'],
-  ] as const) {
-    const { stdout: input } = await runProgramToExit(program, ['manual']);
-    const set = spawnSync('groff', ['-man', '-Tutf8', '-ww', '-P-cbou', '-rLL=200n'], { ...options, input });
-    expect(set.stderr).toBe('');
-    for (const text of wanted) expect(set.stdout).toContain(text);
-  }
-});
+itWith('groff')(
+  'the manual pages have commands, flags, examples and options, and render without groff warnings',
+  async () => {
+    for (const [program, ...wanted] of [
+      [
+        'galaxy-node',
+        'galaxy-node user create',
+        '--password-stdin',
+        "$ galaxy-node join 'galaxy-invite:…'",
+        'GALAXY_NODE_JOBS_SLOTS',
+      ],
+      ['galaxy-coordinator', 'galaxy-coordinator receipt verify', 'networkName', '/var/lib/galaxy-coordinator'],
+    ] as const) {
+      const { stdout: input } = await runProgramToExit(program, ['manual']);
+      const set = spawnSync('groff', ['-man', '-Tutf8', '-ww', '-P-cbou', '-rLL=200n'], { ...options, input });
+      expect(set.stderr).toBe('');
+      for (const text of wanted) expect(set.stdout).toContain(text);
+    }
+  },
+);

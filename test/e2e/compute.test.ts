@@ -1,4 +1,6 @@
-/** What a user and an administrator see of jobs at a real node: rules, places, live logs, a job that fills the disk. */
+/**
+ * Jobs on a real node as users and administrators see them: routing rules, queue positions, live logs and a full disk.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -49,13 +51,13 @@ async function run(tool: keyof typeof TOOLS) {
   return { job: jobs[0]?.id as string, output: outputs[0]?.id as string };
 }
 
-it('a job goes by its rules, shows what it writes while it runs, and the next one is told its place', async () => {
+it('a job follows its routing rules and shows live output, and the next job shows its queue position', async () => {
   const [first, second] = [await run('talk'), await run('talk')];
-  const said = (position: number) =>
+  const readConsole = (position: number) =>
     visitor.api(
       `/api/jobs/${first.job}/console_output?stdout_position=${position}&stdout_length=100&stderr_position=0&stderr_length=100`,
     );
-  await eventually('its first line', async () => (await said(0)).stdout === 'first é\n');
+  await eventually('its first line', async () => (await readConsole(0)).stdout === 'first é\n');
   expect(await visitor.api(`/api/jobs/${second.job}`)).toMatchObject({
     state: 'queued',
     waiting: { position: 1, expected_start_seconds: null, reason: expect.stringContaining('first in the queue') },
@@ -66,21 +68,21 @@ it('a job goes by its rules, shows what it writes while it runs, and the next on
   );
   writeFileSync(at('go'), '');
   expect((await visitor.waitForDataset(second.output)).state).toBe('ok');
-  expect(await said('first é\n'.length)).toEqual({ state: 'ok', stdout: 'second\n', stderr: '' });
+  expect(await readConsole('first é\n'.length)).toEqual({ state: 'ok', stdout: 'second\n', stderr: '' });
   expect((await visitor.fetch(`/api/datasets/${first.output}/display`)).body.toString()).toBe('512 with 2 cores\n');
   expect(await visitor.api(`/api/jobs/${first.job}/metrics`)).toContainEqual(
     expect.objectContaining({ title: 'Environment', value: 'here' }),
   );
   expect((await runProgramToExit('galaxy-node', ['status', '--data', folder])).stdout).toMatch(
-    /Jobs are bounded by: (cgroup v[12]|prlimit)/,
+    /Job resource limits: (cgroup v[12]|prlimit)/,
   );
   expect(await runProgramToExit('galaxy-node', ['job', 'explain', 'f'.repeat(16), '--data', folder])).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('There is no job'),
+    stderr: expect.stringContaining(`Job ${'f'.repeat(16)} was not found`),
   });
 });
 
-it('a job that fills the disk ends, and it alone', async ({ skip }) => {
+it('a job that fills the disk fails without affecting other jobs', async ({ skip }) => {
   skip(!hasSmallDisk && process.env.CI !== 'true');
   expect(hasSmallDisk).toBe(true);
   const [beside, fill] = [await run('beside'), await run('fill')];

@@ -1,4 +1,7 @@
-/** The repository's files are lost, then the coordinator's whole disk and a node with it: the others have everything. */
+/**
+ * Recovery from the surviving nodes after losing the repository's files, and then the coordinator's disk together with
+ * a node.
+ */
 import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -65,33 +68,33 @@ afterAll(async () => {
 const folder = () => network.folderOf('coordinator');
 const status = async () => (await callControl(folder(), 'status', {})) as CoordinatorStatus;
 
-/** Everybody's file, and what little else accounts have. */
-const isWhole = async () => {
+/** Whether the repository has finished rebuilding and is large enough to contain every user's file. */
+const isRepositoryComplete = async () => {
   const { repository, rebuild } = await status();
   return rebuild === null && repository.bytes > users.length * FILE_BYTES;
 };
 
-const pauseCopying = (isPaused: boolean) =>
+const pauseReplication = (isPaused: boolean) =>
   Promise.all(IDS.map((id) => network.node(id).command('config', 'set', 'replication.paused', String(isPaused))));
 
-it('files that are gone from the repository come back, and nodes know meanwhile that they are not there', async () => {
-  expect(await isWhole()).toBe(true);
-  // Otherwise a file could be back before anybody has seen that it was gone.
-  await pauseCopying(true);
+it('files lost from the repository are replicated to it again', async () => {
+  expect(await isRepositoryComplete()).toBe(true);
+  // Pause replication, or the files could be restored before the test sees that they are missing.
+  await pauseReplication(true);
   await network.coordinator?.killGroup();
   rmSync(join(folder(), 'blobs'), { recursive: true });
   await network.startCoordinator();
-  // Small files of the last minutes come back from the store at once.
+  // The repository need not be empty: recent small blobs are restored from the store immediately.
   expect((await status()).repository.bytes).toBeLessThan(FILE_BYTES);
-  await pauseCopying(false);
-  await eventually('the repository is whole', isWhole);
-  await eventually('nodes count on it again', async () => {
+  await pauseReplication(false);
+  await eventually('the repository is complete', isRepositoryComplete);
+  await eventually('no node has data at risk', async () => {
     const atRisk = await Promise.all(IDS.map(async (id) => (await network.node(id).status()).copies.atRisk.objects));
     return atRisk.every((objects) => objects === 0);
   });
 });
 
-describe('a coordinator of which only the key is left, in a network that lost a node as well', () => {
+describe('a coordinator rebuilt from its key alone, in a network that also lost a node', () => {
   beforeAll(async () => {
     const key = join(scratch.path, 'key');
     copyFileSync(join(folder(), 'coordinator.key'), key);
@@ -103,14 +106,14 @@ describe('a coordinator of which only the key is left, in a network that lost a 
     await eventually('the other two serve', async () => (await status()).serving === 2);
   });
 
-  it('gets everybody and everything back from the other nodes', async () => {
-    await eventually('the repository is whole', isWhole);
+  it('recovers all accounts and data from the other nodes', async () => {
+    await eventually('the repository is complete', isRepositoryComplete);
     for (const { name, key, account, dataset, sha256 } of users) {
       const visitor = new SimulatedUser(network.networkUrl);
-      // The account of the dead node gets a home when she asks for one.
+      // The dead node's account gets a new home node on the user's first request.
       await eventually(`${name} is served`, async () => {
-        const answer = await fetch(`${network.networkUrl}/api/users/current?key=${key}`);
-        return ((await answer.json()) as { id?: string }).id === account;
+        const response = await fetch(`${network.networkUrl}/api/users/current?key=${key}`);
+        return ((await response.json()) as { id?: string }).id === account;
       });
       await visitor.open('/');
       await visitor.signIn(`${name}@example.org`, passwordOf(name));
@@ -119,13 +122,13 @@ describe('a coordinator of which only the key is left, in a network that lost a 
     }
   });
 
-  it('knows who was signed in', async () => {
+  it('keeps existing sessions valid', async () => {
     const { visitor, account } = users[0] as User;
     await visitor.open(network.networkUrl);
     expect((await visitor.whoAmI()).id).toBe(account);
   });
 
-  it('admits new nodes, under numbers that nobody has, and lets others leave with a receipt', async () => {
+  it('admits new nodes with unused node numbers, and issues drain receipts', async () => {
     await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
     const joined = await network.join('guest');
     expect(joined.nodeNumber).toBeGreaterThan(IDS.length);

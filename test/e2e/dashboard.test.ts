@@ -1,6 +1,7 @@
 /**
- * The operator's page in Chromium. First with a coordinator and three nodes as processes. Then with many simulated nodes and a
- * double of the reports, on a listener of its own behind nginx. A violation of the page's policy is a console error, and fails.
+ * The operator dashboard in Chromium: first with a real coordinator and three nodes, then with many simulated nodes and
+ * fake reports on a separate listener behind nginx. A Content Security Policy violation fails the test as a console
+ * error.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -45,7 +46,7 @@ describe('the operator of a real network', () => {
   const network = new DemoNetwork({
     ...{ folder: scratch.path, logLevel: 'debug', port: 0, publicUrls: false },
     nodeArguments: set(CHEAP_PASSWORDS, 'replication.graceMinutes=0'),
-    // The long silence gives a busy machine time to notice the fault.
+    // A high `liveness.silentMs` gives a busy machine time to detect the injected fault.
     coordinatorArguments: set(
       'dashboard.gameDay=true',
       'liveness.silentMs=60000',
@@ -59,11 +60,11 @@ describe('the operator of a real network', () => {
   const { uppsala, freiburg, melbourne } = DEMO_INSTITUTIONS;
   let link = '';
 
-  async function beginGame(name: string, fault: 'Cut it off' | 'Kill it'): Promise<void> {
+  async function beginGame(name: string, fault: 'Disconnect the node' | 'Kill the node'): Promise<void> {
     await page.getByLabel('Node').selectOption({ label: name });
     await page.getByLabel('Fault').selectOption({ label: fault });
-    // The cut outlasts the time that is promised for moving a user, or a slow move would count as not tested.
-    if (fault === 'Cut it off') await page.getByLabel('Seconds').fill('12');
+    // The disconnection must outlast the guaranteed failover time, or a slow failover would be graded as not tested.
+    if (fault === 'Disconnect the node') await page.getByLabel('Seconds').fill('12');
     await press('Begin');
     await press(fault);
   }
@@ -87,7 +88,7 @@ describe('the operator of a real network', () => {
     scratch.remove();
   });
 
-  it('learns the command at /peers, signs in by the link of the command, and sees nodes and ways', async () => {
+  it('finds the command at /peers, signs in with its link, and sees nodes and traffic flows', async () => {
     await page.goto(`${network.networkUrl}/peers`);
     await shows('galaxy-coordinator dashboard');
     await page.goto(`${network.networkUrl}/operator/`);
@@ -102,7 +103,7 @@ describe('the operator of a real network', () => {
     await shows(`About 1 visitor from around 57.5° N, 17.5° E went to ${uppsala.name}`);
   });
 
-  it('is not acted for by another page of the same origin', async () => {
+  it('cannot be impersonated by another page of the same origin', async () => {
     const other = await browser.context.newPage();
     await other.goto(`${network.networkUrl}/api/network/status`);
     const tried = await other.evaluate(`(async () => [
@@ -119,21 +120,21 @@ describe('the operator of a real network', () => {
     await Promise.all([opened.close(), other.close()]);
   });
 
-  it('has routing explained', async () => {
+  it('gets an explanation of routing decisions', async () => {
     await goTo(page, 'Routing');
     await page.getByLabel('IP address').fill('nowhere');
     await press('Explain');
-    await shows('"nowhere" is neither an IP address nor a place');
+    await shows('"nowhere" is neither an IP address nor a LAT,LON pair');
     await page.getByLabel('IP address').fill('-33.9,151.2');
     await press('Explain');
     await shows(`The visitor goes to ${melbourne.name}`);
     await page.getByLabel('IP address').fill(STOCKHOLM_CLIENT_NETWORK.address);
     await press('Explain');
-    await shows(`the table has ${STOCKHOLM_CLIENT_NETWORK.network}`);
+    await shows(`the locations table has ${STOCKHOLM_CLIENT_NETWORK.network}`);
     expect(await faultsOfView(browser, 'routing')).toEqual([]);
   });
 
-  it('invites and withdraws, and text stays text', async () => {
+  it('creates and withdraws an invitation, whose name is HTML-escaped', async () => {
     await goTo(page, 'Invitations');
     await page.getByLabel('Institution').fill(MARKUP);
     await page.keyboard.press('Enter');
@@ -147,16 +148,16 @@ describe('the operator of a real network', () => {
     expect(await page.locator('main img').count()).toBe(0);
   });
 
-  it('cuts a node off and sees every promise kept; a node that has not allowed it refuses', async () => {
+  it('disconnects a node and sees every guarantee met; a node that has not opted in refuses', async () => {
     await eventually('her data is safe', async () => {
       const { accepted, atRisk, logEntriesAtRisk } = (await network.node('uppsala').status()).copies;
       return accepted.objects > 0 && atRisk.objects + logEntriesAtRisk === 0;
     });
     await goTo(page, 'Game day');
-    await beginGame(melbourne.name, 'Kill it');
+    await beginGame(melbourne.name, 'Kill the node');
     await shows(`${melbourne.name} does not take part in game days`);
     await page.keyboard.press('Escape');
-    await beginGame(uppsala.name, 'Cut it off');
+    await beginGame(uppsala.name, 'Disconnect the node');
     await shows('This game day is over');
     expect(await grades(), String(await page.locator('.grades').textContent())).toEqual(Array(5).fill('Kept'));
     expect(await faultsOfView(browser, 'game-day')).toEqual([]);
@@ -165,9 +166,9 @@ describe('the operator of a real network', () => {
   it('reads on the timeline what happened and why', async () => {
     await goTo(page, 'Overview');
     await row(uppsala.name).getByRole('link').press('Enter');
-    await page.locator('.events li', { hasText: 'is taken for dead' }).getByText('Its connection closed').waitFor();
+    await page.locator('.events li', { hasText: 'is considered dead' }).getByText('Its connection closed').waitFor();
     await shows(`1 account moved from ${uppsala.name} to`);
-    await shows(`${uppsala.name} answers again`);
+    await shows(`${uppsala.name} is responding again`);
   });
 
   it('downloads and verifies the receipt of a drained node', async () => {
@@ -186,20 +187,20 @@ describe('the operator of a real network', () => {
 
   it('kills a node, and revokes it after typing its name', async () => {
     await goTo(page, 'Game day');
-    await beginGame(freiburg.name, 'Kill it');
+    await beginGame(freiburg.name, 'Kill the node');
     expect((await network.node('freiburg').program.exited).signal).toBe('SIGKILL');
     await shows('The node is down. Start it again.');
     await press('Stop watching');
     await goTo(page, 'Overview');
-    await shows('1 node does not answer');
+    await shows('1 node is not responding');
     await row(freiburg.name).getByRole('link').click();
     await press('Revoke…');
     await page.getByLabel('Reason').fill(MARKUP);
     await page.getByLabel("Type the node's name").fill('another');
-    await press('Revoke for ever');
+    await press('Revoke permanently');
     await shows('is not the name of this node');
     await page.getByLabel("Type the node's name").fill(freiburg.name);
-    await press('Revoke for ever');
+    await press('Revoke permanently');
     await page.locator('.events li', { hasText: 'was revoked' }).getByText(MARKUP).waitFor();
   });
 
@@ -209,7 +210,7 @@ describe('the operator of a real network', () => {
     await shows('The standby at Basel: directory up to date, repository up to date.');
     expect(await faultsOfView(browser, 'standby')).toEqual([]);
     await standby.stop();
-    await shows('The standby does not answer.');
+    await shows('The standby is not responding.');
   });
 
   it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {
@@ -227,19 +228,19 @@ describe('the operator of a real network', () => {
     await press('Sign out');
     await shows('Sign in as the operator');
     await page.goto(link);
-    await shows('This sign-in link was used already');
+    await shows('This sign-in link has already been used');
     expect(errors.join('\n')).not.toContain(link.split('=')[1]);
   });
 
-  it('met no other fault, and asked nobody else', () => {
+  it('saw no unexpected errors and no requests to other origins', () => {
     expect(origins()).toEqual([network.networkUrl]);
     const refused =
       /response: (400 POST \S+(routing|verify|revoke)|401 \w+ \S+(session|invitations|feed)|409 POST \S+game-day)$/;
     expect(
       browser.unexpected([
-        { matches: refused, because: 'the tests asked for these refusals' },
+        { matches: refused, because: 'the tests provoke these errors' },
         { matches: /failed request: net::ERR_\w+ GET \S+\/operator\/api\//, because: 'the coordinator was stopped' },
-        { matches: /favicon\.ico/, because: 'the pages beside it have none' },
+        { matches: /favicon\.ico/, because: 'pages outside the dashboard have no icon' },
       ]),
     ).toEqual([]);
   });
@@ -293,7 +294,7 @@ const REPORTS: Reports = {
   },
 };
 
-describe('the operator of a large network, on a listener of its own behind nginx', () => {
+describe('the operator of a large network, on a separate listener behind nginx', () => {
   itWith('chromium', 'nginx')('sees changes live, searches, sorts, follows a drain and reads reports', async () => {
     browser.problems.length = 0;
     const network = await SimulatedNetwork.start({ options: { 'dashboard.listen': '127.0.0.1:0' }, reports: REPORTS });
@@ -313,7 +314,7 @@ describe('the operator of a large network, on a listener of its own behind nginx
     network.lose(portland);
     network.digest(capeTown, { state: 'draining', atRiskBytes: 9e9 });
     await row('Portland').getByText('Dead').waitFor();
-    await shows('is taken for dead');
+    await shows('is considered dead');
     expect(await page.title()).toBe('(1) Overview · galaxy-test');
     expect(await faultsOfView(browser, 'overview')).toEqual([]);
     const labels = await page.locator('.marker .label').allTextContents();
@@ -334,7 +335,7 @@ describe('the operator of a large network, on a listener of its own behind nginx
     await page.locator('.marker', { hasText: 'Cape Town: Draining' }).click();
     await shows('9.0 GB left');
     network.digest(capeTown, { state: 'draining', atRiskBytes: 8e9 });
-    await shows(/About \d+ (s|min) are left/);
+    await shows(/About \d+ (s|min) remaining/);
     expect(await faultsOfView(browser, 'node')).toEqual([]);
 
     await goTo(page, 'Reports');
@@ -353,17 +354,20 @@ describe('the operator of a large network, on a listener of its own behind nginx
     );
     expect(await faultsOfView(browser, 'one-day')).toEqual([]);
     await goTo(page, 'Game day');
-    await shows('Game days are switched off');
+    await shows('Game days are disabled');
 
     const tab = await browser.context.newPage();
     await tab.goto(`${proxy}/operator/`);
-    await tab.getByText('1 node does not answer').waitFor();
+    await tab.getByText('1 node is not responding').waitFor();
     expect(origins()).toEqual([proxy]);
     expect(browser.unexpected()).toEqual([]);
   });
 });
 
-/** With nothing but `proxy_pass`, so it buffers unless the coordinator tells it not to. */
+/**
+ * Starts nginx as a reverse proxy and returns its URL. Only `proxy_pass` is set, so nginx buffers responses unless the
+ * coordinator disables buffering.
+ */
 async function startNginx(upstream: string): Promise<string> {
   const scratch = scratchFolder('galaxy-nginx-');
   const probe = createServer().listen(0, '127.0.0.1');

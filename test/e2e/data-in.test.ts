@@ -1,4 +1,4 @@
-/** Data that is not on the user's machine, in the genuine client: from a folder of the server, and from another site. */
+/** Importing data in Galaxy's client from a folder on the server and from an external data source. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -16,15 +16,20 @@ let site: Server;
 let url: string;
 let browser: TestBrowser;
 
-/** As UCSC's table browser: a page with a form back to Galaxy, and the data for who asks with the same words. */
-function answer(request: string, form: URLSearchParams): { type: string; body: string } {
+/**
+ * Imitates the UCSC Table Browser: returns a form that posts back to Galaxy, or the data when Galaxy sends that form's
+ * values.
+ */
+function respondAsDataSource(request: string, form: URLSearchParams): { type: string; body: string } {
   const { searchParams: asked } = new URL(request, `http://${SITE}`);
   const back = asked.get('GALAXY_URL')?.replaceAll('&', '&amp;');
   if (back === undefined) {
     return { type: 'text/plain', body: form.get('session') === '7' ? 'chr1\t10\t20\tgene\n' : 'unknown' };
   }
-  const said = { URL: `${address()}/query`, session: '7', db: 'hg38', org: 'Human', what: 'genes' };
-  const fields = Object.entries(said).map(([name, value]) => `<input type="hidden" name="${name}" value="${value}">`);
+  const formValues = { URL: `${address()}/query`, session: '7', db: 'hg38', org: 'Human', what: 'genes' };
+  const fields = Object.entries(formValues).map(
+    ([name, value]) => `<input type="hidden" name="${name}" value="${value}">`,
+  );
   const body = `<form method="post" action="${back}">${fields.join('')}<button>Send query to Galaxy</button></form>`;
   return { type: 'text/html', body: `<!DOCTYPE html><link rel="icon" href="data:,">${body}` };
 }
@@ -38,7 +43,7 @@ beforeAll(async () => {
       text += part;
     });
     request.on('end', () => {
-      const { type, body } = answer(request.url ?? '/', new URLSearchParams(text));
+      const { type, body } = respondAsDataSource(request.url ?? '/', new URLSearchParams(text));
       response.writeHead(200, { 'content-type': type }).end(body);
     });
   });
@@ -78,7 +83,7 @@ afterAll(async () => {
 });
 
 describe('the web client', () => {
-  it('takes a file out of a folder of the server, and data that was chosen at another site', async () => {
+  it('imports a file from a server folder, and data selected at an external site', async () => {
     const { page } = browser;
     const done = (hid: number) => page.locator(`.content-item[data-hid="${hid}"][data-state="ok"]`);
     await browser.signIn(url, 'ada', passwordOf('ada'));

@@ -1,4 +1,7 @@
-/** The coordinator dies, and then her home: real processes, a script with a key, and a page of the genuine client. */
+/**
+ * Fallback routing when the coordinator and then the user's home node crash, with real processes, an API client and a
+ * browser.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
@@ -19,15 +22,15 @@ let ada: SimulatedUser;
 let history = '';
 let key = '';
 
-/** The node that answers a script which asks at this address, and the states of her datasets. */
-async function askAt(url: string): Promise<{ node: string | undefined; states: string[] }> {
-  const answer = await fetch(`${url}/api/histories/${history}/contents`, { headers: { 'x-api-key': key } });
-  const items = answer.ok ? ((await answer.json()) as { state: string }[]) : [];
-  return { node: answer.headers.get('x-galaxy-node')?.replace(/ \(.*/, ''), states: items.map(({ state }) => state) };
+/** Lists the user's history through `url`, and returns the name of the responding node and the dataset states. */
+async function listHistoryAt(url: string): Promise<{ node: string | undefined; states: string[] }> {
+  const response = await fetch(`${url}/api/histories/${history}/contents`, { headers: { 'x-api-key': key } });
+  const items = response.ok ? ((await response.json()) as { state: string }[]) : [];
+  return { node: response.headers.get('x-galaxy-node')?.replace(/ \(.*/, ''), states: items.map(({ state }) => state) };
 }
 
 function untilOk(url: string, count: number): Promise<unknown> {
-  const isOk = async () => (await askAt(url)).states.filter((state) => state === 'ok').length === count;
+  const isOk = async () => (await listHistoryAt(url)).states.filter((state) => state === 'ok').length === count;
   return eventually(`${count} datasets are ok`, isOk);
 }
 
@@ -57,9 +60,9 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('any node passes keys, sign-ins and large bodies on to her home, which checks them', async () => {
+it('any node forwards API keys, sign-ins and large bodies to the home node, which checks them', async () => {
   await untilOk(urlOf('freiburg'), 1);
-  expect((await askAt(urlOf('freiburg'))).node).toBe(DEMO_INSTITUTIONS.uppsala.name);
+  expect((await listHistoryAt(urlOf('freiburg'))).node).toBe(DEMO_INSTITUTIONS.uppsala.name);
   const wrong = await fetch(`${urlOf('freiburg')}/api/histories?key=${key.slice(0, 16)}${'0'.repeat(32)}`);
   expect(wrong.status).toBe(401);
   const authorization = `Basic ${btoa(`ada:${passwordOf('ada')}`)}`;
@@ -78,40 +81,47 @@ it('any node passes keys, sign-ins and large bodies on to her home, which checks
   });
 });
 
-withBrowser('her home dies too: the open page shows the way to another node, which says who stands in', async () => {
-  browser = await TestBrowser.open('detour');
-  const { page } = browser;
-  await page.goto(`${urlOf('uppsala')}/login/start`);
-  await signIn(browser);
-  await network.node('uppsala').program.killGroup();
-  const link = page.locator('#galaxy-follow a');
-  await link.waitFor();
-  await browser.screenshot('1-both-gone');
-  await link.click();
-  await signIn(browser);
-  await page.locator('#galaxy-follow', { hasText: `stands in for ${DEMO_INSTITUTIONS.uppsala.name}` }).waitFor();
-  await browser.screenshot('2-at-a-stand-in');
-  await page.close();
-});
+withBrowser(
+  'when the home node crashes too, the open page links to another node, which names the temporary home',
+  async () => {
+    browser = await TestBrowser.open('detour');
+    const { page } = browser;
+    await page.goto(`${urlOf('uppsala')}/login/start`);
+    await signIn(browser);
+    await network.node('uppsala').program.killGroup();
+    const link = page.locator('#galaxy-follow a');
+    await link.waitFor();
+    await browser.screenshot('1-both-gone');
+    await link.click();
+    await signIn(browser);
+    await page
+      .locator('#galaxy-follow', {
+        hasText: new RegExp(`${DEMO_INSTITUTIONS.uppsala.name} is not responding, so .+ is serving you temporarily`),
+      })
+      .waitFor();
+    await browser.screenshot('2-at-a-stand-in');
+    await page.close();
+  },
+);
 
-it('one node stands in, whichever she asks, and runs a tool on her earlier data', async () => {
+it("all nodes use the same temporary home, which runs a tool on the user's earlier data", async () => {
   await network.node('uppsala').program.killGroup();
   const [first] = await ada.contents(history);
   await ada.runTool(history, 'cat1', { input1: { src: 'hda', id: first?.id } });
   await untilOk(urlOf('freiburg'), 3);
-  expect(await askAt(urlOf('melbourne'))).toEqual(await askAt(urlOf('freiburg')));
+  expect(await listHistoryAt(urlOf('melbourne'))).toEqual(await listHistoryAt(urlOf('freiburg')));
   ada = new SimulatedUser(urlOf('melbourne'));
   await ada.signIn('ada', passwordOf('ada'));
 });
 
-it('her home returns, then the coordinator: everything is there, and she is still signed in', async () => {
+it('data and session are intact after the home node and then the coordinator return', async () => {
   await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
   await eventually(
-    'her home serves her',
-    async () => (await askAt(urlOf('melbourne'))).node === DEMO_INSTITUTIONS.uppsala.name,
+    'the home node serves the user',
+    async () => (await listHistoryAt(urlOf('melbourne'))).node === DEMO_INSTITUTIONS.uppsala.name,
   );
-  const [first, , made] = await ada.contents(history);
-  expect(await ada.download(made?.id ?? '')).toEqual(await ada.download(first?.id ?? ''));
+  const [first, , output] = await ada.contents(history);
+  expect(await ada.download(output?.id ?? '')).toEqual(await ada.download(first?.id ?? ''));
   await network.startCoordinator();
   await untilOk(network.networkUrl, 3);
 });

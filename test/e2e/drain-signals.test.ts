@@ -1,4 +1,4 @@
-/** A drain that is stopped, killed and begun again at the worst moment: nothing is lost, and it ends all the same. */
+/** A drain that is stopped, killed and restarted while it replicates data still completes and loses nothing. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,10 +13,10 @@ const FILES = 8;
 const FILE_BYTES = 2 ** 20;
 const LEAVER = { name: 'Leaver', at: '59,17', address: '127.0.1.41' };
 const HEIR = { name: 'Heir', at: '48,7', address: '127.0.1.42' };
-/** Room for some of the files: a drain stands still in the middle of its data until this is taken away. */
-const LITTLE_ROOM = ['--set', `storage.capacityBytes=${3 * FILE_BYTES}`];
+/** Capacity for only some of the files, so that the drain stalls in its data step until the limit is lifted. */
+const LOW_CAPACITY = ['--set', `storage.capacityBytes=${3 * FILE_BYTES}`];
 
-const ROOM = ['--set', 'storage.capacityBytes=null'];
+const UNLIMITED_CAPACITY = ['--set', 'storage.capacityBytes=null'];
 
 const scratch = scratchFolder('galaxy-drain-signals-');
 const network = new DemoNetwork({
@@ -37,15 +37,15 @@ interface Outcome {
 
 const report = async () => (await callControl(network.folderOf('leaver'), 'status', {})) as DrainReport;
 
-/** Begins a drain as `galaxy-node drain` does, and tells when it is in the middle of the data. */
+/** Starts a drain as `galaxy-node drain` does. `midway` resolves once some but not all files are replicated. */
 function beginDrain(node: RunningNode): { midway: Promise<void>; outcome: Promise<Outcome> } {
-  let tell: () => void = () => {};
+  let signalMidway: () => void = () => {};
   const midway = new Promise<void>((resolve) => {
-    tell = resolve;
+    signalMidway = resolve;
   });
   const outcome = callControl(node.folder, 'drain', {}, (progress) => {
     const left = Number(progress.objectsLeft ?? 0);
-    if (String(progress.step).startsWith('data') && left > 0 && left < FILES) tell();
+    if (String(progress.step).startsWith('data') && left > 0 && left < FILES) signalMidway();
   }) as Promise<unknown> as Promise<Outcome>;
   outcome.catch(() => {});
   return { midway, outcome };
@@ -53,10 +53,10 @@ function beginDrain(node: RunningNode): { midway: Promise<void>; outcome: Promis
 
 const startLeaver = () => network.startNode('leaver', LEAVER);
 
-/** Started again, a drain goes on by itself; it is in the middle of the data once more. */
+/** Restarts the draining node and waits until its drain has resumed in the data step. */
 async function startMidway(): Promise<RunningNode> {
   const node = await startLeaver();
-  await eventually('the drain goes on', async () => {
+  await eventually('the drain resumes', async () => {
     const { drain } = await report();
     return drain?.state === 'draining' && drain.step === 'data' && (drain.left?.objects ?? 0) > 0;
   });
@@ -67,7 +67,7 @@ beforeAll(async () => {
   await network.startCoordinator();
   for (const [id, place, more] of [
     ['leaver', LEAVER, []],
-    ['heir', HEIR, LITTLE_ROOM],
+    ['heir', HEIR, LOW_CAPACITY],
   ] as const) {
     await network.startNode(id, place, [...more]);
     await network.join(id);
@@ -87,27 +87,27 @@ afterAll(async () => {
   scratch.remove();
 });
 
-describe('a drain in the middle of its data', () => {
-  it('goes on at SIGTERM, and ends at SIGINT with a failure that says what to do; who waits is told', async () => {
+describe('a drain that is replicating data', () => {
+  it('continues on SIGTERM; on SIGINT it fails with a hint and notifies the waiting command', async () => {
     const node = network.node('leaver');
     const { midway, outcome } = beginDrain(node);
     await midway;
     node.program.child.kill('SIGTERM');
-    // SIGTERM means: drain. It is under way already, and the node is still there to say so.
+    // SIGTERM requests a drain. One is already in progress, so the node keeps running.
     expect((await report()).drain?.state).toBe('draining');
     const { code } = await node.program.stop('SIGINT');
     expect(code).toBe(1);
     expect(await outcome).toEqual({
       safe: false,
-      text: ['The node was stopped. The drain goes on at its next start.'],
+      text: ['The node was stopped. The drain resumes at the next start.'],
     });
-    const said = node.program.errors.join('\n');
-    expect(said).toContain('The node was stopped before its drain had ended: there is no receipt');
-    expect(said).toContain('Starting the node again goes on with the drain.');
+    const stderr = node.program.errors.join('\n');
+    expect(stderr).toContain('The node was stopped before its drain finished. There is no receipt');
+    expect(stderr).toContain('Start the node again to resume the drain.');
     expect(existsSync(join(node.folder, 'receipt.txt'))).toBe(false);
   });
 
-  it('ends in the same way at SIGINT alone, at `stop`, and at a second SIGTERM with code 130', async () => {
+  it('exits with code 1 on SIGINT or `stop`, and with code 130 on a second SIGTERM', async () => {
     const interrupted = await startMidway();
     expect((await interrupted.program.stop('SIGINT')).code).toBe(1);
     const stopped = await startMidway();
@@ -120,16 +120,16 @@ describe('a drain in the middle of its data', () => {
     expect((await twice.program.stop('SIGTERM')).code).toBe(130);
   });
 
-  it('is killed, goes on at the next start, and completes: nothing is lost, and the receipt verifies', async () => {
+  it('resumes after SIGKILL and completes with no data loss and a valid receipt', async () => {
     const killed = await startMidway();
     await killed.program.killGroup();
     const node = await startMidway();
-    // Whoever asks for it again joins in.
+    // A second `drain` command attaches to the drain in progress.
     const { outcome } = beginDrain(node);
     await network.node('heir').program.stop();
-    await network.startNode('heir', HEIR, ROOM);
+    await network.startNode('heir', HEIR, UNLIMITED_CAPACITY);
     const { safe, text } = await outcome;
-    expect([safe, text[0]]).toEqual([true, 'Everything is handed over and verified.']);
+    expect([safe, text[0]]).toEqual([true, 'All data has been handed over and verified.']);
     expect((await node.program.exited).code).toBe(0);
     const file = join(node.folder, 'receipt.txt');
     const verified = await runProgramToExit('galaxy-coordinator', [...['receipt', 'verify', file]]);

@@ -1,4 +1,7 @@
-/** The network's name points at the coordinator and two entrances in turn: real processes, BioBlend, curl and Chromium. */
+/**
+ * The network's host name is served round-robin by the coordinator and two entrances. Uses real processes, BioBlend,
+ * curl and Chromium.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -121,7 +124,7 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machine', async () => {
+it('accepts sign-ups, sign-ins, sharing links and anonymous requests at each machine', async () => {
   const shared = await ada.api<{ username_and_slug: string }>(`/api/histories/${history}/enable_link_access`, {
     method: 'PUT',
   });
@@ -144,26 +147,29 @@ it('takes sign-ups, sign-ins, sharing links and anonymous requests at each machi
 
 itWith('python3')('lets BioBlend upload and download directly at the home', () => atEachMachine(transferWithBioBlend));
 
-itWith('python3')('lets BioBlend finish a direct upload whose account leaves a node that is no entrance', async () => {
-  const bea = new SimulatedUser(urlOf('freiburg'));
-  await bea.signUp('bea@example.org', 'bea', passwordOf('bea'));
-  const { id } = await bea.currentHistory();
-  const herKey = await bea.api<string>(`/api/users/${(await bea.whoAmI()).id}/api_key`, { method: 'POST' });
-  const statusAtUppsala = async () =>
-    (await fetch(`${urlOf('uppsala')}/api/histories`, { headers: { 'x-api-key': herKey } })).status;
-  await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.uppsala.name);
-  await eventually('she has arrived', async () => (await statusAtUppsala()) === 200);
-  const script = run('/usr/bin/python3', ['-c', BIOBLEND_WITH_PAUSE, name.url, herKey, id, file]);
-  try {
-    const location = await Promise.race([once(script.child.stdout as Readable, 'data'), script]);
-    expect(String(location)).toContain(urlOf('uppsala'));
-    await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.freiburg.name);
-    await eventually('she has left', async () => (await statusAtUppsala()) === 410);
-  } finally {
-    script.child.stdin?.end();
-  }
-  await script;
-});
+itWith('python3')(
+  'lets BioBlend finish a direct upload after the account leaves a node that is not an entrance',
+  async () => {
+    const bea = new SimulatedUser(urlOf('freiburg'));
+    await bea.signUp('bea@example.org', 'bea', passwordOf('bea'));
+    const { id } = await bea.currentHistory();
+    const beaKey = await bea.api<string>(`/api/users/${(await bea.whoAmI()).id}/api_key`, { method: 'POST' });
+    const statusAtUppsala = async () =>
+      (await fetch(`${urlOf('uppsala')}/api/histories`, { headers: { 'x-api-key': beaKey } })).status;
+    await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.uppsala.name);
+    await eventually('the account has arrived', async () => (await statusAtUppsala()) === 200);
+    const script = run('/usr/bin/python3', ['-c', BIOBLEND_WITH_PAUSE, name.url, beaKey, id, file]);
+    try {
+      const location = await Promise.race([once(script.child.stdout as Readable, 'data'), script]);
+      expect(String(location)).toContain(urlOf('uppsala'));
+      await operator('rehome', 'bea', '--to', DEMO_INSTITUTIONS.freiburg.name);
+      await eventually('the account has left', async () => (await statusAtUppsala()) === 410);
+    } finally {
+      script.child.stdin?.end();
+    }
+    await script;
+  },
+);
 
 itWith('curl')('redirects curl only on request, and never with a key in the URL', () =>
   atEachMachine(async () => {
@@ -181,7 +187,7 @@ itWith('curl')('redirects curl only on request, and never with a key in the URL'
   }),
 );
 
-it('takes the chunks of one resumable upload at different machines', async () => {
+it('accepts the chunks of one resumable upload at different machines', async () => {
   const headers = { 'x-api-key': key, 'tus-resumable': '1.0.0' };
   const created = await fetch(`${name.url}/api/upload/resumable_upload`, {
     method: 'POST',
@@ -211,7 +217,7 @@ it("serves no interactive tool under the network's name or an entrance's own", a
 });
 
 itWith('chromium')(
-  "leads a browser home, also to a node without a URL, and streams the operator's events",
+  'routes a browser to its home node, even one without a URL, and streams dashboard events',
   async () => {
     browser = await TestBrowser.open('entrances');
     const { page } = browser;
@@ -231,27 +237,33 @@ itWith('chromium')(
   },
 );
 
-it('says where to go once its approval is withdrawn', async () => {
+it("responds with 410 and the home node's URL once an entrance's approval is withdrawn", async () => {
   await operator('entrance', 'withdraw', DEMO_INSTITUTIONS.freiburg.name);
   expect(await operator('entrance', 'list')).toMatchObject({ entrances: [{ name: DEMO_INSTITUTIONS.melbourne.name }] });
-  const ask = () => fetch(`${urlOf('freiburg')}/api/histories`, { headers: { 'x-api-key': key } });
-  await eventually('Freiburg has heard of it', async () => (await ask()).status === 410);
-  expect(await (await ask()).json()).toMatchObject({
+  const listHistories = () => fetch(`${urlOf('freiburg')}/api/histories`, { headers: { 'x-api-key': key } });
+  await eventually('Freiburg stops proxying', async () => (await listHistories()).status === 410);
+  expect(await (await listHistories()).json()).toMatchObject({
     moved: { url: `${name.url}/network/go`, home: urlOf('uppsala') },
   });
   await operator('entrance', 'approve', DEMO_INSTITUTIONS.freiburg.name);
-  await eventually('Freiburg proxies again', async () => (await ask()).ok);
+  await eventually('Freiburg proxies again', async () => (await listHistories()).ok);
 });
 
-itWith('chromium', 'python3')('goes on without the coordinator, and keeps a sign-in of that time', async () => {
-  await network.coordinator?.killGroup();
-  name.machines.shift();
-  await transferWithBioBlend();
-  await signIn(browser as TestBrowser);
-  await browser?.screenshot('3-without-the-coordinator');
-  const visitor = new SimulatedUser(name.url);
-  await visitor.signIn('ada', passwordOf('ada'));
-  name.machines.push((await network.startCoordinator(['--set', `publicUrl=${name.url}`])).url);
-  await eventually('her home is back', async () => (await network.node('uppsala').status()).network?.registered);
-  await atEachMachine(async () => expect(await visitor.whoAmI()).toMatchObject({ username: 'ada' }));
-});
+itWith('chromium', 'python3')(
+  'works while the coordinator is down, and sessions from the outage stay valid',
+  async () => {
+    await network.coordinator?.killGroup();
+    name.machines.shift();
+    await transferWithBioBlend();
+    await signIn(browser as TestBrowser);
+    await browser?.screenshot('3-without-the-coordinator');
+    const visitor = new SimulatedUser(name.url);
+    await visitor.signIn('ada', passwordOf('ada'));
+    name.machines.push((await network.startCoordinator(['--set', `publicUrl=${name.url}`])).url);
+    await eventually(
+      'the home node is registered',
+      async () => (await network.node('uppsala').status()).network?.registered,
+    );
+    await atEachMachine(async () => expect(await visitor.whoAmI()).toMatchObject({ username: 'ada' }));
+  },
+);

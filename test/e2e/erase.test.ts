@@ -26,11 +26,11 @@ afterAll(async () => {
   scratch.remove();
 });
 
-describe('at a stand-alone node', () => {
+describe('on a standalone node', () => {
   const network = networkIn('alone');
   const folder = network.folderOf('uppsala');
 
-  it('erases a user who was deleted before, with what she did before signing in', async () => {
+  it('erases an already deleted user, including data created anonymously before sign-in', async () => {
     const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
     const vera = await newUser(node.ready.url, MARKS.user);
     const anonymous = new SimulatedUser(node.ready.url);
@@ -53,7 +53,7 @@ describe('at a stand-alone node', () => {
     expect(await tracesIn(folder, TEXTS)).toEqual([]);
   });
 
-  it('lets her sign up again, with an empty account', async () => {
+  it('lets the erased user sign up again, with an empty account', async () => {
     const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
     const { visitor, history } = await newUser(node.ready.url, MARKS.user);
     expect(await visitor.contents(history)).toEqual([]);
@@ -61,7 +61,7 @@ describe('at a stand-alone node', () => {
   });
 });
 
-describe('in a network of four nodes, one of which is off', () => {
+describe('in a network of four nodes, one of which is offline', () => {
   const network = networkIn('network');
   const places = {
     ...DEMO_INSTITUTIONS,
@@ -96,7 +96,7 @@ describe('in a network of four nodes, one of which is off', () => {
 
   beforeAll(async () => {
     await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, places[id]))]);
-    // She signs up before her node joins, so her id does not tell her institution.
+    // The user signs up before the node joins, so the account id does not identify the institution.
     vera = await newUser(network.node('uppsala').ready.url, MARKS.user);
     for (const id of ids) await network.join(id);
     heir = await newUser(network.node('uppsala').ready.url, 'heir');
@@ -107,7 +107,7 @@ describe('in a network of four nodes, one of which is off', () => {
     await vera.send('PUT', `/api/histories/${vera.history}/publish`);
     await makeAdmin(uppsala, ADDRESS);
     await untilSafe();
-    // Only the node that will be off knows of this import.
+    // Pause replication, so that only the node that will go offline knows of the following import.
     await network.node('melbourne').command('config', 'set', 'replication.paused', 'true');
     const copy = await colleague.send('POST', '/api/histories', { history_id: vera.history });
     imported = String((await colleague.visitor.contents(copy.id))[0]?.id);
@@ -133,21 +133,21 @@ describe('in a network of four nodes, one of which is off', () => {
       '--data',
       network.folderOf('coordinator'),
     ]);
-    await eventually('she is at home in Freiburg', () =>
+    await eventually('the account has moved to Freiburg', () =>
       callControl(network.folderOf('freiburg'), 'user-show', { login: ADDRESS }),
     );
     await network.node('melbourne').program.killGroup();
   });
 
   it('refuses another institution, libraries without a new owner, and a missing confirmation', async () => {
-    const atHerHome = erase(network.folderOf('freiburg'), { login: ADDRESS, yes: true });
-    await expect(atHerHome).rejects.toMatchObject({ code: 'erasure/other-institution' });
+    const atHomeNode = erase(network.folderOf('freiburg'), { login: ADDRESS, yes: true });
+    await expect(atHomeNode).rejects.toMatchObject({ code: 'erasure/other-institution' });
     await expect(erase(uppsala, { login: ADDRESS, yes: true })).rejects.toMatchObject({ code: 'erase/has-libraries' });
     const unconfirmed = erase(uppsala, { login: ADDRESS, librariesTo: 'heir' });
     await expect(unconfirmed).rejects.toMatchObject({ code: 'erase/not-confirmed' });
   });
 
-  it('erases her records at once, and lists the node that is off and the backups', async () => {
+  it('erases the records immediately, and lists the offline node and the backups', async () => {
     const args = ['user', 'erase', ADDRESS, '--yes', '--libraries-to', 'heir', '--data', uppsala];
     const { stdout } = await runProgramToExit('galaxy-node', args);
     expect(stdout).toMatch(/Melbourne +not erased/);
@@ -157,7 +157,7 @@ describe('in a network of four nodes, one of which is off', () => {
     for (const text of TEXTS) expect(left).toContain(text);
   });
 
-  it('accepts neither her key nor her session, and has ended her job', async () => {
+  it("rejects the user's API key and session, and has stopped the user's job", async () => {
     for (const url of [network.networkUrl, network.node('uppsala').ready.url, network.node('freiburg').ready.url]) {
       expect((await fetch(`${url}/api/users/current?key=${vera.key}`)).status).toBe(401);
     }
@@ -166,7 +166,7 @@ describe('in a network of four nodes, one of which is off', () => {
     expect((await network.node('uppsala').status()).jobs).toMatchObject({ running: 0, queued: 0 });
   });
 
-  it("finishes when that node returns, and keeps the colleague's import and the library", async () => {
+  it("finishes when the offline node returns, and keeps the colleague's import and the library", async () => {
     const melbourne = await network.startNode('melbourne', places.melbourne);
     await melbourne.command('config', 'set', 'replication.paused', 'false');
     await untilComplete();
@@ -178,9 +178,9 @@ describe('in a network of four nodes, one of which is off', () => {
     await untilSafe();
   });
 
-  it("leaves neither her address nor her dataset's name or content in any file or store", killAndSearch);
+  it('leaves no email address, dataset name or content in any file or store', killAndSearch);
 
-  it('erases her again at a restored coordinator and her restored home, after which a node can drain', async () => {
+  it('erases the user again after the coordinator and home node are restored; a node can then drain', async () => {
     for (const id of ['coordinator', 'uppsala']) {
       const folder = network.folderOf(id);
       rmSync(folder, { recursive: true });

@@ -1,8 +1,8 @@
 /**
- * The promise of the whole: a page of the genuine client, left alone, goes on when its node drains and when it dies. Real
- * processes and a real browser; once with nodes that have addresses of their own, where the window moves, and once with
- * nodes that are reached through the network's address alone, where it stays. Everything that the page showed meanwhile is
- * written down: a moment of sign-in or a message of an error would fail it.
+ * An open page of Galaxy's client keeps working without user action when its node drains or crashes. Runs with real
+ * processes and a browser, once with public node URLs (the page navigates to the new node) and once proxied through the
+ * network's address (the page stays). The test records the page's messages, and fails if a sign-in form or an error
+ * ever appears.
  */
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
@@ -13,11 +13,11 @@ import { itWith } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
 
 const USER = { email: 'ada@example.org', username: 'ada', password: 'difference engine' };
-/** The promise, and how late a busy machine may be. */
+/** Guaranteed time for a page to reach the new home node. Tests multiply it by `TIMEOUT_FACTOR` for busy machines. */
 const FOLLOWS_WITHIN_MS = 15_000;
-const PATIENCE = 4;
+const TIMEOUT_FACTOR = 4;
 const SAFE_WITHIN_MS = 60_000;
-/** What she uploads, by name. */
+/** Content of the uploaded datasets, by name. */
 const DATA = {
   'phage genes': 'gene\tstart\tend\nnu1\t191\t736\nA\t711\t2636\n',
   'from the second node': '>probe\nGGGCGGCGACCTCGCGGGTTTTCGCTATTTATGAAAATTTTCCGG\n',
@@ -26,10 +26,10 @@ const DATA = {
 };
 type DataName = keyof typeof DATA;
 const AFTER_THE_CRASH: readonly DataName[] = ['phage genes', 'from the second node', 'from the third node'];
-/** Where the browser is seen from: near the first of the nodes. */
-const VISITOR = { '127.0.0.0/24': '59.33,18.07' };
+/** Maps the browser's IP address to a location near the first node. */
+const BROWSER_LOCATION = { '127.0.0.0/24': '59.33,18.07' };
 
-/** In every page from its first moment on; what it reports goes into `shown`. */
+/** Script injected into every page to record banners, error messages and sign-in forms in `shown`. */
 const WATCH_PAGE = `
   if (window.top === window) {
     const last = new Map();
@@ -52,42 +52,48 @@ const WATCH_PAGE = `
 
 const withBrowser = itWith('chromium');
 
-interface Kind {
+interface NetworkSetup {
   name: string;
   publicUrls: boolean;
   expected: Expected[];
 }
 
-/** While a node leaves, or lies dead, its page's calls are refused: that is how the page notices. */
-const KINDS: Record<string, Kind> = {
-  'at addresses of their own': {
+/** The two network set-ups, each with the failed requests that are expected while a node drains or is down. */
+const SETUPS: Record<string, NetworkSetup> = {
+  'at their own public URLs': {
     name: 'follow',
     publicUrls: true,
     expected: [
       { matches: /failed response: 410 GET /, because: 'the account has moved' },
       { matches: /failed request: net::ERR_CONNECTION_(REFUSED|RESET) GET /, because: 'the node was killed' },
-      { matches: /console error: .*\b(410|Network Error|Failed to fetch)\b/, because: 'what the client says of these' },
+      {
+        matches: /console error: .*\b(410|Network Error|Failed to fetch)\b/,
+        because: 'the client logs these failures',
+      },
     ],
   },
   "behind the network's address": { name: 'proxied', publicUrls: false, expected: [] },
 };
 
-describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name, publicUrls, expected }) => {
+describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { name, publicUrls, expected }) => {
   const scratch = scratchFolder('galaxy-follow-');
-  /** Whether a change is made that only the killed node has: the window that moved shows exactly what is there. */
-  const leavesBehind = publicUrls;
+  /**
+   * Whether to create a change that only the killed node has. Needs a page that reloads at the new node, and so shows
+   * only that node's data.
+   */
+  const hasUnreplicatedChange = publicUrls;
   let network: DemoNetwork;
   let browser: TestBrowser;
-  /** What the page said of itself, in its order: banner, toasts, sign-in forms. */
+  /** The banners, toasts and sign-in forms that the page has shown, in order. */
   const shown: string[] = [];
   let drain: SpawnedProgram;
   let history = '';
   let failed: string | undefined;
 
-  /** One user's way: after a step that failed the others are not waited for. */
+  /** Defines one step of the scenario. Once a step has failed, the later steps fail immediately. */
   function it(step: string, work: () => unknown): void {
     withBrowser(step, async () => {
-      if (failed !== undefined) throw new Error(`not tried, because of the step "${failed}"`);
+      if (failed !== undefined) throw new Error(`skipped, because the step "${failed}" failed`);
       failed = step;
       try {
         await work();
@@ -103,16 +109,16 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
 
   const item = (what: DataName): Locator =>
     browser.page.locator('.content-item[data-state="ok"]', { hasText: new RegExp(`\\d+:\\s*${what}`) });
-  const waits = () =>
-    browser.page.locator('#galaxy-follow', { hasText: `at ${DEMO_INSTITUTIONS.freiburg.name} until` });
+  const pendingDataBanner = () =>
+    browser.page.locator('#galaxy-follow', { hasText: `unavailable until ${DEMO_INSTITUTIONS.freiburg.name} is back` });
   const origin = () => new URL(browser.page.url()).origin;
 
-  /** The node that answers this page, by its own word. */
-  async function serving(): Promise<string> {
-    const said = await browser.page.evaluate<string | null>(
+  /** Returns the name of the node that serves the page, from the `x-galaxy-node` header. */
+  async function getServingNode(): Promise<string> {
+    const header = await browser.page.evaluate<string | null>(
       "fetch('/api/version').then((answer) => answer.headers.get('x-galaxy-node'))",
     );
-    return (said ?? '').replace(/ \(.*/, '');
+    return (header ?? '').replace(/ \(.*/, '');
   }
 
   const nodeNamed = (title: string): RunningNode => {
@@ -146,40 +152,40 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
         };
         return copies.accepted.objects > 0 && copies.atRisk.objects === 0 && copies.logEntriesAtRisk === 0;
       },
-      SAFE_WITHIN_MS * PATIENCE,
+      SAFE_WITHIN_MS * TIMEOUT_FACTOR,
     );
   }
 
-  /** Waits, without touching the page, until another node answers it. */
-  async function followed(from: RunningNode, ...datasets: DataName[]): Promise<RunningNode> {
+  /** Waits, without interacting with the page, until another node serves it, and returns that node. */
+  async function waitForMove(from: RunningNode, ...datasets: DataName[]): Promise<RunningNode> {
     const { page } = browser;
-    const timeout = FOLLOWS_WITHIN_MS * PATIENCE;
-    let isUnderWay = true;
-    // Only to be looked at: the page may be gone before it is drawn.
+    const timeout = FOLLOWS_WITHIN_MS * TIMEOUT_FACTOR;
+    let isMoving = true;
+    // The screenshot is best effort: the page may navigate away before the banner is drawn.
     const bannerShown = page.locator('#galaxy-follow').waitFor({ timeout });
     const drawn = bannerShown.then(async () =>
-      isUnderWay ? browser.screenshot(`moving-from-${idOf(from)}`) : undefined,
+      isMoving ? browser.screenshot(`moving-from-${idOf(from)}`) : undefined,
     );
     drawn.catch(() => {});
     if (publicUrls) {
       await page.waitForURL((url) => url.origin !== from.ready.url && url.pathname === '/', { timeout });
     } else {
       await page.waitForResponse(
-        (answer) => {
-          const by = answer.headers()['x-galaxy-node'] ?? '';
-          const isPolling = new URL(answer.url()).pathname.startsWith('/api/histories/');
-          return isPolling && answer.ok() && !decodeURI(by).startsWith(from.place.name);
+        (response) => {
+          const by = response.headers()['x-galaxy-node'] ?? '';
+          const isPolling = new URL(response.url()).pathname.startsWith('/api/histories/');
+          return isPolling && response.ok() && !decodeURI(by).startsWith(from.place.name);
         },
         { timeout },
       );
     }
     await page.locator('#user', { hasText: USER.username }).waitFor({ timeout });
     for (const what of datasets) await item(what).waitFor({ timeout });
-    isUnderWay = false;
-    return nodeNamed(await serving());
+    isMoving = false;
+    return nodeNamed(await getServingNode());
   }
 
-  /** At the server and in the page: these and no others, each with a number of its own and with its bytes. */
+  /** Expects exactly these datasets in the API and on the page, with unique numbers and the right content. */
   async function expectEverything(...datasets: DataName[]): Promise<void> {
     const { page } = browser;
     const current = await page.evaluate<{ id: string }>(
@@ -201,8 +207,8 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     expect(await page.locator('.content-item').count()).toBe(datasets.length);
   }
 
-  /** In another tab, as she might meanwhile. */
-  async function lookAt(url: string, step: string, shows: (page: Page) => Locator): Promise<void> {
+  /** Opens `url` in a second tab, waits for an element and takes a screenshot. */
+  async function captureInNewTab(url: string, step: string, shows: (page: Page) => Locator): Promise<void> {
     const page = await browser.context.newPage();
     await page.goto(url);
     await shows(page).first().waitFor();
@@ -210,7 +216,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     await page.close();
   }
 
-  /** Behind the network's address nothing was loaded anew: what she had open is still open. */
+  /** Expects that the page was not reloaded if it is proxied, and was reloaded if nodes have public URLs. */
   async function expectSamePage(): Promise<void> {
     const mark = await browser.page.evaluate<number | undefined>('window.galaxyMark');
     expect(mark).toBe(publicUrls ? undefined : 1);
@@ -224,7 +230,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
       publicUrls,
       nodeArguments: ['--set', CHEAP_PASSWORDS],
     });
-    await network.startCoordinator(['--set', `locations=${JSON.stringify(VISITOR)}`]);
+    await network.startCoordinator(['--set', `locations=${JSON.stringify(BROWSER_LOCATION)}`]);
     await Promise.all(Object.entries(DEMO_INSTITUTIONS).map(([id, place]) => network.startNode(id, place)));
     for (const id of network.nodes.keys()) await network.join(id);
     await eventually('three nodes serve', async () => {
@@ -232,7 +238,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
       return peers.filter(({ state, presence }) => state === 'serving' && presence === 'alive').length === 3;
     });
     const { ready } = network.node('uppsala');
-    // A fresh checkout without the client fetches it now.
+    // In a fresh checkout, the node first has to download the web client.
     await eventually('the web client is there', async () => (await fetch(`${ready.url}/login/start`)).ok);
     browser = await TestBrowser.open(name);
     await browser.context.exposeBinding('galaxyShown', (_source, what: string) => {
@@ -251,7 +257,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     const { page } = browser;
     await page.goto(`${network.networkUrl}/`);
     await page.click('#register-toggle');
-    expect(await serving()).toBe(DEMO_INSTITUTIONS.uppsala.name);
+    expect(await getServingNode()).toBe(DEMO_INSTITUTIONS.uppsala.name);
     expect(origin()).toBe(addressOf(network.node('uppsala')));
     for (const [field, value] of Object.entries({ ...USER, confirm: USER.password })) {
       await page.fill(`input[name=${field}]`, value);
@@ -259,11 +265,11 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     await page.click('button[name=create]');
     await page.locator('#user', { hasText: USER.username }).waitFor();
     await page.getByText('This history is empty.').waitFor();
-    expect(await serving()).toBe(DEMO_INSTITUTIONS.uppsala.name);
+    expect(await getServingNode()).toBe(DEMO_INSTITUTIONS.uppsala.name);
     expect(origin()).toBe(addressOf(network.node('uppsala')));
     const cookies = await browser.context.cookies(network.networkUrl);
     expect(cookies.map((cookie) => cookie.name)).toContain('galaxy_network');
-    // From here on no page may ask her to sign in.
+    // From this point on, no page may show a sign-in form.
     shown.length = 0;
   });
 
@@ -276,13 +282,13 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     await untilSafe(network.node('uppsala'));
   });
 
-  it('its node drains: untouched, the page goes on at another node, signed in, with the same history', async () => {
+  it('moves to another node by itself when its node drains, keeping the session and history', async () => {
     const uppsala = network.node('uppsala');
     await browser.page.evaluate('void (window.galaxyMark = 1)');
     const began = performance.now();
     drain = runProgram('galaxy-node', ['drain', '--json', '--data', uppsala.folder]);
-    const node = await followed(uppsala, 'phage genes');
-    tell(`${name}: ${seconds(began)} s from the drain's begin to the page at ${node.place.name}`);
+    const node = await waitForMove(uppsala, 'phage genes');
+    print(`${name}: ${seconds(began)} s from the drain's begin to the page at ${node.place.name}`);
     await browser.screenshot('2-drained');
     expect(node.place.name).toBe(DEMO_INSTITUTIONS.freiburg.name);
     expect(origin()).toBe(addressOf(node));
@@ -298,20 +304,20 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     expect(await network.node('uppsala').program.exited).toEqual({ code: 0, signal: null });
   });
 
-  it('its node is killed: untouched, the page goes on at the third within the promise', async () => {
+  it('moves to the third node within the guaranteed time when its node is killed', async () => {
     const freiburg = network.node('freiburg');
     await untilSafe(freiburg);
-    if (leavesBehind) {
+    if (hasUnreplicatedChange) {
       await freiburg.command('config', 'set', 'replication.paused', 'true');
       await upload('while copying was paused');
     }
     const began = performance.now();
     await freiburg.program.killGroup();
-    const node = await followed(freiburg, 'phage genes', 'from the second node');
+    const node = await waitForMove(freiburg, 'phage genes', 'from the second node');
     const took = performance.now() - began;
-    tell(`${name}: ${seconds(began)} s from the kill to the page at ${node.place.name} (promised: 15 s)`);
-    expect(took).toBeLessThan(FOLLOWS_WITHIN_MS * PATIENCE);
-    if (leavesBehind) await waits().waitFor();
+    print(`${name}: ${seconds(began)} s from the kill to the page at ${node.place.name} (promised: 15 s)`);
+    expect(took).toBeLessThan(FOLLOWS_WITHIN_MS * TIMEOUT_FACTOR);
+    if (hasUnreplicatedChange) await pendingDataBanner().waitFor();
     await browser.screenshot('4-killed');
     expect(node.place.name).toBe(DEMO_INSTITUTIONS.melbourne.name);
     expect(origin()).toBe(addressOf(node));
@@ -320,34 +326,39 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     await expectEverything(...AFTER_THE_CRASH);
     await expectSamePage();
     await browser.screenshot('5-uploaded-at-the-third');
-    await lookAt(`${network.networkUrl}/peers`, 'peers', (peers) => peers.getByText(DEMO_INSTITUTIONS.freiburg.name));
+    await captureInNewTab(`${network.networkUrl}/peers`, 'peers', (peers) =>
+      peers.getByText(DEMO_INSTITUTIONS.freiburg.name),
+    );
   });
 
-  it('the killed node starts again: the page stays, gets what only that node had, and everything becomes safe', async () => {
+  it("stays when the killed node restarts, and shows that node's unreplicated data, which becomes safe", async () => {
     await network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg, ['--set', 'replication.paused=false']);
     await eventually('it serves', async () => {
       const peer = (await network.peers()).find((one) => one.name === DEMO_INSTITUTIONS.freiburg.name);
       return peer?.state === 'serving' && peer.presence === 'alive';
     });
-    if (leavesBehind) {
-      await item('while copying was paused').waitFor({ timeout: SAFE_WITHIN_MS * PATIENCE });
-      await waits().waitFor({ state: 'detached', timeout: SAFE_WITHIN_MS });
+    if (hasUnreplicatedChange) {
+      await item('while copying was paused').waitFor({ timeout: SAFE_WITHIN_MS * TIMEOUT_FACTOR });
+      await pendingDataBanner().waitFor({ state: 'detached', timeout: SAFE_WITHIN_MS });
       await browser.screenshot('6-it-came-with-its-node');
     }
     await untilSafe(network.node('melbourne'));
-    await lookAt(`${origin()}/node`, 'node', (own) => own.getByText(DEMO_INSTITUTIONS.uppsala.name));
-    expect(await serving()).toBe(DEMO_INSTITUTIONS.melbourne.name);
-    await expectEverything(...AFTER_THE_CRASH, ...(leavesBehind ? (['while copying was paused'] as const) : []));
+    await captureInNewTab(`${origin()}/node`, 'node', (own) => own.getByText(DEMO_INSTITUTIONS.uppsala.name));
+    expect(await getServingNode()).toBe(DEMO_INSTITUTIONS.melbourne.name);
+    await expectEverything(
+      ...AFTER_THE_CRASH,
+      ...(hasUnreplicatedChange ? (['while copying was paused'] as const) : []),
+    );
   });
 
-  it('she met no sign-in page, no message of an error and no failed call but those of a node that left', () => {
-    tell([...new Set(shown)].map((line) => `${name}: the page said: ${line}`).join('\n'));
+  it('showed no sign-in form or error message, and only requests to departed nodes failed', () => {
+    print([...new Set(shown)].map((line) => `${name}: the page said: ${line}`).join('\n'));
     expect(shown.filter((line) => !line.startsWith('banner'))).toEqual([]);
     expect(browser.unexpected(expected)).toEqual([]);
   });
 });
 
-function tell(text: string): void {
+function print(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 

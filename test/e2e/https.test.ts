@@ -1,6 +1,6 @@
 /**
- * `service install --domain` with Debian's Caddy and its internal authority, under real names and on port 443. A coordinator and a node
- * share one machine, and a standby has another. Only systemctl is a stand-in.
+ * `service install --domain` with Debian's Caddy and its internal CA, using real host names and port 443. A coordinator
+ * and a node share one machine, and a standby runs on another. Only systemctl is faked.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getServiceDefaults, renderSystemdUnit } from '../../bin/install/service-files.js';
@@ -12,12 +12,12 @@ const NETWORK = 'https://galaxy.test';
 const NODE = 'https://uppsala.test';
 const HOSTS = '127.0.0.1 localhost\n127.0.0.2 galaxy.test uppsala.test renamed.test\n127.0.0.3 standby.test\n';
 const CADDYFILE = '/etc/caddy/Caddyfile';
-const AUTHORITY = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
+const CA_CERTIFICATE = '/var/lib/caddy/.local/share/caddy/pki/authorities/local/root.crt';
 const INSTALL_NODE = 'galaxy-node service install --domain uppsala.test --name Uppsala';
-/** Every file that an installation may touch, except the programs' data. */
+/** Shell command that hashes every file that an installation may touch, except the programs' data. */
 const STATE = 'find /run/upper /var/lib/galaxy-*/*.yml -type f -exec sha256sum {} + 2>/dev/null | sort';
 
-/** The site on port 80 is like the one in Debian's Caddyfile. */
+/** Returns a Caddyfile that binds to `address`, with a site on port 80 like Debian's default. */
 const caddyfileAt = (address: string) =>
   `# Ours\n{\n\tlocal_certs\n\tskip_install_trust\n\tdefault_bind ${address}\n}\n\n:80 {\n\trespond welcome\n}`;
 
@@ -25,8 +25,10 @@ async function startMachine(address: string, neighbour?: TestMachine): Promise<T
   const machine = await TestMachine.start(neighbour);
   machine.write('/etc/hosts', HOSTS);
   machine.write(CADDYFILE, `${caddyfileAt(address)}\nwiki.test {\n}\n`);
-  // A first start with a named site makes the authority, which the programs must know when they start.
-  await machine.run(`systemctl start caddy.service; systemctl stop caddy.service; install ${AUTHORITY} /run/ca.pem`);
+  // Start Caddy once with a named site to create its CA certificate, which the programs need at startup.
+  await machine.run(
+    `systemctl start caddy.service; systemctl stop caddy.service; install ${CA_CERTIFICATE} /run/ca.pem`,
+  );
   machine.write(CADDYFILE, caddyfileAt(address));
   await machine.run(`chown root:caddy ${CADDYFILE}; chmod 640 ${CADDYFILE}; systemctl start caddy.service`);
   Object.assign(machine.environment, { NODE_EXTRA_CA_CERTS: '/run/ca.pem', CURL_CA_BUNDLE: '/run/ca.pem' });
@@ -48,23 +50,27 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
   });
   afterAll(() => Promise.all([second?.stop(), main?.stop()]));
 
-  it('changes nothing for a bad name, a missing Caddy, a preview, or a Caddyfile that cannot take the site', async () => {
-    const refusal = async (command: string, caddyfile = caddyfileAt('127.0.0.2')) => {
+  it('changes nothing for an invalid name, a missing Caddy, a preview, or a conflicting Caddyfile', async () => {
+    const runWithoutChanges = async (command: string, caddyfile = caddyfileAt('127.0.0.2')) => {
       main.write(CADDYFILE, caddyfile);
       const before = await main.run(`${STATE}; ls`);
       const { error } = await json(command);
       expect(await main.run(`${STATE}; ls`)).toBe(before);
       return error;
     };
-    expect((await refusal(INSTALL_NODE, 'https://uppsala.test {\n}\n')).message).toContain('already has a site');
-    expect((await refusal(INSTALL_NODE, 'wiki.test\nrespond hello\n')).code).toBe('service/caddy-conflict');
-    expect((await refusal('galaxy-node service install --domain https://a.test/')).code).toBe('service/bad-domain');
-    expect((await refusal('galaxy-node service install --name Uppsala')).code).toBe('service/needs-domain');
-    expect((await refusal(`PATH=/run/bin ${INSTALL_NODE}`)).mend).toContain('apt install caddy');
-    expect(await refusal(`${INSTALL_NODE} --print`)).toBeUndefined();
+    expect((await runWithoutChanges(INSTALL_NODE, 'https://uppsala.test {\n}\n')).message).toContain(
+      'already has a site',
+    );
+    expect((await runWithoutChanges(INSTALL_NODE, 'wiki.test\nrespond hello\n')).code).toBe('service/caddy-conflict');
+    expect((await runWithoutChanges('galaxy-node service install --domain https://a.test/')).code).toBe(
+      'service/bad-domain',
+    );
+    expect((await runWithoutChanges('galaxy-node service install --name Uppsala')).code).toBe('service/needs-domain');
+    expect((await runWithoutChanges(`PATH=/run/bin ${INSTALL_NODE}`)).mend).toContain('apt install caddy');
+    expect(await runWithoutChanges(`${INSTALL_NODE} --print`)).toBeUndefined();
   });
 
-  it('makes a public coordinator with two commands, and a public member with its administrator with three', async () => {
+  it('sets up a public coordinator in two commands, and a public member with an administrator in three', async () => {
     // The node has the unit of the Debian package, and the coordinator has none, as after an installation with npm.
     const command = ['/run/bin/galaxy-node'];
     main.write(
@@ -104,12 +110,12 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(await main.run(`${visit} ${NETWORK}/`)).toContain(`${NODE}/login/start`);
     const [, token] = /session_csrf_token\W+([\w.-]+)/.exec(main.read('/var/lib/page')) ?? [];
     const form = JSON.stringify({ login: 'ada', password: 'long-password', session_csrf_token: token });
-    const answer = JSON.parse(await main.run(`${browser} -H 'origin: ${NODE}' --json '${form}' ${NODE}/user/login`));
-    await main.run(`${visit} '${new URL(answer.redirect ?? '/', NODE)}'`);
-    // The network's cookie alone leads back to a session at the node.
+    const response = JSON.parse(await main.run(`${browser} -H 'origin: ${NODE}' --json '${form}' ${NODE}/user/login`));
+    await main.run(`${visit} '${new URL(response.redirect ?? '/', NODE)}'`);
+    // Delete the node's cookie: the network's cookie alone must be enough to get a new session on the node.
     await main.run(`sed -i /uppsala.test/d jar; ${visit} ${NETWORK}/`);
     expect(await main.run(`${browser} ${NODE}/api/users/current`)).toContain('ada@');
-    // The fourth column of curl's file is the attribute Secure.
+    // The fourth column of curl's cookie jar is the Secure attribute.
     expect(await main.run(`awk -F '\\t' 'NF == 7 { print $1, $4 }' jar | sed s/#HttpOnly_// | sort -u`)).toBe(
       'galaxy.test TRUE\nuppsala.test TRUE',
     );
@@ -121,20 +127,21 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
         -u ada:${password} ${base}/api/authenticate/baseauth`);
     await eventually('the address must wait', async () => (await signIn('127.0.0.77', 'mistyped', NODE)) === '429');
     for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.77', 'long-password', base)).toBe('429');
-    // Another address passes the node's limit. The directory's limit for the name answers 503 for up to a minute.
+    // The node's rate limit does not affect another IP address, but the directory's per-login limit may return 503 for
+    // up to a minute.
     for (const base of [NODE, NETWORK]) expect(await signIn('127.0.0.78', 'long-password', base)).toMatch(/200|503/);
   });
 
-  it.each([NODE, NETWORK])('resumes a large upload that broke off, and serves ranges of it, at %s', async (base) => {
+  it.each([NODE, NETWORK])('resumes an interrupted large upload, and serves ranges of it, at %s', async (base) => {
     const size = Number(await main.run('seq -f %0999.0f 60000 > large; stat -c %s large'));
     const tus = (args: string) => curl(`-H 'tus-resumable: 1.0.0' -o /dev/null ${args}`);
     const created = `-X POST -H 'upload-length: ${size}' -w '%header{location}' ${base}/api/upload/resumable_upload/`;
-    const place = new URL(await tus(created), base).href;
-    const patch = `-X PATCH -H 'content-type: application/offset+octet-stream' ${place}`;
-    const offsetNow = async () => Number(await tus(`-I -w '%header{upload-offset}' ${place}`));
+    const uploadUrl = new URL(await tus(created), base).href;
+    const patch = `-X PATCH -H 'content-type: application/offset+octet-stream' ${uploadUrl}`;
+    const offsetNow = async () => Number(await tus(`-I -w '%header{upload-offset}' ${uploadUrl}`));
     const slow = `curl -s -H 'x-api-key: ${key}' -H 'tus-resumable: 1.0.0' ${patch} -H 'upload-offset: 0' -T large`;
     const sender = await main.run(`${slow} --limit-rate 500K > /dev/null 2>&1 & echo $!`);
-    const partial = `find galaxy-node -type f -path '*${place.split('/').at(-1)}*' -size +100k`;
+    const partial = `find galaxy-node -type f -path '*${uploadUrl.split('/').at(-1)}*' -size +100k`;
     await eventually('a part has arrived', async () => (await main.run(partial)) !== '');
     await main.run(`kill ${sender}`);
     await eventually('the rest is accepted', async () => {
@@ -145,7 +152,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     const request = JSON.stringify({
       history_id: JSON.parse(await curl(`-d name=Large ${base}/api/histories`)).id,
       targets: [{ destination: { type: 'hdas' }, elements: [{ src: 'files', ext: 'txt' }] }],
-      'files_0|file_data': { session_id: place.split('/').at(-1), name: 'large' },
+      'files_0|file_data': { session_id: uploadUrl.split('/').at(-1), name: 'large' },
     });
     const { outputs } = JSON.parse(await curl(`--json '${request}' ${base}/api/tools/fetch`));
     const dataset = `${base}/api/datasets/${outputs[0].id}`;
@@ -154,7 +161,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(await curl(`-r ${size - 8}- -w '%{http_code}' ${dataset}/display?to_ext=txt`)).toBe('0060000\n206');
   });
 
-  it("passes on the operator's event stream while it is open", async () => {
+  it("proxies the dashboard's event stream without buffering", async () => {
     const secret = (await json('galaxy-coordinator dashboard')).url.split('=')[1];
     // The stream stays open, so the following tests reload a Caddy that is in use.
     await main.run(`
@@ -178,7 +185,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(main.read('/etc/caddy/galaxy-node.site')).not.toContain('uppsala.test');
   });
 
-  it("makes a standby with one command, which also answers under the network's name", async () => {
+  it("sets up a standby in one command, which also responds under the network's name", async () => {
     second.write('/run/standby.json', await main.run('galaxy-coordinator standby add --name Basel --out -'));
     const ports = `--set listen=127.0.0.3:8070 --set 'network.listen=[/ip4/127.0.0.3/tcp/4080]'`;
     const install = `galaxy-coordinator service install --standby - ${ports} < /run/standby.json --domain`;
@@ -208,8 +215,8 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
       'galaxy-node service install --domain standby.test --set listen=127.0.0.1:8080',
       second,
     );
-    expect(onTakenPort.error.message).toContain('Another program may have one of its ports');
-    // Only root can read the key so far.
+    expect(onTakenPort.error.message).toContain('Another program may be using one of its ports');
+    // Caddy fails to start, because only root can read the TLS key at this point.
     expect((await json(`${install} --network-domain galaxy.test`, second)).error.code).toBe('service/not-started');
     expect(await state()).toBe(before);
 
@@ -229,10 +236,10 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain'
     expect(await eventually('the entrance proxies', () => second.run(request))).toContain('ada@');
   });
 
-  it("answers for a stopped node in Galaxy's format, and logs no API key", async () => {
+  it("returns an error in Galaxy's format while the node is stopped, and logs no API key", async () => {
     await second.run('systemctl stop galaxy-node.service');
-    const answer = await second.run(`curl -sS -H 'x-api-key: ${key}' https://standby.test/api/histories?key=${key}`);
-    expect(JSON.parse(answer)).toMatchObject({ err_code: 502001 });
+    const response = await second.run(`curl -sS -H 'x-api-key: ${key}' https://standby.test/api/histories?key=${key}`);
+    expect(JSON.parse(response)).toMatchObject({ err_code: 502001 });
     for (const machine of [main, second]) expect(machine.read('/run/caddy.log')).not.toContain(key);
   });
 

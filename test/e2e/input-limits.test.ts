@@ -1,4 +1,7 @@
-/** A real node with a heap of 1 GB refuses inputs that would hold or exhaust it, and keeps answering another user. */
+/**
+ * A real node with a 1 GB heap rejects inputs that would block it or exhaust its memory, and keeps serving another
+ * user.
+ */
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -99,7 +102,7 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
   ['aliases of empty lists', 413, 'yaml.values', () => yaml(nestedAliases(11, 9))],
   ['aliases of a long text', 413, 'workflow.characters', () => yaml(nestedAliases(4, 9, 'x'.repeat(100_000)))],
   ['a $graph that multiplies', 413, 'workflow.steps', () => workflow(nestedGraph(8, 10))],
-  ['stored subworkflows that multiply', 400, '3000 are possible', storedSubworkflows],
+  ['stored subworkflows that multiply', 400, 'exceeds the limit of 3000 steps', storedSubworkflows],
   ['40,000 YAML keys', 413, 'yaml.tokens', () => yaml(manyKeys)],
   ['YAML with 100,000 errors', 400, 'neither JSON nor YAML', () => yaml(`a: [${','.repeat(100_000)}]`)],
   ['a large workflow file', 413, 'workflow.bytes', () => workflowFile(' '.repeat(17e6))],
@@ -110,7 +113,12 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
   ['rules that double a column', 413, 'rules.cellLength', () => rules(doublingRules(30))],
   ['an archive of 20 million datasets', 413, 'import.items', () => archive(emptyObjects(20e6))],
   ['an archive with one huge dataset', 413, 'importItem.containers', () => archive(`[{"x":${emptyObjects(1e6)}}]`)],
-  ['an archive with ..', 400, 'outside of itself', () => archive('[]', { path: 'datasets/e/../../../up.txt' })],
+  [
+    'an archive with ..',
+    400,
+    'points outside the archive',
+    () => archive('[]', { path: 'datasets/e/../../../up.txt' }),
+  ],
   ['an anonymous landing of 15 MB', 413, 'anonymous.bytes', () => landing(5e6, '')],
   ['an anonymous landing of 100 kB', 413, 'anonymous.values', () => landing(33_000, '')],
   ['a landing of a user', 413, 'request.containers', () => landing(5e6, sender)],
@@ -155,16 +163,16 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
     'workbook.characters',
     async () => sheet(await xlsx('<row><c t="s"><v>0</v></c></row>'.repeat(9000), 'x'.repeat(30_000))),
   ],
-])('refuses %s', async (_name, status, limit, send) => {
-  const [refusal] = await Promise.all([send(), bystanderWrites()]);
-  expect(refusal).toMatchObject({ status, err_msg: expect.stringContaining(limit) });
+])('rejects %s', async (_name, status, limit, send) => {
+  const [rejection] = await Promise.all([send(), bystanderWrites()]);
+  expect(rejection).toMatchObject({ status, err_msg: expect.stringContaining(limit) });
 });
 
 it.each([
   ['bodies', () => yaml(manyKeys)],
   ['files', () => workflowFile(manyKeys)],
   ['rules', () => rules([filter('^(a+)+$')])],
-])('serves another user between the costly %s of one user', async (_name, send) => {
+])('serves another user while one user sends expensive %s', async (_name, send) => {
   let pending = 12;
   const flood = times(pending, () => send().finally(() => pending--));
   await Promise.race(flood);
@@ -172,7 +180,7 @@ it.each([
     expect((await fetch(`${url}/api/whoami`, { headers: { 'x-api-key': bystander } })).status).toBe(200);
   }
   expect(pending).toBeGreaterThan(3);
-  for (const refusal of await Promise.all(flood)) expect(refusal.err_msg).toContain('limit');
+  for (const rejection of await Promise.all(flood)) expect(rejection.err_msg).toContain('limit');
 });
 
 it('shows a deeply nested HTML page as its source', async () => {

@@ -1,4 +1,7 @@
-/** Three nodes of one institution on a shared folder, and a nearer one of another: real processes behind the network's address. */
+/**
+ * Failover among three real nodes of one institution that share a storage folder, while another institution's node is
+ * nearer.
+ */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -8,14 +11,14 @@ import { callControl } from '../../protocol/runtime/control.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
 
-const SIBLINGS = ['one', 'two', 'three'];
+const INSTITUTION_NODES = ['one', 'two', 'three'];
 const TEXT = 'GATTACA\n'.repeat(50_000);
 const scratch = scratchFolder('galaxy-institution-');
 const share = join(scratch.path, 'share');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
   nodeArguments: ['--set', CHEAP_PASSWORDS],
-  // Everybody is next door to the other institution.
+  // Locate all clients next to the other institution.
   coordinatorArguments: ['--set', `locations=${JSON.stringify({ '127.0.0.0/8': DEMO_INSTITUTIONS.freiburg.at })}`],
 });
 
@@ -24,37 +27,37 @@ afterAll(async () => {
   scratch.remove();
 });
 
-async function homes(): Promise<string[]> {
+async function listHomeNodes(): Promise<string[]> {
   const peers = (await network.peers()).filter(({ accounts }) => accounts > 0);
   return [...network.nodes]
     .filter(([, { ready }]) => peers.some(({ peerId }) => peerId === ready.peerId))
     .map(([id]) => id);
 }
 
-/** How many names the files of her data have in that folder. */
-function namesOfHerFiles(folder: string): number[] {
+/** Returns the hard link count of each file in `folder` that has the size of the test dataset. */
+function getLinkCounts(folder: string): number[] {
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => statSync(join(folder, name)));
   return files.filter(({ size }) => size === TEXT.length).map(({ nlink }) => nlink);
 }
 
-it('one of three nodes is killed, and its user notices nothing: a sibling serves her from the shared folder', async () => {
+it('when a node is killed, another node of its institution transparently serves the user from the shared folder', async () => {
   mkdirSync(share);
   const options = ['--set', `storage.sharedFolder=${share}`];
-  // Nobody else has room for a copy, so her bytes are in the shared folder alone.
+  // No other holder has capacity for a copy, so the content exists only in the shared folder.
   await Promise.all([
-    // A coordinator that has just started would wait for the node to come back.
+    // Shorten the grace period in which a newly started coordinator waits for nodes to return.
     network.startCoordinator(['--set', 'liveness.startGraceMs=1000', '--set', 'repository.capacityBytes=1']),
     network.startNode('other', DEMO_INSTITUTIONS.freiburg, ['--set', 'storage.capacityBytes=1']),
-    ...SIBLINGS.map((id, at) =>
+    ...INSTITUTION_NODES.map((id, at) =>
       network.startNode(id, { ...DEMO_INSTITUTIONS.uppsala, address: `127.0.1.${21 + at}` }, options),
     ),
   ]);
-  await Promise.all(SIBLINGS.map((id) => network.join(id)));
+  await Promise.all(INSTITUTION_NODES.map((id) => network.join(id)));
 
-  const greeters = new Set<string | null>();
-  for (const _ of SIBLINGS)
-    greeters.add((await fetch(`${network.networkUrl}/api/version`)).headers.getSetCookie()[0] ?? null);
-  expect(greeters.size).toBe(SIBLINGS.length);
+  const routingCookies = new Set<string | null>();
+  for (const _ of INSTITUTION_NODES)
+    routingCookies.add((await fetch(`${network.networkUrl}/api/version`)).headers.getSetCookie()[0] ?? null);
+  expect(routingCookies.size).toBe(INSTITUTION_NODES.length);
 
   const ada = new SimulatedUser(network.networkUrl);
   await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
@@ -70,17 +73,17 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
   const { id } = await ada.paste(history.id, TEXT, { name: 'reads', ext: 'txt' });
   const before = await untilOk(1);
   const bytes = await ada.download(id);
-  const [home = ''] = await homes();
-  expect(SIBLINGS).toContain(home);
+  const [home = ''] = await listHomeNodes();
+  expect(INSTITUTION_NODES).toContain(home);
   await eventually(
-    'her changes have left her node',
+    'the account log is replicated',
     async () => (await network.node(home).status()).copies.logEntriesAtRisk === 0,
   );
   expect((await network.node(home).status()).copies.atRisk.bytes).toBeGreaterThanOrEqual(TEXT.length);
 
   await network.node(home).program.killGroup();
 
-  // No request is repeated: each has to succeed as it is.
+  // No retries: each request must succeed on the first attempt.
   expect((await ada.contents(history.id)).map(({ id, name }) => ({ id, name }))).toEqual(before);
   expect((await ada.currentHistory()).id).toBe(history.id);
   expect(await ada.download(id)).toEqual(bytes);
@@ -88,10 +91,10 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
   await untilOk(2);
   expect(await ada.download(outputs[0]?.id ?? '')).toEqual(bytes);
 
-  const [next = ''] = await homes();
-  expect(SIBLINGS.filter((one) => one !== home)).toContain(next);
+  const [next = ''] = await listHomeNodes();
+  expect(INSTITUTION_NODES.filter((one) => one !== home)).toContain(next);
   expect(await callControl(network.folderOf(next), 'status', {})).toMatchObject({ fetched: { asked: 0, dht: 0 } });
-  expect(namesOfHerFiles(share)).toEqual([2, 2]);
+  expect(getLinkCounts(share)).toEqual([2, 2]);
   for (const holder of ['coordinator', 'other'])
-    expect(namesOfHerFiles(join(network.folderOf(holder), 'blobs'))).toEqual([]);
+    expect(getLinkCounts(join(network.folderOf(holder), 'blobs'))).toEqual([]);
 });

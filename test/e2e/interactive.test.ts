@@ -1,4 +1,4 @@
-/** The example of an interactive tool, on a real node with a real podman. */
+/** Runs the example interactive tool on a real node with podman. */
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -28,7 +28,7 @@ itWith(
   'busybox',
   'nsenter',
 )(
-  'an interactive tool serves its owner alone, outlives its node, keeps its output when she stops it, and ends at its time limit',
+  'an interactive tool serves only its owner, survives a node crash, keeps its output when stopped, and has a time limit',
   async () => {
     podman = await openPodman(join(scratch.path, 'podman'));
     await podman.tag('docker.io/library/busybox:1.36');
@@ -49,39 +49,43 @@ itWith(
       const { id } = await user.whoAmI();
       return { 'x-api-key': await user.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }) };
     };
-    const [hers, his] = [await headersOf(ada), await headersOf(bob)];
+    const [adaHeaders, bobHeaders] = [await headersOf(ada), await headersOf(bob)];
     const active = () =>
       eventually('the entry point is active', async () =>
         (await ada.api<EntryPoint[]>('/api/entry_points?running=true')).find((one) => one.active && one.job_id === job),
       );
 
     expect(await ada.api('/api/tools/interactive_guest_book')).toMatchObject({ model_class: 'InteractiveTool' });
-    const ran = await ada.runTool(history, 'interactive_guest_book', { title: 'Ada' });
-    const [job, output] = [ran.jobs[0]?.id, ran.outputs[0]?.id];
-    expect(ran).toMatchObject({ produces_entry_points: true });
+    const submission = await ada.runTool(history, 'interactive_guest_book', { title: 'Ada' });
+    const [job, output] = [submission.jobs[0]?.id, submission.outputs[0]?.id];
+    expect(submission).toMatchObject({ produces_entry_points: true });
     const entry = await active();
     expect(entry).toMatchObject({ name: 'Guest book of Ada', job_id: job, output_datasets_ids: [output] });
     expect(await ada.api(`/api/entry_points/${entry.id}/access`)).toEqual({ target: entry.target });
 
     const page = `${url}${entry.target}`;
     const sign = async (line: string) =>
-      (await fetch(page, { method: 'POST', headers: hers, body: new URLSearchParams({ line }) })).text();
+      (await fetch(page, { method: 'POST', headers: adaHeaders, body: new URLSearchParams({ line }) })).text();
     expect(await sign('before')).toContain(`<pre>before\n</pre><form method="post" action="${entry.target}">`);
     expect((await ada.open(entry.target)).status).toBe(200);
-    expect((await fetch(page, { headers: his })).status).toBe(404);
+    expect((await fetch(page, { headers: bobHeaders })).status).toBe(404);
     expect((await fetch(page)).status).toBe(403);
     expect(await bob.api('/api/entry_points?running=true')).toEqual([]);
-    expect((await fetch(`${url}/api/entry_points/${entry.id}`, { method: 'DELETE', headers: his })).status).toBe(404);
+    expect((await fetch(`${url}/api/entry_points/${entry.id}`, { method: 'DELETE', headers: bobHeaders })).status).toBe(
+      404,
+    );
 
     await program.killGroup();
-    // The run that is there keeps the time that it was given.
+    // The job that is already running keeps its original time limit.
     const more = [...node.more, '--set', 'interactive.walltimeMinutes=0.025'];
     await startStandAlone({ ...node, more, listen: new URL(url).host });
     const late = (await ada.runTool(history, 'interactive_guest_book', {})).outputs[0]?.id;
     expect(await active()).toEqual(entry);
     expect(await sign('after')).toContain('<pre>before\nafter\n</pre>');
 
-    expect((await fetch(`${url}/api/entry_points/${entry.id}`, { method: 'DELETE', headers: hers })).status).toBe(200);
+    expect((await fetch(`${url}/api/entry_points/${entry.id}`, { method: 'DELETE', headers: adaHeaders })).status).toBe(
+      200,
+    );
     expect(await ada.api('/api/entry_points?running=true')).not.toContainEqual(
       expect.objectContaining({ job_id: job }),
     );
@@ -90,16 +94,16 @@ itWith(
       return state !== 'running' && state;
     });
     expect(state).toBe('ok');
-    const kept = await fetch(`${url}/api/datasets/${output}/display`, { headers: hers });
-    expect(await kept.text()).toBe('before\nafter\n');
+    const download = await fetch(`${url}/api/datasets/${output}/display`, { headers: adaHeaders });
+    expect(await download.text()).toBe('before\nafter\n');
     expect(await ada.api(`/api/entry_points?job_id=${job}`)).toMatchObject([{ id: entry.id, active: false }]);
-    expect((await fetch(page, { headers: hers })).status).toBe(404);
+    expect((await fetch(page, { headers: adaHeaders })).status).toBe(404);
 
     const info = await eventually('the time of the second one is over', async () => {
       const { state, misc_info } = await ada.api<{ state: string; misc_info: string }>(`/api/datasets/${late}`);
       return state === 'error' && misc_info;
     });
-    expect(info).toContain('ran longer than the 1.5 seconds');
+    expect(info).toContain('ran longer than its time limit of 1.5 seconds');
     await eventually('no container is left', async () => (await podman?.containers())?.length === 0);
   },
 );

@@ -1,4 +1,4 @@
-/** What the job of an installed wrapper that runs a user's script can reach, on a real node with default isolation. */
+/** Tests what a job that runs a user-supplied script can access, on a real node with default isolation. */
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -60,7 +60,7 @@ async function submit(text: string, files: string[] = []): Promise<string> {
   return (await visitor.runTool(history, 'script', inputs)).jobs[0]?.id ?? '';
 }
 
-function ended(id: string) {
+function waitForJob(id: string) {
   type Job = Record<'id' | 'state' | 'stdout' | 'stderr' | 'command_line' | 'command_version', string>;
   return eventually('the job ends', async () => {
     const job = await visitor.api<Job>(`/api/jobs/${id}?full=true`);
@@ -68,7 +68,7 @@ function ended(id: string) {
   });
 }
 
-const run = async (text: string, files?: string[]) => ended(await submit(text, files));
+const run = async (text: string, files?: string[]) => waitForJob(await submit(text, files));
 
 async function upload(elements: object[]): Promise<string[]> {
   const json = { history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] };
@@ -95,7 +95,7 @@ afterAll(async () => {
 });
 
 describe('an isolated job', () => {
-  // The data folder is reached by a link, whose path is too long for the control socket to lie inside.
+  // Use a symlink to the data folder with a path so long that the control socket must be created outside the folder.
   const data = at(`site/${'link'.repeat(20)}`);
   const start = (listen: string) =>
     startStandAlone({
@@ -176,7 +176,7 @@ describe('an isolated job', () => {
     expect(job).toMatchObject({ state: 'ok', command_version: 'process 2' });
   });
 
-  itWith('bwrap', 'java')('gets no warning into its output from a Java whose process id another job has', async () => {
+  itWith('bwrap', 'java')('gets no Java warning in its output when another job uses the same process id', async () => {
     const lockAsOtherJob = 'command exec 9>/tmp/hsperfdata_$(id -un)/$$ && flock 9';
     const job = await run(`java -version; sh -c '${lockAsOtherJob}; exec java -version'`);
     expect(job).toMatchObject({ state: 'ok', stdout: '' });
@@ -192,7 +192,7 @@ describe('an isolated job', () => {
     expect(JSON.stringify(job)).not.toContain(SECRET);
     expect(readFileSync(at('data/marker'), 'utf8')).toBe(SECRET);
     const listed = await run(`ln -s ${at('disk')} found`);
-    expect(listed.stderr).toBe("found is a link out of the job's folder; it was not followed.");
+    expect(listed.stderr).toBe("found was skipped: it links to a location outside the job's folder.");
   });
 
   test('with many inputs sees only those, is hidden from other jobs, and outlives the node', async () => {
@@ -207,12 +207,12 @@ describe('an isolated job', () => {
     await node.program.killGroup();
     node = await start(new URL(node.url).host);
     put('go', '');
-    expect(await ended(id)).toMatchObject({ state: 'ok', stdout: '40\n40\n' });
+    expect(await waitForJob(id)).toMatchObject({ state: 'ok', stdout: '40\n40\n' });
     expect(readFileSync(at('starts'), 'utf8')).toBe('\n');
     await eventually('the staged inputs are removed', () => !isStaged());
   });
 
-  test('reports an exit code and a signal as what they are', async () => {
+  test('distinguishes an exit code from a signal', async () => {
     expect(await run('echo a > /dev/stderr; exit 139')).toMatchObject({ exit_code: 139, tool_stderr: 'a\n' });
     expect(await run('kill -TERM $$')).toMatchObject({
       exit_code: null,
@@ -239,7 +239,7 @@ describe('an isolated job', () => {
 });
 
 describe('a node on which bubblewrap does not work', () => {
-  const WARNING = /Jobs are not isolated .* bubblewrap does not work here \(no namespaces\)/;
+  const WARNING = /Jobs are not isolated .* bubblewrap does not work on this machine \(no namespaces\)/;
   const environment = { PATH: `${at('broken')}:${process.env.PATH}`, GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
   const folder = at('plain');
   let output: string[];
@@ -271,7 +271,7 @@ describe('a node on which bubblewrap does not work', () => {
       'fastq_input|fastq_input_selector': 'single',
       'fastq_input|fastq_input1': { src: 'hda', id: reads.id },
     });
-    expect((await ended(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is no index');
+    expect((await waitForJob(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is no index');
   });
 
   itWith()('fails jobs if isolation is required', async () => {

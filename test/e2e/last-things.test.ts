@@ -1,4 +1,4 @@
-/** What a user did last is there where she goes on: after an orderly stop of her node, and after its drain. */
+/** A user's most recent changes reach the next home node, after a clean stop and after a drain. */
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
@@ -18,7 +18,7 @@ const network = new DemoNetwork({
   port: 0,
   nodeArguments: ['--set', CHEAP_PASSWORDS],
 });
-/** A script of hers, at the network's address: it goes where she is at home. */
+/** The user's API client. It calls the network's address, which routes to the current home node. */
 let script: SimulatedUser;
 
 beforeAll(async () => {
@@ -43,17 +43,17 @@ afterAll(async () => {
 
 const histories = async () => (await script.api<{ id: string }[]>('/api/histories')).map(({ id }) => id);
 
-it('histories made right before an orderly stop are there at the next home', async () => {
-  const made: string[] = [];
+it('histories created just before a clean stop are available at the next home node', async () => {
+  const created: string[] = [];
   for (let n = 0; n < 6; n++) {
-    made.push((await script.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: `${n}` } })).id);
+    created.push((await script.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: `${n}` } })).id);
   }
   expect((await network.node('first').program.stop('SIGINT')).code).toBe(0);
-  const there = await eventually('she has another home', histories);
-  expect(there).toEqual(expect.arrayContaining(made));
+  const atNewHome = await eventually('the account has a new home node', histories);
+  expect(atNewHome).toEqual(expect.arrayContaining(created));
 });
 
-it('uploads that no job has taken go with her when her node drains, whole or half sent', async () => {
+it('complete and partial uploads that no job has used yet move with the account during a drain', async () => {
   await network.startNode('first', FIRST);
   const [history] = await histories();
   const bytes = randomBytes(300_000);
@@ -63,8 +63,8 @@ it('uploads that no job has taken go with her when her node drains, whole or hal
   await eventually('the other node serves', async () =>
     (await network.peers()).every(({ state, presence }) => state === 'serving' && presence === 'alive'),
   );
-  const left = await callControl(network.folderOf('second'), 'drain', {});
-  expect(left).toMatchObject({ safe: true });
+  const drainResult = await callControl(network.folderOf('second'), 'drain', {});
+  expect(drainResult).toMatchObject({ safe: true });
   expect(await tusOffset(script, half)).toBe(100_000);
   expect((await tusSend(script, half, 100_000, bytes.subarray(100_000))).status).toBe(204);
   for (const upload of [whole, half]) {

@@ -75,7 +75,7 @@ it('shows that a download waits for a rate limit', async () => {
   let status = 429;
   const site = await webServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
   const dataset = await upload(`${site.url}/api/records/1/files/reads.txt/content`);
-  await expect.poll(async () => (await api(dataset)).misc_info, POLL).toContain('asks for a pause');
+  await expect.poll(async () => (await api(dataset)).misc_info, POLL).toContain('is limiting requests');
   status = 200;
   await expectDataset(dataset, 'reads.txt', 'a\n');
 });
@@ -100,7 +100,7 @@ it('explains on "Resume Paused Jobs" why a job stays paused, until its input is 
   await expect.poll(() => api(`/api/datasets/${output.id}`), POLL).toMatchObject({ state: 'paused' });
   await api(`/history/set_as_current?id=${history_id}`);
   const resume = () => api('/history/resume_paused_jobs?current=True');
-  expect((await resume()).message).toContain('One job stays paused: Dataset 1 was deleted');
+  expect((await resume()).message).toContain('One job is still paused: Dataset 1 was deleted');
   await setDeleted(false);
   expect(await resume()).toMatchObject({ status: 'success' });
   await expectDataset(`/api/datasets/${output.id}`, output.name, 'a\nb\n');
@@ -129,12 +129,12 @@ it('keeps a name that the user gave while the file was downloading', async () =>
   await expectDataset(dataset, 'mine', 'a\n');
 });
 
-it('imports every spelling of a TRS address, also through a landing', async () => {
+it('imports every form of a TRS URL, also through a landing request', async () => {
   const address = (id: string, end = '') => `${trs}/ga4gh/trs/v2/tools/${id}/versions/v0.1${end}`;
   for (const id of [TRS_ID, TRS_ID.replace('#', '%23'), encodeURIComponent(TRS_ID)]) {
     for (const end of ['', '/', '?a=b', '/GALAXY/descriptor']) {
-      const made = await api('/api/workflows', { archive_source: 'trs_tool', trs_url: address(id, end) });
-      expect((await api(`/api/workflows/${made.id}`)).source_metadata).toMatchObject({
+      const created = await api('/api/workflows', { archive_source: 'trs_tool', trs_url: address(id, end) });
+      expect((await api(`/api/workflows/${created.id}`)).source_metadata).toMatchObject({
         trs_tool_id: TRS_ID,
         trs_version_id: 'v0.1',
       });
@@ -191,7 +191,7 @@ it('proxies ranges as opaque bytes, for signed-in users and under the address ru
   expect(inner.requests).toEqual([]);
 });
 
-itWith('chromium')('lets the web client search a registry and take a file from a remote archive', async () => {
+itWith('chromium')('lets the web client search a registry and import a file from a remote archive', async () => {
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   const browser = await TestBrowser.open('links');
   onTestFinished(() => browser.close());

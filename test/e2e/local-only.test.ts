@@ -21,13 +21,13 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('leaves no name and no byte of her data at another institution or in the repository', async () => {
+it('leaves no dataset name or content of a local-only user at another institution or in the repository', async () => {
   const [home, other, coordinator] = await Promise.all([
     network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala),
     network.startNode('melbourne', DEMO_INSTITUTIONS.melbourne),
     network.startCoordinator(),
   ]);
-  // She signs up before her node joins, so her id does not tell her institution.
+  // The user signs up before the node joins, so the account id does not identify the institution.
   const vera = await newUser(home.ready.url, MARKS.user);
   for (const id of ['uppsala', 'melbourne']) await network.join(id);
   const small = await upload(vera, MARKS.name, `${MARKS.content}\n`);

@@ -1,4 +1,4 @@
-/** A coordinator and one, two, three nodes: joining, being listed, coming back, and who is kept out. */
+/** Membership with a real coordinator and up to three nodes: joining, listing, reconnecting, and rejected nodes. */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -22,7 +22,7 @@ import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { eventually } from '../support/stand-alone.js';
 
-interface Listed {
+interface ListedPeer {
   name: string;
   peerId: string;
   state: string;
@@ -32,25 +32,25 @@ interface Listed {
 
 const scratch = scratchFolder('galaxy-members-');
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0 });
-/** Where members connect and where strangers are met. */
+/** The coordinator's addresses: `network` for members, and `lobby` for nodes that want to join. */
 let addresses: { network: string[]; lobby: string[] };
 
-/** What the commands `peers` and `status` ask, without a process for each look. */
-async function listing(): Promise<Listed[]> {
-  const { peers } = (await callControl(network.folderOf('coordinator'), 'peers', {})) as { peers: Listed[] };
+/** Lists the peers through the control socket, which avoids starting a CLI process for each poll. */
+async function listing(): Promise<ListedPeer[]> {
+  const { peers } = (await callControl(network.folderOf('coordinator'), 'peers', {})) as { peers: ListedPeer[] };
   return peers;
 }
 
-async function listed(name: string): Promise<Listed> {
+async function listed(name: string): Promise<ListedPeer> {
   const found = (await listing()).find((peer) => peer.name === name);
   if (found === undefined) throw new Error(`${name} is not listed`);
   return found;
 }
 
-const operate = (of: DemoNetwork, command: string) =>
+const runCoordinatorCommand = (of: DemoNetwork, command: string) =>
   runJsonCommand('galaxy-coordinator', [command, '--data', of.folderOf('coordinator')]);
 
-const serving = (...names: string[]) =>
+const waitUntilServing = (...names: string[]) =>
   eventually(`${names.join(', ')} serve`, async () => {
     const rows = await Promise.all(names.map(listed));
     return rows.every(({ state, presence }) => state === 'serving' && presence === 'alive');
@@ -63,7 +63,7 @@ interface NodeReport {
 
 const report = async (id: string) => (await callControl(network.folderOf(id), 'status', {})) as NodeReport;
 
-async function refusal(work: Promise<unknown>): Promise<CommandFailed> {
+async function expectCommandFailure(work: Promise<unknown>): Promise<CommandFailed> {
   const error = await work.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -86,13 +86,13 @@ describe('a network of one, two and three nodes', () => {
   const order = ['uppsala', 'freiburg', 'melbourne'] as const;
 
   it.each(order.map((id, index) => [index + 1, id] as const))(
-    'takes its node number %i, %s, by one line',
+    'admits node number %i, %s, with an invitation',
     async (n, id) => {
       await network.startNode(id, DEMO_INSTITUTIONS[id]);
       const joined = await network.join(id);
       expect(joined).toMatchObject({ network: 'demo', name: DEMO_INSTITUTIONS[id].name, nodeNumber: n, running: true });
       expect(joined.reachable).toEqual({ peer: 'directly', web: 'directly' });
-      await serving(...order.slice(0, n).map((member) => DEMO_INSTITUTIONS[member].name));
+      await waitUntilServing(...order.slice(0, n).map((member) => DEMO_INSTITUTIONS[member].name));
       const others = order.slice(0, n - 1).map((member) => DEMO_INSTITUTIONS[member].name);
       await eventually(`${id} is connected to every other`, async () => {
         const { network: mine, peers } = await report(id);
@@ -102,17 +102,17 @@ describe('a network of one, two and three nodes', () => {
     },
   );
 
-  it('hears each of them again and again', async () => {
+  it('keeps receiving heartbeats from each node', async () => {
     const names = order.map((id) => DEMO_INSTITUTIONS[id].name);
     const before = new Map(await Promise.all(names.map(async (name) => [name, await listed(name)] as const)));
     for (const name of names) {
       const last = before.get(name)?.lastHeardMs ?? Number.POSITIVE_INFINITY;
-      await eventually(`${name} is heard again`, async () => ((await listed(name)).lastHeardMs ?? 0) > last);
+      await eventually(`${name} sends another heartbeat`, async () => ((await listed(name)).lastHeardMs ?? 0) > last);
     }
     expect(new Set([...before.values()].map(({ peerId }) => peerId)).size).toBe(3);
   });
 
-  it('takes them back by themselves when the coordinator was away, and they served meanwhile', async () => {
+  it('keeps serving while the coordinator is down, and registers again when it is back', async () => {
     const names = order.map((id) => DEMO_INSTITUTIONS[id].name);
     expect((await network.coordinator?.stop('SIGINT'))?.code).toBe(0);
     for (const id of order) {
@@ -121,29 +121,29 @@ describe('a network of one, two and three nodes', () => {
     }
     const ready = await network.startCoordinator();
     expect(ready.addresses).toEqual(addresses.network);
-    await serving(...names);
+    await waitUntilServing(...names);
     for (const id of order) {
       await eventually(`${id} knows it`, async () => (await report(id)).network?.registered === true);
       expect((await report(id)).network?.problem).toBeNull();
     }
   });
 
-  it('notices a node that was killed and takes it back when it starts again', async () => {
+  it('detects a killed node and accepts it again after its restart', async () => {
     const before = await listed(DEMO_INSTITUTIONS.freiburg.name);
     await network.node('freiburg').program.killGroup();
     await eventually(
       'it is not alive any more',
       async () => (await listed(DEMO_INSTITUTIONS.freiburg.name)).presence !== 'alive',
     );
-    await serving(DEMO_INSTITUTIONS.uppsala.name, DEMO_INSTITUTIONS.melbourne.name);
+    await waitUntilServing(DEMO_INSTITUTIONS.uppsala.name, DEMO_INSTITUTIONS.melbourne.name);
     const again = await network.startNode('freiburg', DEMO_INSTITUTIONS.freiburg);
     expect(again.ready.peerId).toBe(before.peerId);
     expect(again.ready.network).toBe('demo');
-    await serving(DEMO_INSTITUTIONS.freiburg.name);
+    await waitUntilServing(DEMO_INSTITUTIONS.freiburg.name);
   });
 });
 
-describe('those who are kept out', () => {
+describe('the network rejects', () => {
   let stranger: RunningNode;
 
   beforeAll(async () => {
@@ -157,20 +157,20 @@ describe('those who are kept out', () => {
     const line = await network.invite('Guest Institute', '50,10');
     await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
     await network.node('guest').command('join', line);
-    expect((await refusal(stranger.command('join', line))).code).toBe('join/used-invitation');
-    // The same node may repeat it: its answer may have been lost.
+    expect((await expectCommandFailure(stranger.command('join', line))).code).toBe('join/used-invitation');
+    // The node that used the invitation may repeat the request, in case the response was lost.
     expect(await network.node('guest').command('join', line)).toMatchObject({ name: 'Guest Institute' });
     expect(await count()).toBe(before + 1);
   });
 
-  it('a member that presents the invitation of another institution, which stays good', async () => {
+  it("a member that presents another institution's invitation, which stays valid", async () => {
     const line = await network.invite('Second Institute', '51,11');
-    const refused = await refusal(network.node('guest').command('join', line));
+    const refused = await expectCommandFailure(network.node('guest').command('join', line));
     expect([refused.code, refused.message]).toEqual([
       'join/already-member',
-      'This node belongs to the network already, as Guest Institute.',
+      'This node is already a member of the network, as Guest Institute.',
     ]);
-    const { invitations } = (await operate(network, 'invitations')) as {
+    const { invitations } = (await runCoordinatorCommand(network, 'invitations')) as {
       invitations: { name: string; usedBy?: string }[];
     };
     expect(invitations.find(({ name }) => name === 'Second Institute')).not.toHaveProperty('usedBy');
@@ -185,32 +185,32 @@ describe('those who are kept out', () => {
     await other.startCoordinator();
     const line = await other.invite('Guest Institute', '50,10');
     expect(parseInvitation(line).network).toBe('demo');
-    const refused = await refusal(network.node('guest').command('join', line));
+    const refused = await expectCommandFailure(network.node('guest').command('join', line));
     expect(refused.code).toBe('join/other-network');
     expect((await report('guest')).network).toMatchObject({ registered: true });
-    expect(await operate(other, 'stop')).toEqual({ stopped: true });
+    expect(await runCoordinatorCommand(other, 'stop')).toEqual({ stopped: true });
     expect((await other.coordinator?.exited)?.code).toBe(0);
   });
 
   it('an invitation that has expired', async () => {
     const line = await network.invite('Late Institute', undefined, '1s');
     const { expiresAt } = parseInvitation(line);
-    await eventually('its time is over', () => Date.now() > expiresAt);
-    expect((await refusal(stranger.command('join', line))).code).toBe('trust/invitation-expired');
+    await eventually('the invitation has expired', () => Date.now() > expiresAt);
+    expect((await expectCommandFailure(stranger.command('join', line))).code).toBe('trust/invitation-expired');
   });
 
-  it('a line with a changed character, and one that another key signed', async () => {
+  it('an invitation with a changed character, and one signed by another key', async () => {
     const line = await network.invite('Changed Institute', undefined);
     const changed = `${line.slice(0, -8)}${line.at(-8) === 'A' ? 'B' : 'A'}${line.slice(-7)}`;
-    expect((await refusal(stranger.command('join', changed))).code).toBe('trust/invitation-malformed');
+    expect((await expectCommandFailure(stranger.command('join', changed))).code).toBe('trust/invitation-malformed');
     const forger = await NodeKey.generate();
     const forged = issueInvitation(forger, { ...parseInvitation(line), lobby: addresses.lobby });
-    // It names the forger as the coordinator, and at the address of the lobby there is another one.
-    await refusal(stranger.command('join', forged));
+    // The forged invitation names the forger as coordinator, which does not match the peer at the lobby address.
+    await expectCommandFailure(stranger.command('join', forged));
     expect((await report('stranger')).network).toBeNull();
   });
 
-  it('a stranger who invents a secret, and one who knocks at the door of members', async () => {
+  it("a non-member that guesses a secret or connects to the members' ports", async () => {
     const before = await count();
     const coordinator = parseInvitation(await network.invite('Real Institute', undefined)).coordinator;
     const key = await NodeKey.generate();
@@ -237,17 +237,17 @@ describe('those who are kept out', () => {
       await expect(
         host.connect(coordinator, addresses.network, createTimeoutSignal(PROCESS_HANG_MS)),
       ).rejects.toThrow();
-      // This one started as a member, so it said where it listens.
-      const { peerId, addresses: doors } = network.node('freiburg').ready;
-      expect(doors.length).toBeGreaterThan(0);
-      await expect(host.connect(peerId, doors, createTimeoutSignal(PROCESS_HANG_MS))).rejects.toThrow();
+      // Freiburg was restarted as a member, so its ready message lists its peer addresses.
+      const { peerId, addresses: peerAddresses } = network.node('freiburg').ready;
+      expect(peerAddresses.length).toBeGreaterThan(0);
+      await expect(host.connect(peerId, peerAddresses, createTimeoutSignal(PROCESS_HANG_MS))).rejects.toThrow();
     } finally {
       await host.stop();
     }
     expect(await count()).toBe(before);
   });
 
-  it('a node that was revoked, at once and after its own restart, and it is told why', async () => {
+  it('a revoked node, immediately and after its restart, and gives it the reason', async () => {
     const guest = network.node('guest');
     const { peerId } = guest.ready;
     await runJsonCommand('galaxy-coordinator', [
@@ -266,12 +266,16 @@ describe('those who are kept out', () => {
     });
     await guest.program.stop();
     await network.startNode('guest', { name: 'Guest Institute', at: '50,10', address: '127.0.1.14' });
-    // Nobody lets it say a word any more; it has it in writing.
+    // No member accepts the node's connections any more, but the node has stored its revocation.
     await cutOff(/was revoked from the network: key was stolen/);
-    await serving(DEMO_INSTITUTIONS.uppsala.name, DEMO_INSTITUTIONS.freiburg.name, DEMO_INSTITUTIONS.melbourne.name);
+    await waitUntilServing(
+      DEMO_INSTITUTIONS.uppsala.name,
+      DEMO_INSTITUTIONS.freiburg.name,
+      DEMO_INSTITUTIONS.melbourne.name,
+    );
   });
 
-  it('a node that was revoked while it was off learns it, and why, when it starts', async () => {
+  it('a node that was revoked while offline, and gives it the reason when it starts', async () => {
     const place = { name: 'Sleeping Institute', at: '50,10', address: '127.0.1.15' };
     const sleeper = await network.startNode('sleeper', place);
     await network.join('sleeper');

@@ -1,4 +1,7 @@
-/** New Chromium visitors find the nearest of three real nodes that have no location. The middle one runs 0.2.0 if the clone has it. */
+/**
+ * New Chromium visitors are routed by latency to the nearest of three real nodes without a configured location. The
+ * middle node runs 0.2.0 if the Git clone has that release.
+ */
 
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
@@ -17,8 +20,11 @@ import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
 const it = itWith('chromium');
 const DEEP_LINK = '/login/start?redirect=%2Fa%3Fb&c=d+e&c=%22#part';
 
-/** A TCP relay in front of a node's web port. It listens on the same port of a neighbouring address. */
-class Line {
+/**
+ * A TCP relay that adds latency in front of a node's HTTP port. It listens on the same port of another loopback
+ * address.
+ */
+class LatencyRelay {
   url = '';
   port = 0;
   rttMs = 0;
@@ -43,7 +49,7 @@ class Line {
 
   private pass(from: Socket, to: Socket): void {
     from.on('data', (bytes) => {
-      // The coordinator's own check still gets through, so only the browser can notice the hang.
+      // Drop only browser traffic. The coordinator's URL check still succeeds, so only the browser can notice the hang.
       if (!(this.hangs && bytes.includes('Mozilla'))) setTimeout(() => to.write(bytes), this.rttMs / 2);
     });
     from.on('close', () => setTimeout(() => to.end(), this.rttMs / 2));
@@ -51,8 +57,12 @@ class Line {
 }
 
 const scratch = scratchFolder('galaxy-nearest-');
-const lines = { a: new Line('127.0.83.1'), b: new Line('127.0.83.2'), middle: new Line('127.0.83.3') };
-type Id = keyof typeof lines;
+const relays = {
+  a: new LatencyRelay('127.0.83.1'),
+  b: new LatencyRelay('127.0.83.2'),
+  middle: new LatencyRelay('127.0.83.3'),
+};
+type Id = keyof typeof relays;
 const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
@@ -67,7 +77,7 @@ let near: Id;
 let far: Id;
 
 const startNode = (id: Id, more: string[]) =>
-  network.startNode(id, { name: id, at: '', address: lines[id].address }, more);
+  network.startNode(id, { name: id, at: '', address: relays[id].address }, more);
 const listed = (id: Id, expected: Partial<PeerRow & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
 const coordinator = (...command: string[]) =>
@@ -86,7 +96,7 @@ async function arrive(page: Page): Promise<{ node: string | undefined; url: stri
   return { node: /^\w+/.exec((await shown).headers()['x-galaxy-node'] ?? '')?.[0], url: page.url() };
 }
 
-/** A visitor with no cookies and no open connections. */
+/** Visits the network's address without cookies or open connections, and returns the node and URL reached. */
 async function newVisitor(options: BrowserContextOptions = {}) {
   const context = await browser.context.browser()?.newContext(options);
   if (context === undefined) throw new Error('the browser cannot open another context');
@@ -103,8 +113,8 @@ async function newVisitor(options: BrowserContextOptions = {}) {
   }
 }
 
-/** A busy machine may mislead one visitor. */
-async function expectVisitorsAt(node: Id, count = 4, origin = lines[node].url): Promise<void> {
+/** Expects `count` new visitors to reach `node`. Tolerates one miss, because a busy machine distorts timings. */
+async function expectVisitorsAt(node: Id, count = 4, origin = relays[node].url): Promise<void> {
   const arrivals = [];
   for (let visitor = 0; visitor < count; visitor++) arrivals.push(await newVisitor());
   const strays = arrivals.filter((one) => one.node !== node || one.url !== origin + DEEP_LINK);
@@ -115,28 +125,28 @@ beforeAll(async () => {
   await network.startCoordinator();
   await Promise.all(
     (['a', 'b', 'middle'] as const).map(async (id) => {
-      await lines[id].open();
+      await relays[id].open();
       const node = await startNode(id, [
         '--public-url',
-        lines[id].url,
+        relays[id].url,
         '--listen',
-        `${lines[id].address}:${lines[id].port}`,
+        `${relays[id].address}:${relays[id].port}`,
       ]);
       await node.command('join', await network.invite(id, undefined));
     }),
   );
   // Without timings the smallest PeerId wins, so that node must not be the nearest.
   [near, far] = network.node('a').ready.peerId > network.node('b').ready.peerId ? ['a', 'b'] : ['b', 'a'];
-  lines[near].rttMs = 10;
-  lines.middle.rttMs = 80;
-  lines[far].rttMs = 200;
+  relays[near].rttMs = 10;
+  relays.middle.rttMs = 80;
+  relays[far].rttMs = 200;
   browser = await TestBrowser.open('nearest');
 });
 
 afterAll(async () => {
   await browser?.close();
   await killAllPrograms();
-  for (const { server } of Object.values(lines)) server.close();
+  for (const { server } of Object.values(relays)) server.close();
   scratch.remove();
 });
 
@@ -146,16 +156,16 @@ it('19 of 20 new visitors land on the nearest of three nodes, with path, query a
   await expectVisitorsAt(near, 20);
 });
 
-it('slow connection set-up does not hide the nearest node, and a node that hangs is passed over', async () => {
-  lines[near].setUpMs = 250;
+it('slow connection set-up does not hide the nearest node, and a node that hangs is skipped', async () => {
+  relays[near].setUpMs = 250;
   await expectVisitorsAt(near);
-  lines[near].setUpMs = 0;
-  lines[near].hangs = true;
+  relays[near].setUpMs = 0;
+  relays[near].hangs = true;
   await expectVisitorsAt('middle');
-  lines[near].hangs = false;
+  relays[near].hangs = false;
 });
 
-it('a browser without JavaScript goes where a script is sent', async () => {
+it('a browser without JavaScript is redirected like a non-browser client', async () => {
   const script = await fetch(network.networkUrl + DEEP_LINK, { headers: { accept: 'text/html' }, redirect: 'manual' });
   expect((await newVisitor({ javaScriptEnabled: false })).url).toBe(script.headers.get('location'));
 });
@@ -168,16 +178,16 @@ it("an entrance routes a first visit to the network's name in the same way", asy
     'user-agent': 'Mozilla/5.0 (X11)',
     'sec-fetch-mode': 'navigate',
   };
-  const ask = async (path: string) => {
-    const [answer] = await once(get(lines[far].url + path, { headers, agent: false }), 'response');
-    return (answer as IncomingMessage).resume().headers;
+  const getHeaders = async (path: string) => {
+    const [response] = await once(get(relays[far].url + path, { headers, agent: false }), 'response');
+    return (response as IncomingMessage).resume().headers;
   };
-  await expect.poll(async () => (await ask('/a'))['content-security-policy']).toContain(lines[near].url);
-  const report = await ask(`/a?galaxy_rtt=${getLatencyCookieKey(network.node(near).ready.peerId)}.10`);
-  expect(report.location).toBe(`${lines[near].url}/a`);
+  await expect.poll(async () => (await getHeaders('/a'))['content-security-policy']).toContain(relays[near].url);
+  const report = await getHeaders(`/a?galaxy_rtt=${getLatencyCookieKey(network.node(near).ready.peerId)}.10`);
+  expect(report.location).toBe(`${relays[near].url}/a`);
 });
 
-it('a visitor who signs up has her home at the nearest node', async () => {
+it('a visitor who signs up gets the nearest node as home node', async () => {
   const { page } = browser;
   await page.goto(network.networkUrl);
   await page.click('#register-toggle');
@@ -197,7 +207,7 @@ it('visitors land on the next node while the nearest is full', async () => {
   await network.node(near).command('config', 'set', 'storage.minFreeBytes', '0');
 });
 
-it("a node without a public URL is timed through the network's address, and its operators are told", async () => {
+it("a node without a public URL is timed through the network's address, and operators get a warning", async () => {
   await network.node(near).program.stop();
   const node = await startNode(near, ['--set', 'publicUrl=null']);
   await listed(near, { state: 'serving', presence: 'alive', publicUrl: null });

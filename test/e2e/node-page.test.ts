@@ -1,4 +1,4 @@
-/** The page /node as its administrator sees it in Chromium, at a real member; and the same in a terminal. */
+/** The /node page of a real member as an administrator sees it in Chromium, and `status --watch` in a terminal. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
   let browser: TestBrowser;
   let url: string;
   let bob: { visitor: SimulatedUser; history: string };
-  const asked = new Set<string>();
+  const requestedOrigins = new Set<string>();
   const shows = (selector: string, text: string | RegExp) =>
     browser.page.locator(selector, { hasText: text }).waitFor();
 
@@ -39,14 +39,14 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await callControl(data, 'user-create', ada);
     bob = await newVisitor(url, 'bob');
     const reads = await bob.visitor.paste(bob.history, 'ACGT\n'.repeat(20_000));
-    // The page counts what users keep once, when it opens.
+    // Wait for the upload, because the page computes disk usage per user only once, when it opens.
     await bob.visitor.waitForDataset(reads.id, PROCESS_HANG_MS);
     browser = await TestBrowser.open('node-page');
     const { request } = browser.context;
     const token = /"session_csrf_token":"(\w+)"/.exec(await (await request.get(`${url}/login/start`)).text())?.[1];
     const form = { login: 'ada', password: ada.password, session_csrf_token: token };
     await request.post(`${url}/user/login`, { data: form, headers: { origin: url } });
-    browser.page.on('request', (sent) => asked.add(new URL(sent.url()).origin));
+    browser.page.on('request', (sent) => requestedOrigins.add(new URL(sent.url()).origin));
   });
 
   afterAll(async () => {
@@ -55,10 +55,10 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     scratch.remove();
   });
 
-  it('says that all is well, that the machine may be switched off, and who uses what', async () => {
-    const answer = await browser.page.goto(`${url}/node`);
-    expect(answer?.headers()['content-security-policy']).toMatch(/^default-src 'none';.*script-src 'self';/);
-    await shows('#health-say', 'All is well.');
+  it("shows that the node is healthy and can be switched off, and each user's disk usage", async () => {
+    const response = await browser.page.goto(`${url}/node`);
+    expect(response?.headers()['content-security-policy']).toMatch(/^default-src 'none';.*script-src 'self';/);
+    await shows('#health-say', 'The node is healthy.');
     await shows('#stop-say', 'Yes.');
     await shows('#jobs div', /Done since start\s*1/);
     await shows('#users-rows tr:first-child', /bob@example.org\s*100 kB/);
@@ -75,11 +75,11 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await expect(bob.visitor.api('/api/node/admin/missing-tools')).rejects.toThrow('403');
   });
 
-  it('switches copying off by keyboard; then the machine has to stay on until it is switched on again', async () => {
+  it('pauses replication by keyboard, and shows that the machine must stay on until it is resumed', async () => {
     const { page } = browser;
     await page.focus('#copying-on');
     await page.keyboard.press('Space');
-    await shows('#concerns', 'Copying is switched off');
+    await shows('#concerns', 'Replication is paused');
     await bob.visitor.paste(bob.history, 'only here\n');
     await shows('#stop-say', /Not yet\. Only this node has .* 1 file/);
     await browser.screenshot('paused');
@@ -87,26 +87,26 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#stop-say', 'Yes.');
   });
 
-  it('keeps caps and hours in the configuration file, and says what is wrong with a value', async () => {
+  it('saves replication limits and hours to the configuration file, and explains an invalid value', async () => {
     const { page } = browser;
-    await page.getByLabel('Copying, MB a second').fill('12.5');
-    await page.getByLabel('Hours for further copies').fill('at night');
+    await page.getByLabel('Replication limit, MB/s').fill('12.5');
+    await page.getByLabel('Hours for additional copies').fill('at night');
     await page.keyboard.press('Enter');
     await shows('#switches-say', /Not saved\..*22:00-06:00/);
-    await page.getByLabel('Hours for further copies').fill('22:00-06:00');
+    await page.getByLabel('Hours for additional copies').fill('22:00-06:00');
     await page.keyboard.press('Enter');
-    await shows('#switches-say', 'Saved, and in force.');
+    await shows('#switches-say', 'Saved and applied.');
     const file = readFileSync(join(data, 'galaxy-node.yml'), 'utf8');
     expect(file).toMatch(/^replication.maxBytesPerSecond: 12500000$/m);
     expect(file).toMatch(/^replication.hours: "?22:00-06:00/m);
   });
 
-  it('does not take a node without room for others for a full one, and names a flag that overrules a switch', async () => {
+  it('does not report zero capacity for other nodes as a full disk, and warns when a flag overrides a setting', async () => {
     const { page } = browser;
-    await page.getByLabel('Room for others, GB').fill('0');
+    await page.getByLabel('Space for other nodes, GB').fill('0');
     await page.getByLabel('Job slots').fill('3');
     await page.keyboard.press('Enter');
-    await shows('#switches-say', 'A flag of the start command sets jobs.slots back');
+    await shows('#switches-say', 'A flag of the start command will override jobs.slots');
     expect(await callControl(data, 'overview', {})).toMatchObject({
       health: { concerns: [] },
       switches: { 'storage.capacityBytes': 0, 'jobs.slots': 3 },
@@ -129,8 +129,8 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await browser.screenshot(`${colorScheme}-${width}`);
   });
 
-  it('asked nobody else, broke no rule of its policy, and keeps its switches from other users', async () => {
-    expect([...asked].filter((origin) => ![url, network.networkUrl].includes(origin))).toEqual([]);
+  it('contacted no other origin, obeyed its Content Security Policy, and denies non-administrators its settings', async () => {
+    expect([...requestedOrigins].filter((origin) => ![url, network.networkUrl].includes(origin))).toEqual([]);
     expect(browser.unexpected([{ matches: /400 PUT .*switches/, because: 'a wrong value was typed' }])).toEqual([]);
     for (const path of ['', '/users', '/can-stop']) {
       expect((await bob.visitor.fetch(`/api/node/admin${path}`)).status).toBe(403);
@@ -142,14 +142,14 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     expect(other.status()).toBe(400);
   });
 
-  it('status --watch shows the loss of the coordinator, and waits a stop of the node out', async () => {
+  it('status --watch shows the loss of the coordinator, and keeps running when the node stops', async () => {
     const { output } = runProgram('galaxy-node', ['status', '--watch', '--data', data]);
-    const says = (text: string) => eventually(text, async () => output.some((line) => line.includes(text)));
-    await says('All is well.');
+    const waitForOutput = (text: string) => eventually(text, async () => output.some((line) => line.includes(text)));
+    await waitForOutput('The node is healthy.');
     await callControl(network.folderOf('coordinator'), 'stop', {});
-    await says('problem: The coordinator does not answer.');
-    await shows('#health-say', '1 problem needs you.');
+    await waitForOutput('problem: The coordinator is not responding.');
+    await shows('#health-say', '1 problem needs attention.');
     await network.node('uppsala').program.killGroup();
-    await says('No process runs on');
+    await waitForOutput('No process is running on');
   });
 });

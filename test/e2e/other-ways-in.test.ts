@@ -1,6 +1,6 @@
 /**
- * Ways in without a password, in a network: by an OpenID Connect provider, and with a link for a new password. They work at
- * the network's address, and at a node where the account is not at home. What she made as a visitor goes to her home.
+ * Signing in by OpenID Connect or a password reset link, at the network's address and at a node other than the home
+ * node. Data created anonymously moves to the home node on sign-in.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,8 +15,8 @@ import { eventually } from '../support/stand-alone.js';
 const NODES = ['uppsala', 'freiburg'] as const;
 const scratch = scratchFolder('galaxy-ways-in-');
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'info', port: 0, publicUrls: false });
-/** At each node somebody worked before it joined. */
-const visits = new Map<string, SimulatedUser>();
+/** Anonymous users who created data on each node before it joined, by node URL. */
+const anonymousUsers = new Map<string, SimulatedUser>();
 let provider: OpenIdProviderServer;
 let smtp: SmtpServer;
 
@@ -41,7 +41,7 @@ beforeAll(async () => {
     const history = await visitor.currentHistory();
     await visitor.waitForDataset((await visitor.paste(history.id, `made at ${place.name}\n`)).id);
     await visitor.rename(history.id, 'As a visitor');
-    visits.set(ready.url, visitor);
+    anonymousUsers.set(ready.url, visitor);
     await network.join(id);
   }
   await eventually('both nodes serve', async () => {
@@ -55,10 +55,10 @@ afterAll(async () => {
   scratch.remove();
 });
 
-const who = async (visitor: SimulatedUser) =>
+const getUsername = async (visitor: SimulatedUser) =>
   (await visitor.api<{ username: string } | null>('/api/whoami'))?.username ?? null;
-/** To the provider, which sends her back at once, and on to wherever that leads. */
-const byProvider = async (visitor: SimulatedUser) => {
+/** Signs in through the OpenID provider, which redirects back immediately, and follows all redirects. */
+const signInWithProvider = async (visitor: SimulatedUser) => {
   const headers = { origin: new URL(visitor.base).origin };
   const { redirect_uri } = await visitor.api<{ redirect_uri: string }>('/authnz/institute/login', {
     method: 'POST',
@@ -66,27 +66,27 @@ const byProvider = async (visitor: SimulatedUser) => {
   });
   return visitor.open(redirect_uri);
 };
-/** The node that serves whom the network's address sends to her home. */
+/** Returns the node that serves the user's requests, from the `x-galaxy-node` header. */
 const homeOf = async (visitor: SimulatedUser) => String((await visitor.fetch('/api/version')).headers['x-galaxy-node']);
 
-it('who is new gets an account at the network’s address, and it opens at the other node as well', async () => {
+it('a user created by OpenID at the network’s address can sign in and reset the password at the other node', async () => {
   const nora = new SimulatedUser(network.networkUrl);
   await nora.open('/login/start');
-  const asked = new URL((await byProvider(nora)).url).searchParams;
-  const create = `/authnz/institute/create_user?token=${asked.get('provider_token')}`;
+  const query = new URL((await signInWithProvider(nora)).url).searchParams;
+  const create = `/authnz/institute/create_user?token=${query.get('provider_token')}`;
   await nora.api(create, { method: 'POST', headers: { origin: new URL(nora.base).origin } });
   await nora.open('/');
-  expect([nora.base, await who(nora)]).toEqual([network.networkUrl, 'nora']);
+  expect([nora.base, await getUsername(nora)]).toEqual([network.networkUrl, 'nora']);
 
   const home = await homeOf(nora);
   const other = [...network.nodes.values()].find(
     ({ place }) => !home.includes(place.name.replace(/[^\x20-\x7e]/g, '?')),
   );
-  const elsewhere = new SimulatedUser(other?.ready.url ?? '');
-  await elsewhere.open('/login/start');
-  await byProvider(elsewhere);
-  expect([elsewhere.base, await who(elsewhere)]).toEqual([network.networkUrl, 'nora']);
-  expect(await homeOf(elsewhere)).toBe(home);
+  const viaOtherNode = new SimulatedUser(other?.ready.url ?? '');
+  await viaOtherNode.open('/login/start');
+  await signInWithProvider(viaOtherNode);
+  expect([viaOtherNode.base, await getUsername(viaOtherNode)]).toEqual([network.networkUrl, 'nora']);
+  expect(await homeOf(viaOtherNode)).toBe(home);
 
   const forgetful = new SimulatedUser(other?.ready.url ?? '');
   const headers = { origin: forgetful.base };
@@ -98,11 +98,11 @@ it('who is new gets an account at the network’s address, and it opens at the o
   const choice = { token, password: 'a new password', confirm: 'a new password' };
   await forgetful.api('/user/change_password', { method: 'POST', headers, json: choice });
   await forgetful.open('/');
-  expect([forgetful.base, await who(forgetful)]).toEqual([network.networkUrl, 'nora']);
+  expect([forgetful.base, await getUsername(forgetful)]).toEqual([network.networkUrl, 'nora']);
 
-  const early = visits.get(other?.ready.url ?? '') as SimulatedUser;
+  const early = anonymousUsers.get(other?.ready.url ?? '') as SimulatedUser;
   await early.signIn('nora', 'a new password');
-  expect([early.base, await who(early)]).toEqual([network.networkUrl, 'nora']);
+  expect([early.base, await getUsername(early)]).toEqual([network.networkUrl, 'nora']);
   const { id, name } = await early.currentHistory();
   expect(name).toBe('As a visitor');
   const [dataset] = await early.contents(id);

@@ -1,7 +1,7 @@
 /**
- * The phage pipeline on a real node: reads → fastp → bwa mem → samtools sort → bcftools mpileup → call → VCF. Through the
- * API, with every form and dataset looked at, and compared with the same programs run by hand; then all of it in
- * Chromium with Galaxy's own client, as a biologist would.
+ * The phage pipeline on a real node: reads → fastp → bwa mem → samtools sort → bcftools mpileup → call → VCF. Runs
+ * first through the API, comparing the results with running the programs directly, and then in Galaxy's client in
+ * Chromium.
  */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,13 +23,13 @@ const SINGLE = join(packageRoot(), 'test/data/reads_1.fq.gz');
 const GENOME = gunzipSync(readFileSync(join(packageRoot(), 'test/data/lambda_virus.fa.gz')));
 const CHROMOSOME = 'gi|9626243|ref|NC_001416.1|';
 const GROUP = { ID: 'run1', SM: 'phage', PL: 'ILLUMINA' };
-/** A report is foreign content: its scripts are not run in our origin, and nothing is fetched for it. */
+/** Tolerated browser errors: an HTML report is untrusted content, so its scripts are blocked. */
 const EXPECTED: Expected[] = [
   { matches: /Blocked script execution in '[^']*\/display\/\?preview=True'/, because: 'datasets run no scripts' },
 ];
 const PROGRAMS = ['fastp', 'bwa', 'samtools', 'bcftools'];
 
-interface Details {
+interface DatasetDetails {
   id: string;
   hid: number;
   name: string;
@@ -42,7 +42,7 @@ interface Details {
 }
 
 const scratch = scratchFolder();
-const hand = join(scratch.path, 'hand');
+const manualRunFolder = join(scratch.path, 'hand');
 let url: string;
 let visitor: SimulatedUser;
 let history: string;
@@ -61,10 +61,10 @@ afterAll(async () => {
 });
 
 let failed: string | undefined;
-/** The steps are one way: after one that failed the others are not waited for. */
+/** Defines one step of the scenario. Once a step has failed, the later steps fail immediately. */
 function step(programs: string[], name: string, work: () => unknown): void {
   itWith(...programs)(name, async () => {
-    if (failed !== undefined) throw new Error(`not tried, because of the step "${failed}"`);
+    if (failed !== undefined) throw new Error(`skipped, because the step "${failed}" failed`);
     failed = name;
     try {
       await work();
@@ -76,10 +76,10 @@ function step(programs: string[], name: string, work: () => unknown): void {
 }
 
 describe('the phage pipeline through the API', () => {
-  const made: Record<string, Details> = {};
+  const results: Record<string, DatasetDetails> = {};
   const it = (name: string, work: () => unknown) => step(PROGRAMS, name, work);
 
-  it('takes reads and genome, and knows what they are', async () => {
+  it('uploads reads and genome, and detects their datatypes', async () => {
     const files: [key: string, file: string, name: string][] = [
       ['forward', PAIR[0] as string, 'reads_1.fastq.gz'],
       ['reverse', PAIR[1] as string, 'reads_2.fastq.gz'],
@@ -87,18 +87,18 @@ describe('the phage pipeline through the API', () => {
     ];
     for (const [key, file, name] of files) {
       const { id } = await visitor.uploadFile(history, file, name);
-      made[key] = await ended(id);
+      results[key] = await waitForOk(id);
     }
-    expect(made.forward).toMatchObject({ extension: 'fastqsanger.gz', metadata_sequences: 365 });
-    expect(made.reverse).toMatchObject({ extension: 'fastqsanger.gz', metadata_sequences: 365 });
-    expect(made.genome).toMatchObject({ extension: 'fasta', metadata_sequences: 1 });
+    expect(results.forward).toMatchObject({ extension: 'fastqsanger.gz', metadata_sequences: 365 });
+    expect(results.reverse).toMatchObject({ extension: 'fastqsanger.gz', metadata_sequences: 365 });
+    expect(results.genome).toMatchObject({ extension: 'fasta', metadata_sequences: 1 });
   });
 
-  it('fastp trims the pair and reports', async () => {
+  it('fastp trims the paired reads and writes a report', async () => {
     const form = await formOf('fastp');
-    expect(offered(form, 'single_paired', 'paired', 'in1')).toEqual(ids(made.forward, made.reverse));
+    expect(offered(form, 'single_paired', 'paired', 'in1')).toEqual(ids(results.forward, results.reverse));
     const outputs = await run('fastp', {
-      single_paired: { single_paired_selector: 'paired', in1: hda(made.forward), in2: hda(made.reverse) },
+      single_paired: { single_paired_selector: 'paired', in1: hda(results.forward), in2: hda(results.reverse) },
     });
     expect(formats(outputs)).toEqual({
       out1: 'fastqsanger.gz',
@@ -106,51 +106,51 @@ describe('the phage pipeline through the API', () => {
       report_html: 'html',
       report_json: 'json',
     });
-    Object.assign(made, outputs);
-    expect(made.out1?.metadata_sequences).toBe(made.out2?.metadata_sequences);
+    Object.assign(results, outputs);
+    expect(results.out1?.metadata_sequences).toBe(results.out2?.metadata_sequences);
     const report = JSON.parse((await bytesOf(outputs.report_json)).toString()) as {
       summary: Record<'before_filtering' | 'after_filtering', { total_reads: number }>;
     };
     expect(report.summary.before_filtering.total_reads).toBe(730);
-    expect(report.summary.after_filtering.total_reads).toBe(2 * Number(made.out1?.metadata_sequences));
+    expect(report.summary.after_filtering.total_reads).toBe(2 * Number(results.out1?.metadata_sequences));
   });
 
-  it('bwa mem maps them', async () => {
+  it('bwa mem maps the trimmed reads', async () => {
     const form = await formOf('bwa_mem');
     expect(offered(form, 'fastq_input', 'paired', 'fastq_input1')).toEqual(
-      ids(made.forward, made.reverse, made.genome, made.out1, made.out2),
+      ids(results.forward, results.reverse, results.genome, results.out1, results.out2),
     );
-    expect(offered(form, 'reference_source', 'history', 'ref_file')).toEqual(ids(made.genome));
+    expect(offered(form, 'reference_source', 'history', 'ref_file')).toEqual(ids(results.genome));
     const { bam_output } = await run('bwa_mem', {
-      reference_source: { reference_source_selector: 'history', ref_file: hda(made.genome) },
+      reference_source: { reference_source_selector: 'history', ref_file: hda(results.genome) },
       fastq_input: {
         fastq_input_selector: 'paired',
-        fastq_input1: hda(made.out1),
-        fastq_input2: hda(made.out2),
+        fastq_input1: hda(results.out1),
+        fastq_input2: hda(results.out2),
       },
       rg: { rg_selector: 'set', ...GROUP },
       output_sort: 'unsorted',
     });
     expect(bam_output).toMatchObject({ extension: 'unsorted.bam', meta_files: [] });
-    made.mapped = bam_output as Details;
+    results.mapped = bam_output as DatasetDetails;
   });
 
   it('samtools sorts the alignments, and the sorted ones have an index', async () => {
-    expect(offered(await formOf('samtools_sort'), 'input1')).toEqual(ids(made.mapped));
-    const { output1 } = await run('samtools_sort', { input1: hda(made.mapped) });
+    expect(offered(await formOf('samtools_sort'), 'input1')).toEqual(ids(results.mapped));
+    const { output1 } = await run('samtools_sort', { input1: hda(results.mapped) });
     expect(output1).toMatchObject({ extension: 'bam' });
     expect(output1?.meta_files.map(({ file_type }) => file_type)).toEqual(['bam_index']);
-    made.sorted = output1 as Details;
-    const answer = await visitor.fetch(`${output1?.meta_files[0]?.download_url}`);
-    expect([answer.status, answer.body.subarray(0, 4).toString('latin1')]).toEqual([200, 'BAI\u0001']);
+    results.sorted = output1 as DatasetDetails;
+    const response = await visitor.fetch(`${output1?.meta_files[0]?.download_url}`);
+    expect([response.status, response.body.subarray(0, 4).toString('latin1')]).toEqual([200, 'BAI\u0001']);
   });
 
-  it('bcftools piles up and calls, and the VCF says whose variants it holds, on what', async () => {
-    // The unsorted alignments too: they are sorted first. What needs nothing comes before.
-    expect(offered(await formOf('bcftools_mpileup'), 'input_bam')).toEqual(ids(made.sorted, made.mapped));
+  it("bcftools calls variants, and the VCF's metadata names the sample and contig", async () => {
+    // The form also offers the unsorted BAM, which would be converted implicitly.
+    expect(offered(await formOf('bcftools_mpileup'), 'input_bam')).toEqual(ids(results.sorted, results.mapped));
     const likelihoods = await run('bcftools_mpileup', {
-      input_bam: hda(made.sorted),
-      reference_source: { reference_source_selector: 'history', ref_file: hda(made.genome) },
+      input_bam: hda(results.sorted),
+      reference_source: { reference_source_selector: 'history', ref_file: hda(results.genome) },
       output_type: 'b',
     });
     expect(formats(likelihoods)).toEqual({ output_file: 'bcf' });
@@ -165,38 +165,38 @@ describe('the phage pipeline through the API', () => {
       metadata_contigs: [CHROMOSOME],
       metadata_columns: 10,
     });
-    made.vcf = called.output_file as Details;
+    results.vcf = called.output_file as DatasetDetails;
   });
 
   it('gives the records that the programs give when they are run by hand', async () => {
     byHand(scratch.path, 'mkdir hand && cp lambda.fa hand/genome.fa');
     PAIR.forEach((file, index) => {
-      copyFileSync(file, join(hand, `raw_${index + 1}.fastq.gz`));
+      copyFileSync(file, join(manualRunFolder, `raw_${index + 1}.fastq.gz`));
     });
-    byHand(hand, 'fastp -i raw_1.fastq.gz -I raw_2.fastq.gz -o 1.fastq.gz -O 2.fastq.gz');
-    byHand(hand, 'bwa index genome.fa');
+    byHand(manualRunFolder, 'fastp -i raw_1.fastq.gz -I raw_2.fastq.gz -o 1.fastq.gz -O 2.fastq.gz');
+    byHand(manualRunFolder, 'bwa index genome.fa');
     const group = ['@RG', ...Object.entries(GROUP).map((field) => field.join(':'))].join('\\t');
-    byHand(hand, `bwa mem -R '${group}' genome.fa 1.fastq.gz 2.fastq.gz | samtools sort -o sorted.bam -`);
-    const vcf = byHand(hand, 'bcftools mpileup -f genome.fa sorted.bam | bcftools call -mv --ploidy 1');
-    writeFileSync(join(hand, 'node.bam'), await bytesOf(made.sorted));
-    expect(byHand(hand, 'samtools view node.bam').split('\n')).toEqual(
-      byHand(hand, 'samtools view sorted.bam').split('\n'),
+    byHand(manualRunFolder, `bwa mem -R '${group}' genome.fa 1.fastq.gz 2.fastq.gz | samtools sort -o sorted.bam -`);
+    const vcf = byHand(manualRunFolder, 'bcftools mpileup -f genome.fa sorted.bam | bcftools call -mv --ploidy 1');
+    writeFileSync(join(manualRunFolder, 'node.bam'), await bytesOf(results.sorted));
+    expect(byHand(manualRunFolder, 'samtools view node.bam').split('\n')).toEqual(
+      byHand(manualRunFolder, 'samtools view sorted.bam').split('\n'),
     );
     const records = recordsOf(vcf);
     expect(records.length).toBeGreaterThan(10);
-    expect(recordsOf((await bytesOf(made.vcf)).toString())).toEqual(records);
+    expect(recordsOf((await bytesOf(results.vcf)).toString())).toEqual(records);
   });
 
-  it('tells how the calls were made: the command, and what went in', async () => {
+  it('shows the command line and inputs of the variant calling job', async () => {
     const job = await visitor.api<{ command_line: string; inputs: object; exit_code: number }>(
-      `/api/jobs/${made.vcf?.creating_job}?full=true`,
+      `/api/jobs/${results.vcf?.creating_job}?full=true`,
     );
     expect(job.command_line).toContain('bcftools call');
     expect(job.exit_code).toBe(0);
     expect(Object.keys(job.inputs)).toEqual(['input_file']);
   });
 
-  it('tells the user when reads are no reads, and makes nothing of them', async () => {
+  it('marks all outputs as failed when the input is not valid FASTQ', async () => {
     const { id } = await visitor.paste(history, 'no reads at all\n', { name: 'broken', ext: 'fastqsanger' });
     await visitor.waitForDataset(id);
     const { outputs } = await visitor.runTool(history, 'fastp', {
@@ -213,7 +213,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
   const item = (hid: number, state?: string): Locator =>
     page().locator(`.content-item[data-hid="${hid}"]${state ? `[data-state="${state}"]` : ''}`);
 
-  it('signs her in and takes reads and genome by its dialog', async () => {
+  it('signs in and uploads reads and genome in the upload dialog', async () => {
     await newVisitor(url, 'ben');
     await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
     browser = await TestBrowser.open('phage');
@@ -231,7 +231,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
     await page().locator('#btn-close:visible').first().click();
   });
 
-  it('trims with fastp, whose form has chosen the reads', async () => {
+  it('trims with fastp, whose form preselects the reads', async () => {
     await open('fastp', 'fast all-in-one');
     expect(await chosen('single_paired|in1')).toBe('2: reads_1.fq.gz');
     await shot('2-fastp');
@@ -246,7 +246,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
     await shot('4-report');
   });
 
-  it('maps with bwa mem, whose form changes with what is chosen', async () => {
+  it('maps with bwa mem, whose form follows the selected options', async () => {
     await open('bwa_mem', 'BWA-MEM');
     await choose('fastq_input|fastq_input_selector', 'Single');
     await field('fastq_input|fastq_input2').waitFor({ state: 'detached' });
@@ -274,7 +274,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
     await item(9, 'ok').waitFor();
   });
 
-  it('shows the variants, and hands out the alignments with their index', async () => {
+  it('shows the variants, and downloads the BAM index', async () => {
     await item(9).locator('.content-title').click();
     await item(9).getByText('vcf').first().waitFor();
     await item(9).locator('.dataset-peek', { hasText: 'fileformat=VCF' }).waitFor();
@@ -297,7 +297,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
     await shot('9-variants');
   });
 
-  it('met no error in its pages and no failed response on the whole way', () => {
+  it('had no page errors or failed responses during the scenario', () => {
     expect(browser?.unexpected(EXPECTED)).toEqual([]);
   });
 
@@ -306,7 +306,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
   const chosen = async (name: string) =>
     (await field(name).locator('.multiselect__single').first().textContent())?.trim();
 
-  /** In a list of choices. */
+  /** Selects the option containing `words` in a select field of the tool form. */
   async function choose(name: string, words: string): Promise<void> {
     await field(name).locator('.multiselect').first().click();
     await field(name).locator('.multiselect__option:visible', { hasText: words }).first().click();
@@ -321,27 +321,27 @@ describe("the phage pipeline in Galaxy's own client", () => {
   }
 
   async function execute(): Promise<void> {
-    const answer = await (browser as TestBrowser).answerTo(/^\/api\/(tools|jobs)$/, 'POST', () =>
+    const response = await (browser as TestBrowser).answerTo(/^\/api\/(tools|jobs)$/, 'POST', () =>
       page().locator('#execute').first().click(),
     );
-    expect(answer.status()).toBe(200);
+    expect(response.status()).toBe(200);
   }
 });
 
-/** Waits for it, and it must be well. */
-async function ended(id: string): Promise<Details> {
+/** Waits for a dataset, expects the state `ok`, and returns its details. */
+async function waitForOk(id: string): Promise<DatasetDetails> {
   await visitor.waitForDataset(id, PROCESS_HANG_MS);
-  const details = await visitor.api<Details>(`/api/datasets/${id}?view=detailed`);
+  const details = await visitor.api<DatasetDetails>(`/api/datasets/${id}?view=detailed`);
   expect({ name: details.name, state: details.state, info: details.misc_info }).toMatchObject({ state: 'ok' });
   return details;
 }
 
-/** By the output's name. */
-async function run(tool: string, inputs: Record<string, unknown>): Promise<Record<string, Details>> {
+/** Runs a tool and returns its finished outputs by output name. */
+async function run(tool: string, inputs: Record<string, unknown>): Promise<Record<string, DatasetDetails>> {
   const { outputs } = await visitor.runTool(history, tool, inputs);
   const all = outputs as unknown as { id: string; output_name: string }[];
   return Object.fromEntries(
-    await Promise.all(all.map(async ({ id, output_name }) => [output_name, await ended(id)] as const)),
+    await Promise.all(all.map(async ({ id, output_name }) => [output_name, await waitForOk(id)] as const)),
   );
 }
 
@@ -353,25 +353,25 @@ async function formOf(tool: string): Promise<FormField[]> {
   return form.inputs;
 }
 
-function ids(...datasets: (Details | undefined)[]): string[] {
+function ids(...datasets: (DatasetDetails | undefined)[]): string[] {
   return datasets.map((one) => one?.id ?? 'none').sort();
 }
 
-function hda(dataset: Details | undefined): { src: string; id: string } {
+function hda(dataset: DatasetDetails | undefined): { src: string; id: string } {
   return { src: 'hda', id: dataset?.id ?? '' };
 }
 
-function formats(outputs: Record<string, Details>): Record<string, string> {
+function formats(outputs: Record<string, DatasetDetails>): Record<string, string> {
   return Object.fromEntries(Object.entries(outputs).map(([name, { extension }]) => [name, extension]));
 }
 
-async function bytesOf(dataset: Details | undefined): Promise<Buffer> {
+async function bytesOf(dataset: DatasetDetails | undefined): Promise<Buffer> {
   const { status, body } = await visitor.fetch(`/api/datasets/${dataset?.id}/display?to_ext=data`);
   expect(status).toBe(200);
   return body;
 }
 
-/** With the line of column names, which names the sample. */
+/** Returns a VCF's records and its column header line, which contains the sample name. */
 function recordsOf(vcf: string): string[] {
   return vcf.split('\n').filter((line) => line !== '' && !line.startsWith('##'));
 }

@@ -26,11 +26,14 @@ const NO_USER_IDS: Record<string, string[]> = {
 };
 /** These routes call outside registries, which a test must not reach. */
 const OUTSIDE = /^\/api\/(trs_|tool_shed$)/;
-/** Everything that Ada wrote has such a text. Her broadcast ("news") and the name of her role are for all users. */
-const HER_TEXT = /(?<!news|role) of ada|for ada|ada@example|(\t|\\t|>)ada\b/;
+/**
+ * Matches the marker text in all of Ada's private objects. Excludes the broadcast ("news") and the role name, which are
+ * public.
+ */
+const PRIVATE_TEXT = /(?<!news|role) of ada|for ada|ada@example|(\t|\\t|>)ada\b/;
 
 type Client = Pick<Person, 'name' | 'ask'>;
-type Made = { id: string };
+type Created = { id: string };
 
 const scratch = scratchFolder('private-routes-');
 const network = new DemoNetwork({
@@ -42,12 +45,12 @@ const network = new DemoNetwork({
 const forms = readRequestForms();
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
 const nodeOf = (id: string) => ({ url: network.node(id).ready.url, folder: network.node(id).folder });
-const anonymous: Client = { name: 'a visitor', ask: (asked) => ask(nodeOf('north').url, asked) };
+const anonymous: Client = { name: 'a visitor', ask: (request) => ask(nodeOf('north').url, request) };
 const routes: (Endpoint & { filled: string; ids: string[]; documented: Endpoint | undefined })[] = [];
 let ada: Person;
 let sameNode: Person;
 let otherNode: Person;
-const her = (thing: string) => ada.things.get(thing) as string;
+const ownerId = (thing: string) => ada.things.get(thing) as string;
 
 beforeAll(async () => {
   await network.startCoordinator();
@@ -55,9 +58,9 @@ beforeAll(async () => {
     await network.startNode(name, { name, at: '59,17', address: `127.0.1.${161 + index}` });
     await network.join(name);
   }
-  // An administrator can own every kind of record.
+  // Make Ada an administrator, so that the account can own every kind of record.
   ada = await personAt(nodeOf('north'), 'ada', { admin: true });
-  await addRareThings();
+  await createUncommonObjects();
   sameNode = await personAt(nodeOf('north'), 'bob');
   otherNode = await personAt(nodeOf('south'), 'cleo');
   for (const [subject, methods] of Object.entries(await describeRoutes(packageRoot()))) {
@@ -73,9 +76,9 @@ beforeAll(async () => {
       routes.push({ ...route, filled, ids, documented });
     }
   }
-  // A 404 from a node that has not heard of her would prove nothing.
+  // Wait for the second node to learn of Ada's account, because a 404 before that would prove nothing.
   await eventually('the other node knows her dataset', async () => {
-    return (await otherNode.ask({ method: 'GET', path: `/api/datasets/${her('datasets')}` })).status !== 404;
+    return (await otherNode.ask({ method: 'GET', path: `/api/datasets/${ownerId('datasets')}` })).status !== 404;
   });
 });
 
@@ -84,17 +87,17 @@ afterAll(async () => {
   scratch.remove();
 });
 
-async function addRareThings(): Promise<void> {
-  const post = <T = Made>(path: string, body: object = {}) => ada.send<T>('POST', `/api/${path}`, body);
-  await post(`libraries/${her('libraries')}/permissions`, {
+async function createUncommonObjects(): Promise<void> {
+  const post = <T = Created>(path: string, body: object = {}) => ada.send<T>('POST', `/api/${path}`, body);
+  await post(`libraries/${ownerId('libraries')}/permissions`, {
     action: 'set_permissions',
-    'access_ids[]': [her('roles')],
+    'access_ids[]': [ownerId('roles')],
   });
-  const inLibrary = await post(`folders/${her('folders')}/contents`, { from_hda_id: her('datasets') });
+  const inLibrary = await post(`folders/${ownerId('folders')}/contents`, { from_hda_id: ownerId('datasets') });
   const run = {
     tool_id: 'cat1',
-    history_id: her('histories'),
-    inputs: { input1: { src: 'hda', id: her('datasets') } },
+    history_id: ownerId('histories'),
+    inputs: { input1: { src: 'hda', id: ownerId('datasets') } },
   };
   const representation = {
     class: 'GalaxyUserTool',
@@ -111,21 +114,22 @@ async function addRareThings(): Promise<void> {
   const build = { name: 'build of ada', 'len|type': 'text', 'len|value': 'chr1 9' };
   await ada.send('PUT', `/api/users/${ada.account}/custom_builds/own`, build);
   for (const kind of ['histories', 'workflows'])
-    await ada.send('PUT', `/api/${kind}/${her(kind)}/slug`, { new_slug: 'own' });
+    await ada.send('PUT', `/api/${kind}/${ownerId(kind)}/slug`, { new_slug: 'own' });
   const things = {
     'libraries/datasets': inLibrary.id,
-    [`${her('libraries')}/contents`]: inLibrary.id,
-    short_term_storage: (await post<{ task: Made }>(`histories/${her('histories')}/prepare_store_download`)).task.id,
+    [`${ownerId('libraries')}/contents`]: inLibrary.id,
+    short_term_storage: (await post<{ task: Created }>(`histories/${ownerId('histories')}/prepare_store_download`)).task
+      .id,
     tool_requests: (await post<{ tool_request_id: string }>('jobs', run)).tool_request_id,
     unprivileged_tools: (await post<{ uuid: string }>('unprivileged_tools', { representation })).uuid,
     resumable_upload: upload.headers.location?.split('/').at(-1) as string,
-    'workflows/download': her('workflows'),
+    'workflows/download': ownerId('workflows'),
     'users/deleted': ada.account,
-    'quotas/deleted': her('quotas'),
+    'quotas/deleted': ownerId('quotas'),
     custom_builds: 'own',
     // An interactive tool needs a container. test/e2e/interactive.test.ts checks a running one.
-    entry_points: her('jobs'),
-    interactivetool: `ep/${her('jobs')}/0/`,
+    entry_points: ownerId('jobs'),
+    interactivetool: `ep/${ownerId('jobs')}/0/`,
     u: 'ada',
     h: 'own',
     w: 'own',
@@ -135,13 +139,13 @@ async function addRareThings(): Promise<void> {
   for (const [thing, id] of Object.entries(things)) ada.things.set(thing, id);
 }
 
-/** Her id for a field of a query or body. A field whose name does not tell gets the id of `thing`. */
+/** Returns the id of Ada's object that suits a query or body field. Generic id fields get the id of `thing`. */
 function idFor(field: string, thing: string): string {
   const named = ['user', 'job', 'workflow', 'invocation', 'folder'].find((kind) => field.startsWith(kind));
   if (!/^(id|ids|content|.*_ids?)$/.test(field)) return 'text';
-  if (named) return her(`${named}s`);
-  if (/collection|hdca/.test(field)) return her('dataset_collections');
-  return her(/history_id/.test(field) ? 'histories' : /dataset|hda/.test(field) ? 'datasets' : thing);
+  if (named) return ownerId(`${named}s`);
+  if (/collection|hdca/.test(field)) return ownerId('dataset_collections');
+  return ownerId(/history_id/.test(field) ? 'histories' : /dataset|hda/.test(field) ? 'datasets' : thing);
 }
 
 function requestFor({ method, filled, documented }: (typeof routes)[number]): Asked {
@@ -159,21 +163,21 @@ function requestFor({ method, filled, documented }: (typeof routes)[number]): As
       method === 'GET' || method === 'HEAD'
         ? undefined
         : /^\/api\/folders\/.*contents$/.test(filled)
-          ? { from_hda_id: her('datasets') }
+          ? { from_hda_id: ownerId('datasets') }
           : (body ?? {}),
   };
 }
 
-/** Every GET route with her ids in its path, and each route without such an id with each of her ids in its query. */
-function reads(): Asked[] {
+/** Returns requests for every GET route, with Ada's ids in the path or, if the path takes none, in the query. */
+function buildReadRequests(): Asked[] {
   const fields = ['history_id', 'dataset_id', 'job_id', 'user_id', 'workflow_id', 'invocation_id', 'folder_ids'];
   const things = ['histories', 'datasets', 'jobs', 'workflows', 'pages', 'visualizations', 'users'];
   const queries = [
     '',
     'all=true&show_published=true&show_shared=true&view=detailed',
-    `ld_ids=${her('libraries/datasets')}`,
+    `ld_ids=${ownerId('libraries/datasets')}`,
     ...fields.map((field) => `${field}=${idFor(field, 'datasets')}`),
-    ...things.map((thing) => `id=${her(thing)}`),
+    ...things.map((thing) => `id=${ownerId(thing)}`),
   ];
   const tools = ['/api/tools/cat1/build', '/api/libraries/datasets/download/zip'].map((filled) => ({
     filled,
@@ -187,7 +191,7 @@ function reads(): Asked[] {
   );
 }
 
-async function leaks(client: Client, requests: readonly Asked[], secret = HER_TEXT): Promise<string[]> {
+async function findLeaks(client: Client, requests: readonly Asked[], secret = PRIVATE_TEXT): Promise<string[]> {
   const found: string[] = [];
   const queue = requests.values();
   const work = async () => {
@@ -208,44 +212,48 @@ it('every route with a path parameter is covered', () => {
   expect(exempt.filter((prefix) => !routes.some(({ path }) => path.startsWith(prefix)))).toEqual([]);
 });
 
-it('the owner herself finds her texts with these requests', async () => {
+it('the same requests do return the private text to its owner', async () => {
   const requests = routes.filter(({ method, ids }) => method === 'GET' && ids.length > 0).map(requestFor);
-  expect((await leaks(ada, requests)).length).toBeGreaterThan(60);
+  expect((await findLeaks(ada, requests)).length).toBeGreaterThan(60);
 });
 
-it('her ids in a path are refused to a user at her node, a user at another node and a visitor', async () => {
+it("the owner's ids in a path are denied to users of the same and of another node, and to anonymous users", async () => {
   const exempt = Object.values(NO_USER_IDS).flat();
   const withIds = routes
     .filter(({ path, ids }) => ids.length > 0 && !exempt.some((one) => path.startsWith(one)))
     // Every user may choose among the node's roles, as in Galaxy.
     .filter((route) => !/^(GET|HEAD) \/api\/roles\/:id$/.test(nameOf(route)));
-  const wrong: string[] = [];
+  const failures: string[] = [];
   for (const route of withIds) {
     for (const client of [sameNode, otherNode, anonymous]) {
       const { status, text } = await client.ask(requestFor(route));
       // As in Galaxy, a task that a node does not know is pending.
       const isRefused =
         status === 403 || status === 404 || (route.path.startsWith('/api/tasks/') && /^$|PENDING/.test(text));
-      if (!isRefused || HER_TEXT.test(text))
-        wrong.push(`${client.name}: ${nameOf(route)}: ${status} ${text.slice(0, 120)}`);
+      if (!isRefused || PRIVATE_TEXT.test(text))
+        failures.push(`${client.name}: ${nameOf(route)}: ${status} ${text.slice(0, 120)}`);
     }
   }
-  expect(wrong).toEqual([]);
+  expect(failures).toEqual([]);
   expect(withIds.length).toBeGreaterThan(300);
 });
 
-it('her ids in a body bring nothing into another account, and her ids in a query reveal nothing', async () => {
-  const [hda, hdca] = [her('datasets'), her('dataset_collections')];
+it("the owner's ids in a body copy nothing into another account, and in a query reveal nothing", async () => {
+  const [hda, hdca] = [ownerId('datasets'), ownerId('dataset_collections')];
   const references = Object.entries({
     hda,
     hdca,
-    ldda: her('libraries/datasets'),
-    dce: her('dataset_collection_element'),
+    ldda: ownerId('libraries/datasets'),
+    dce: ownerId('dataset_collection_element'),
   });
   for (const person of [sameNode, otherNode]) {
     const history_id = person.things.get('histories');
     const bodies = [
-      { history_id: her('histories'), shared_workflow_id: her('workflows'), invocation_id: her('invocations') },
+      {
+        history_id: ownerId('histories'),
+        shared_workflow_id: ownerId('workflows'),
+        invocation_id: ownerId('invocations'),
+      },
       ...references
         .map(([src, id]) => ({
           history_id,
@@ -265,38 +273,42 @@ it('her ids in a body bring nothing into another account, and her ids in a query
         ),
     ];
     const requests: Asked[] = [];
-    // The other POST routes of a user end her key or close her history.
+    // Skip the POST routes that would replace the caller's API key or archive the history.
     for (const route of routes.filter(({ method, path }) => method === 'POST' && !/\/users\/|archive$/.test(path))) {
       const path = (await fill(person, route))?.path ?? route.filled;
       for (const body of [requestFor(route).body, ...bodies]) requests.push({ method: 'POST', path, body });
     }
-    expect(await leaks(person, requests)).toEqual([]);
-    expect(await person.get<Made[]>('/api/datasets')).not.toEqual([]);
+    expect(await findLeaks(person, requests)).toEqual([]);
+    expect(await person.get<Created[]>('/api/datasets')).not.toEqual([]);
   }
-  for (const client of [sameNode, otherNode, anonymous]) expect(await leaks(client, reads())).toEqual([]);
+  for (const client of [sameNode, otherNode, anonymous])
+    expect(await findLeaks(client, buildReadRequests())).toEqual([]);
 });
 
 it('sharing a result reveals nothing of the history that it came from', async () => {
-  const { id: history } = await ada.send<Made>('POST', '/api/histories', { name: 'public' });
-  const { outputs, jobs } = await ada.send<{ outputs: [Made]; jobs: [Made] }>('POST', '/api/tools', {
+  const { id: history } = await ada.send<Created>('POST', '/api/histories', { name: 'public' });
+  const { outputs, jobs } = await ada.send<{ outputs: [Created]; jobs: [Created] }>('POST', '/api/tools', {
     history_id: history,
     tool_id: 'cat1',
-    inputs: { input1: { src: 'hda', id: her('datasets') } },
+    inputs: { input1: { src: 'hda', id: ownerId('datasets') } },
   });
   const contents = `/api/histories/${history}/contents`;
-  const copy = await ada.send<Made>('POST', contents, { source: 'hda', content: her('datasets') });
+  const copy = await ada.send<Created>('POST', contents, { source: 'hda', content: ownerId('datasets') });
   await ada.send('PUT', `${contents}/${copy.id}`, { name: 'renamed' });
   await ada.send('PUT', `/api/histories/${history}/publish`, {});
-  const inPublic = reads().filter(({ path }) =>
-    [her('histories'), her('jobs'), her('datasets')].some((id) => path.includes(`/${id}`)),
+  const inPublic = buildReadRequests().filter(({ path }) =>
+    [ownerId('histories'), ownerId('jobs'), ownerId('datasets')].some((id) => path.includes(`/${id}`)),
   );
-  for (const dataset of [her('datasets'), outputs[0].id, copy.id]) {
+  for (const dataset of [ownerId('datasets'), outputs[0].id, copy.id]) {
     const requests = inPublic.map(({ method, path }) => ({
       method,
-      path: path.replace(her('histories'), history).replace(her('jobs'), jobs[0].id).replace(her('datasets'), dataset),
+      path: path
+        .replace(ownerId('histories'), history)
+        .replace(ownerId('jobs'), jobs[0].id)
+        .replace(ownerId('datasets'), dataset),
     }));
     // As in Galaxy, the name of the uploaded file is an attribute of the shared copy itself.
-    expect(await leaks(sameNode, requests, /(?<!created_from_basename":"table) of ada|ada@example/)).toEqual([]);
+    expect(await findLeaks(sameNode, requests, /(?<!created_from_basename":"table) of ada|ada@example/)).toEqual([]);
   }
   expect(await sameNode.get(`/api/datasets/${copy.id}`)).toMatchObject({ name: 'renamed' });
 });
@@ -305,11 +317,11 @@ it('a restriction reaches a library copy at another node', async () => {
   const original = otherNode.things.get('datasets');
   const permit = (action: string) => otherNode.send('PUT', `/api/datasets/${original}/permissions`, { action });
   const library = await ada.send<{ root_folder_id: string }>('POST', '/api/libraries', { name: 'open' });
-  const copy = await ada.send<Made>('POST', `/api/folders/${library.root_folder_id}/contents`, {
+  const copy = await ada.send<Created>('POST', `/api/folders/${library.root_folder_id}/contents`, {
     from_hda_id: original,
   });
   const status = async () => (await sameNode.ask({ method: 'GET', path: `/api/datasets/${copy.id}` })).status;
-  // The walk over the POST routes has made her history private, and the copy inherited that.
+  // An earlier test made the source history private by calling every POST route, and the copy inherited that.
   await ada.send('POST', `/api/libraries/datasets/${copy.id}/permissions`, { action: 'remove_restrictions' });
   await permit('remove_restrictions');
   expect(await status()).toBe(200);
@@ -320,16 +332,18 @@ it('a restriction reaches a library copy at another node', async () => {
 it('nothing of a purged user is served, not even to an administrator', async () => {
   const root = await personAt(nodeOf('north'), 'root', { admin: true });
   for (const kind of ['histories', 'pages', 'workflows', 'visualizations']) {
-    await ada.send('PUT', `/api/${kind}/${her(kind)}/publish`, {});
+    await ada.send('PUT', `/api/${kind}/${ownerId(kind)}/publish`, {});
   }
-  await ada.send('PATCH', `/api/libraries/datasets/${her('libraries/datasets')}`, { name: 'kept' });
-  const pageStatus = async () => (await otherNode.ask({ method: 'GET', path: `/api/pages/${her('pages')}` })).status;
+  await ada.send('PATCH', `/api/libraries/datasets/${ownerId('libraries/datasets')}`, { name: 'kept' });
+  const pageStatus = async () =>
+    (await otherNode.ask({ method: 'GET', path: `/api/pages/${ownerId('pages')}` })).status;
   await eventually('the other node serves her page', async () => (await pageStatus()) === 200);
   await root.send('DELETE', `/api/users/${ada.account}`, {});
   await root.send('DELETE', `/api/users/${ada.account}`, { purge: true });
   await eventually('the other node knows of the purge', async () => (await pageStatus()) === 404);
-  // What she created as an administrator belongs to the institution and stays.
+  // Objects that Ada created as an administrator belong to the institution and are not purged.
   const personal =
     /(?<!news|library|role|group|quota|created_from_basename":"table) of ada|for ada|ada@example|(?<!"source":)"ada"/;
-  for (const client of [root, otherNode, anonymous]) expect(await leaks(client, reads(), personal)).toEqual([]);
+  for (const client of [root, otherNode, anonymous])
+    expect(await findLeaks(client, buildReadRequests(), personal)).toEqual([]);
 });

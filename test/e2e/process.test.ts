@@ -1,4 +1,7 @@
-/** A node as a process: stopped, killed at bad moments and started again, and the commands beside it. */
+/**
+ * A node as an operating system process: stopping, killing and restarting it, and running CLI commands on its data
+ * folder.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +33,7 @@ afterAll(() => scratch.remove());
 const command = (folder: string, args: string[], input?: string) =>
   runProgramToExit('galaxy-node', [...args, '--data', folder], { ...(input === undefined ? {} : { input }) });
 
-/** Starts on a folder; the second start takes the port of the first, as an institution's address stays the same. */
+/** Starts a node on `folder`. Pass the previous `url` to restart on the same port. */
 function start(folder: string, more: string[] = [], url?: string) {
   return startStandAlone({ folder, listen: url === undefined ? ADDRESS : new URL(url).host, more });
 }
@@ -70,7 +73,7 @@ describe('a node that is killed', () => {
     expect((await second.program.stop()).code).toBe(0);
   });
 
-  it.each(KILLS)('%s while a job runs leaves that alone behind, and it runs and ends once', async (_how, kill) => {
+  it.each(KILLS)('%s during a job leaves the job running, and the job completes exactly once', async (_how, kill) => {
     const folder = newFolder();
     const witness = join(scratch.path, `witness-${folders}`);
     const gate = join(scratch.path, `gate-${folders}`);
@@ -109,7 +112,7 @@ describe('a node that is killed', () => {
     await eventually('nothing of the jobs is left', () => findRunProcesses(folder).length === 0);
   });
 
-  it('keeps sessions, API keys and histories over an orderly restart as over a crash', async () => {
+  it('keeps sessions, API keys and histories across a clean restart and a crash', async () => {
     const folder = newFolder();
     const first = await start(folder);
     const { visitor, history } = await newVisitor(first.url, 'ada');
@@ -134,8 +137,8 @@ describe('a node that is killed', () => {
   });
 });
 
-describe('a node that is told to stop', () => {
-  it('ends with 0 on SIGINT and on `stop`, its handlers with it, and leaves the folder free', async () => {
+describe('a node that is being stopped', () => {
+  it('exits with 0 on SIGINT and on `stop`, stops its handlers and unlocks the data folder', async () => {
     const folder = newFolder();
     const first = await start(folder);
     const children = await eventually('its handler runs', () => {
@@ -145,7 +148,7 @@ describe('a node that is told to stop', () => {
     const handlers = children.filter(isHandler);
     expect(await first.program.stop('SIGINT')).toEqual({ code: 0, signal: null });
     expect(handlers.filter(isAlive)).toEqual([]);
-    // A shell that waited for a job ends when its handler has gone, and the system reaps it in its own time.
+    // Poll, because an idle job shell exits only after its handler and is reaped asynchronously.
     await eventually('nothing of it is left', () => !children.some(isAlive));
     expect(existsSync(join(folder, 'process.lock'))).toBe(false);
 
@@ -155,11 +158,11 @@ describe('a node that is told to stop', () => {
     expect((await second.program.exited).code).toBe(0);
     const again = await command(folder, ['stop']);
     expect(again.code).toBe(1);
-    expect(again.stderr).toMatch(/^No process runs on .*\.$/m);
+    expect(again.stderr).toMatch(/^No process is running on .*\.$/m);
     expect(again.stderr.split('\n')).toHaveLength(1);
   });
 
-  it('stops at once on a second SIGINT while the first still waits for an open request', async () => {
+  it('stops immediately on a second SIGINT while it still waits for an open request', async () => {
     const folder = newFolder();
     const { program, url } = await start(folder);
     const { visitor } = await newVisitor(url, 'ada');
@@ -167,12 +170,12 @@ describe('a node that is told to stop', () => {
     const hanging = tusSend(visitor, upload, 0, hangingAfter(randomBytes(1000)), MiB);
     const broken = expect(hanging).rejects.toThrow();
     const incoming = join(folder, 'uploads', 'incoming', upload.slice(-32));
-    await eventually('the request is under way', () => readFileSync(incoming).length > 0);
+    await eventually('the request is in progress', () => readFileSync(incoming).length > 0);
     program.child.kill('SIGINT');
     await eventually('it has begun to stop', () => !existsSync(join(folder, 'control.sock')));
     program.child.kill('SIGINT');
     expect((await program.exited).code).toBe(130);
-    expect(program.errors.at(-1)).toBe('SIGINT a second time: stopping at once.');
+    expect(program.errors.at(-1)).toBe('Received SIGINT a second time: stopping immediately.');
     await broken;
     const next = await start(folder, [], url);
     expect((await visitor.whoAmI()).username).toBe('ada');
@@ -180,7 +183,7 @@ describe('a node that is told to stop', () => {
   });
 });
 
-describe('commands beside a node', () => {
+describe('CLI commands', () => {
   it('create users on a stopped and on a running node, with the password from standard input', async () => {
     const folder = newFolder();
     await command(folder, ['init', '--set', CHEAP_PASSWORDS]);
@@ -192,7 +195,7 @@ describe('commands beside a node', () => {
       );
     expect(await create('grace', '--admin')).toEqual({
       code: 0,
-      stdout: 'Created grace (grace@example.org).\nThey administer this node.',
+      stdout: 'Created grace (grace@example.org).\nThe user is an administrator of this node.',
       stderr: '',
     });
     const { url } = await start(folder);
@@ -200,7 +203,7 @@ describe('commands beside a node', () => {
     expect(await create('ada', '--admin')).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(
-        /^ada \(ada@example.org\) existed already; .*\nThey administer this node from now on\.$/,
+        /^ada \(ada@example.org\) already exists\. .*\nThe user is now an administrator of this node\.$/,
       ),
     });
     expect(await create('linus')).toMatchObject({ code: 0 });
@@ -219,23 +222,26 @@ describe('commands beside a node', () => {
     await new SimulatedUser(url).signIn('linus', 'another one');
   });
 
-  it('refuse a password where nobody can be asked, and an address that is none, in one line', async () => {
+  it('report a missing terminal, an invalid email address and an unknown user in one line', async () => {
     const folder = newFolder();
     await command(folder, ['init', '--set', CHEAP_PASSWORDS]);
     const noTerminal = await command(folder, ['user', 'create', '--email', 'ada@example.org']);
     expect([noTerminal.code, noTerminal.stderr]).toEqual([
       1,
-      'There is no terminal to ask for the password. Use --password-stdin and pipe it in.',
+      'Cannot prompt for the password without a terminal. Use --password-stdin and pipe the password to the command.',
     ]);
     const args = ['user', 'create', '--email', 'not an address', '--password-stdin'];
     const noAddress = await command(folder, args, 'some password\n');
     expect(noAddress.code).toBe(1);
     expect(noAddress.stderr.split('\n')).toHaveLength(1);
     const noUser = await command(folder, ['user', 'passwd', 'nobody', '--password-stdin'], 'some password\n');
-    expect([noUser.code, noUser.stderr]).toEqual([1, 'There is no user "nobody" on this node. Check the address.']);
+    expect([noUser.code, noUser.stderr]).toEqual([
+      1,
+      'There is no user "nobody" on this node. Check the e-mail address or name with `galaxy-node user list`.',
+    ]);
   });
 
-  it('show the configuration in force as a file that can be used, without the secrets', async () => {
+  it('print the effective configuration as a loadable file, without secrets', async () => {
     const folder = newFolder();
     const secret = 'a-master-key-of-enough-length';
     await command(folder, ['init', '--name', 'Uppsala: "the" University']);
@@ -256,7 +262,7 @@ describe('commands beside a node', () => {
     expect(json.stdout).not.toContain(secret);
   });
 
-  it('take no secret from the command line, where everybody on the machine reads it', async () => {
+  it('reject secrets on the command line, where other users of the machine could read them', async () => {
     const folder = newFolder();
     const secret = 'a-master-key-of-enough-length';
     const refused = /^The secret masterApiKey was given on the command line.* GALAXY_NODE_MASTER_API_KEY\.$/;
@@ -271,20 +277,20 @@ describe('commands beside a node', () => {
     expect(readFileSync(join(folder, 'galaxy-node.yml'), 'utf8')).not.toContain(secret);
   });
 
-  it('refuse to create a user who exists, and say what changed for one who becomes an admin', async () => {
+  it('reject a duplicate user, and report the change when an existing user becomes an admin', async () => {
     const folder = newFolder();
     await command(folder, ['init']);
     const create = ['user', 'create', '--email', 'ada@example.org', '--password-stdin'];
     expect((await command(folder, create, 'some password\n')).code).toBe(0);
     const again = await command(folder, create, 'another password\n');
     expect([again.code, again.stdout]).toEqual([1, '']);
-    expect(again.stderr).toMatch(/^There is a user "ada@example.org" already; nothing was changed\. .*user passwd/);
+    expect(again.stderr).toMatch(/^The user "ada@example.org" already exists; nothing was changed\. .*user passwd/);
     const admin = await command(folder, [...create, '--admin'], 'another password\n');
     expect(admin.code).toBe(0);
-    expect(admin.stdout).toMatch(/the password was not changed.*\nThey administer this node from now on\./);
+    expect(admin.stdout).toMatch(/The password was not changed.*\nThe user is now an administrator of this node\./);
   });
 
-  it('tell how the node is, for people and for scripts', async () => {
+  it("report the node's status as text and as JSON", async () => {
     const folder = newFolder();
     const { url, ready, program } = await start(folder, ['--name', 'Uppsala University']);
     const { visitor, history } = await newVisitor(url, 'ada');
@@ -309,7 +315,9 @@ function withoutKey(yaml: string): string {
   return yaml.replace(/^.*masterApiKey.*$/m, '');
 }
 
-/** A tool that writes down that it was started, and ends when it is let go. */
+/**
+ * Writes a tool that logs each start to the file `witness` and waits until the file `gate` exists. Returns its folder.
+ */
 function witnessTool(witness: string, gate: string): string {
   const folder = join(scratch.path, `tools-${folders}`);
   mkdirSync(folder);
@@ -324,7 +332,7 @@ function witnessTool(witness: string, gate: string): string {
   return folder;
 }
 
-/** Sends these bytes and then nothing more, as a line that went dead. */
+/** Returns a stream that emits `bytes` and then stalls, like a dead connection. */
 function hangingAfter(bytes: Buffer): Readable {
   let sent = false;
   return new Readable({
@@ -343,7 +351,7 @@ function lines(file: string): number {
   return readFileSync(file, 'utf8').trim().split('\n').length;
 }
 
-/** Children of a process, and theirs. */
+/** Returns the pids of all descendants of a process. */
 function descendantsOf(pid: number): number[] {
   const parents = new Map<number, number>();
   for (const name of readdirSync('/proc').filter((entry) => /^\d+$/.test(entry))) {
@@ -351,7 +359,7 @@ function descendantsOf(pid: number): number[] {
       const stat = readFileSync(`/proc/${name}/stat`, 'utf8');
       parents.set(Number(name), Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]));
     } catch {
-      // Ended meanwhile.
+      // The process exited while /proc was being read.
     }
   }
   const found = [pid];

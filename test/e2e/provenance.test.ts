@@ -6,8 +6,8 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
 
-/** The fields that this file reads, of whichever answer has them. */
-type Text =
+/** Names of the string fields that these tests read from API responses. */
+type StringField =
   | 'id'
   | 'name'
   | 'label'
@@ -20,14 +20,14 @@ type Text =
   | 'history_content_type'
   | 'storage_request_id'
   | 'external_download_permanent_url';
-type List = 'jobs' | 'outputs' | 'elements' | 'implicit_collections' | 'output_collections';
-interface Json extends Record<Text, string>, Record<List, [Json, ...Json[]]> {
+type ListField = 'jobs' | 'outputs' | 'elements' | 'implicit_collections' | 'output_collections';
+interface Json extends Record<StringField, string>, Record<ListField, [Json, ...Json[]]> {
   visible: boolean;
   errors: object;
   steps: Record<string, Json>;
   input_connections: Record<string, Json | Json[]>;
 }
-interface Place {
+interface UserHistory {
   user: SimulatedUser;
   history: string;
 }
@@ -41,13 +41,13 @@ const network = new DemoNetwork({
 });
 let ana: SimulatedUser;
 let bob: SimulatedUser;
-let original: Place;
+let original: UserHistory;
 
 const get = <T = Json>(user: SimulatedUser, path: string) => user.api<T>(`/api/${path}`);
 const post = (user: SimulatedUser, path: string, json: object) =>
   user.api<Json>(`/api/${path}`, { method: 'POST', json });
 const put = (user: SimulatedUser, path: string, json = {}) => user.api<Json>(`/api/${path}`, { method: 'PUT', json });
-const contents = ({ user, history }: Place): Promise<Json[]> =>
+const contents = ({ user, history }: UserHistory): Promise<Json[]> =>
   get(user, `histories/${history}/contents?v=dev&view=detailed&order=hid-asc`);
 const empty = async (user: SimulatedUser) => ({ user, history: (await post(user, 'histories', { name: 'Study' })).id });
 const other = (user: SimulatedUser) => (user === ana ? bob : ana);
@@ -55,40 +55,40 @@ const hda = ({ id }: { id: string }) => ({ src: 'hda', id });
 const hdca = ({ id }: { id: string }) => ({ src: 'hdca', id });
 const over = (list: Json, type?: string) => ({ batch: true, values: [{ ...hdca(list), map_over_type: type }] });
 
-async function byName(place: Place) {
+async function byName(place: UserHistory) {
   const named = (await contents(place)).map((one) => [one.name, one]);
   return Object.fromEntries(named) as Record<'a' | 'b' | 'samples' | 'all' | 'result', Json>;
 }
 
-async function upload({ user, history }: Place, name: string) {
+async function upload({ user, history }: UserHistory, name: string) {
   return user.waitForDataset((await user.paste(history, `${name}\n`, { name })).id);
 }
 
-async function run({ user, history }: Place, tool_id: string, inputs: object) {
-  const answer = await post(user, 'tools', { history_id: history, tool_id, inputs });
-  for (const { id } of answer.jobs)
+async function run({ user, history }: UserHistory, tool_id: string, inputs: object) {
+  const response = await post(user, 'tools', { history_id: history, tool_id, inputs });
+  for (const { id } of response.jobs)
     await eventually(tool_id, async () => (await get(user, `jobs/${id}`)).state === 'ok');
-  return answer;
+  return response;
 }
 
-async function publish({ user, history }: Place) {
+async function publish({ user, history }: UserHistory) {
   await put(user, `histories/${history}/publish`);
   await eventually('the other node sees the history', () => get(other(user), `histories/${history}`));
 }
 
-async function importArchive(user: SimulatedUser, bytes: Buffer): Promise<Place> {
+async function importArchive(user: SimulatedUser, bytes: Buffer): Promise<UserHistory> {
   const store_content_uri = `base64://${bytes.toString('base64')}`;
   return { user, history: (await post(user, 'histories/from_store', { store_content_uri })).id };
 }
 
-async function download({ user, history }: Place, reader = user) {
+async function download({ user, history }: UserHistory, reader = user) {
   const link = new URL((await put(user, `histories/${history}/exports`)).external_download_permanent_url);
   return reader.fetch(link.pathname + link.search);
 }
 
-async function copyItems(from: Place, user: SimulatedUser): Promise<Place> {
+async function copyItems(from: UserHistory, user: SimulatedUser): Promise<UserHistory> {
   const to = await empty(user);
-  // Results are copied before their inputs.
+  // Copy in reverse order, so that outputs are copied before their inputs.
   for (const { id, visible, history_content_type: type } of (await contents(from)).reverse()) {
     const source = type === 'dataset' ? 'hda' : 'hdca';
     if (visible) await post(user, `histories/${to.history}/contents`, { type, source, content: id });
@@ -96,11 +96,11 @@ async function copyItems(from: Place, user: SimulatedUser): Promise<Place> {
   return to;
 }
 
-const copy = async (from: Place, user = from.user) => ({
+const copy = async (from: UserHistory, user = from.user) => ({
   user,
   history: (await post(user, 'histories', { history_id: from.history })).id,
 });
-const ways: Record<string, (from: Place) => Promise<Place>> = {
+const transfers: Record<string, (from: UserHistory) => Promise<UserHistory>> = {
   copy,
   items: (from) => copyItems(from, from.user),
   archive: async (from) => importArchive(from.user, (await download(from)).body),
@@ -116,7 +116,7 @@ const ways: Record<string, (from: Place) => Promise<Place>> = {
 };
 
 /** Extracts every step, and returns the workflow with its connections. */
-async function extract({ user, history }: Place) {
+async function extract({ user, history }: UserHistory) {
   const rows: Json[] = (await get(user, `histories/${history}/extraction_summary`)).jobs;
   const of = (type: string) => rows.filter(({ step_type }) => step_type === type);
   const { id } = await post(user, 'workflows/extract', {
@@ -186,7 +186,7 @@ afterAll(async () => {
 });
 
 it.each([
-  // These come first, while the original is still private.
+  // The first chains must run while the original history is still private.
   'copy, share',
   'copy, link',
   'items, share, archive',
@@ -199,7 +199,7 @@ it.each([
   'share, copy, link',
 ])('jobs, steps and sample sheets survive: %s', async (chain) => {
   let place = original;
-  for (const way of chain.split(', ')) place = await ways[way]!(place);
+  for (const transfer of chain.split(', ')) place = await transfers[transfer]!(place);
   const { user, history } = place;
   expect((await extract(place)).connections).toEqual(CONNECTIONS);
   const { samples, all, result } = await byName(place);
@@ -219,8 +219,8 @@ it.each([
 });
 
 it('a workflow from a colleague’s copy repeats the result after the original is purged, and survives as an RO-Crate', async () => {
-  const source = await ways.archive!(original);
-  const place = await ways.share!(source);
+  const source = await transfers.archive!(original);
+  const place = await transfers.share!(source);
   await ana.api(`/api/histories/${source.history}?purge=true`, { method: 'DELETE' });
   const { a, b, samples } = await byName(place);
   const target = await empty(bob);
@@ -238,8 +238,8 @@ it('a workflow from a colleague’s copy repeats the result after the original i
     [...'aaabba'].map((line) => `${line}\t1.10\n`).join(''),
   );
 
-  const asked = await post(bob, `invocations/${id}/prepare_store_download`, { model_store_format: 'rocrate.zip' });
-  const crate = (await bob.fetch(`/api/short_term_storage/${asked.storage_request_id}`)).body;
+  const prepared = await post(bob, `invocations/${id}/prepare_store_download`, { model_store_format: 'rocrate.zip' });
+  const crate = (await bob.fetch(`/api/short_term_storage/${prepared.storage_request_id}`)).body;
   const imported = await empty(ana);
   await post(ana, 'invocations/from_store', {
     history_id: imported.history,
@@ -257,9 +257,9 @@ it('a job that read one element is not connected to the whole collection', async
 
 it('a hidden intermediate result keeps its step in an archive, without its content', async () => {
   const place = await copy(original);
-  const all = async (where: Place) => (await byName(where)).all;
+  const all = async (where: UserHistory) => (await byName(where)).all;
   await put(ana, `histories/${place.history}/contents/${(await all(place)).id}`, { visible: false });
-  const imported = await ways.archive!(place);
+  const imported = await transfers.archive!(place);
   expect((await extract(imported)).connections).toEqual(CONNECTIONS);
   expect(await all(imported)).toMatchObject({ state: 'discarded', visible: false });
 });
@@ -269,15 +269,15 @@ it('a reader learns nothing of a private input', async () => {
   const place = await empty(ana);
   const open = await upload(place, 'open');
   const { jobs, outputs } = await run(place, 'wc_gnu', { input1: { ...hda(secret), element_identifier: 'patient7' } });
-  const imported = await ways.share!(place);
+  const imported = await transfers.share!(place);
   const copied = (await contents(imported)).at(-1);
-  const answers = [await get(bob, `histories/${place.history}/contents/${outputs[0].id}/provenance?follow=true`)];
+  const responses = [await get(bob, `histories/${place.history}/contents/${outputs[0].id}/provenance?follow=true`)];
   for (const job of [jobs[0].id, copied?.creating_job]) {
     for (const path of ['?full=true', '/inputs', '/parameters_display', '/build_for_rerun'])
-      answers.push(await get(bob, `jobs/${job}${path}`));
-    expect(answers.at(-1)?.errors).toHaveProperty('input1');
+      responses.push(await get(bob, `jobs/${job}${path}`));
+    expect(responses.at(-1)?.errors).toHaveProperty('input1');
   }
-  const everything = JSON.stringify(answers) + gunzipSync((await download(place, bob)).body);
+  const everything = JSON.stringify(responses) + gunzipSync((await download(place, bob)).body);
   expect(everything).toContain(open.id);
   expect(everything).not.toMatch(new RegExp(`patient7|${secret.id}|"command_line":"[^"]`));
 });

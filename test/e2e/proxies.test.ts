@@ -1,6 +1,7 @@
 /**
- * The site that `service install` writes for Caddy, and the example files for nginx, do what docs/operate/proxy.md asks of any proxy. A plain
- * server takes the program's place, so the test sees each piece arrive while the rest is held back.
+ * Checks the Caddy site from `service install` and the nginx examples against the requirements in
+ * docs/operate/proxy.md. A plain HTTP server replaces the program, so that the test can verify that each chunk arrives
+ * unbuffered.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -55,7 +56,7 @@ const PROXIES = {
   },
 };
 
-/** Returns the options with which a client connects to the proxy. */
+/** Starts a reverse proxy in front of `upstream` and returns the options for connecting to it. */
 async function startProxy(proxy: keyof typeof PROXIES, kind: FolderKind, upstream: string) {
   const { path: cwd, remove } = scratchFolder('galaxy-proxy-');
   execFileSync('openssl', CERTIFICATE.split(' '), { cwd, stdio: 'ignore' });
@@ -85,36 +86,40 @@ itWith('caddy', 'nginx', 'openssl').each([
   ['caddy', 'coordinator'],
   ['nginx', 'node'],
   ['nginx', 'coordinator'],
-] as const)('%s in front of a %s passes on headers and streams', async (proxy, kind) => {
-  const behind = createServer();
-  onTestFinished(() => behind.close().closeAllConnections());
-  const front = await startProxy(proxy, kind, `127.0.0.1:${await listen(behind)}`);
+] as const)('%s in front of a %s forwards headers and streams', async (proxy, kind) => {
+  const backend = createServer();
+  onTestFinished(() => backend.close().closeAllConnections());
+  const front = await startProxy(proxy, kind, `127.0.0.1:${await listen(backend)}`);
   const domain = `${NAME}:${front.port}`;
-  const asked = request({ ...front, method: 'PATCH', headers: { host: domain, 'x-forwarded-host': 'other.example' } });
-  asked.write('first');
-  const [got, reply] = (await next(behind, 'request')) as [IncomingMessage, ServerResponse];
-  expect(got.headers).toMatchObject({
+  const outgoing = request({
+    ...front,
+    method: 'PATCH',
+    headers: { host: domain, 'x-forwarded-host': 'other.example' },
+  });
+  outgoing.write('first');
+  const [received, reply] = (await next(backend, 'request')) as [IncomingMessage, ServerResponse];
+  expect(received.headers).toMatchObject({
     host: domain,
     'x-forwarded-host': domain,
     'x-forwarded-for': '127.0.0.99',
     'x-forwarded-proto': 'https',
     ...(proxy === 'nginx' && { 'x-request-id': expect.stringMatching(/^\w{32}$/) }),
   });
-  expect(got.headers.connection).toBeUndefined();
-  expect(got.socket.remoteAddress).toBe('127.0.0.1');
-  expect(String(await next(got, 'data'))).toBe('first');
-  asked.end();
-  await next(got, 'end');
+  expect(received.headers.connection).toBeUndefined();
+  expect(received.socket.remoteAddress).toBe('127.0.0.1');
+  expect(String(await next(received, 'data'))).toBe('first');
+  outgoing.end();
+  await next(received, 'end');
   reply.write('early');
-  const [answer] = (await next(asked, 'response')) as [IncomingMessage];
-  expect(String(await next(answer, 'data'))).toBe('early');
+  const [response] = (await next(outgoing, 'response')) as [IncomingMessage];
+  expect(String(await next(response, 'data'))).toBe('early');
   reply.end();
-  await next(answer, 'end');
+  await next(response, 'end');
   if (kind === 'coordinator') return;
 
   const headers = { host: domain, connection: 'Upgrade', upgrade: 'websocket' };
   const opening = request({ ...front, path: '/interactivetool/x', headers }).end();
-  const [, inner] = (await next(behind, 'upgrade')) as [IncomingMessage, Socket];
+  const [, inner] = (await next(backend, 'upgrade')) as [IncomingMessage, Socket];
   inner.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
   const [, outer] = (await next(opening, 'upgrade')) as [IncomingMessage, Socket];
   outer.write('ping');

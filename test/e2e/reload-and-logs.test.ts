@@ -1,4 +1,7 @@
-/** One real network at the level debug: reloads, a request's id from the gateway to the handler, and no secret in any log. */
+/**
+ * A real network at log level debug: configuration reloads, request ids from gateway to job handler, and no secrets in
+ * logs.
+ */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -20,7 +23,7 @@ import {
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
 import { CHEAP_PASSWORDS, eventually, isAlive } from '../support/stand-alone.js';
 
-const [CENTRE, NODE] = ['127.0.43.1', '127.0.43.2'];
+const [COORDINATOR, NODE] = ['127.0.43.1', '127.0.43.2'];
 const SECRETS = {
   password: 'sesame-of-ada',
   wrongPassword: 'sesame-mistyped',
@@ -33,9 +36,9 @@ const SECRETS = {
 const scratch = scratchFolder();
 const folders = { node: join(scratch.path, 'node'), coordinator: join(scratch.path, 'coordinator') };
 const nodeFile = join(folders.node, 'galaxy-node.yml');
-/** Those that the programs make themselves are added as they are seen. */
+/** Values that must not appear in any log. Tests add generated keys and tokens as they obtain them. */
 const secrets = [...Object.values(SECRETS), CLIENT.secret, btoa(`\0galaxy\0${SECRETS.smtp}`)];
-/** Stands for a bucket and for a site with data. It fails, and repeats what it was sent as such servers do. */
+/** Fake S3 bucket and download site. It always responds with 500 and echoes the URL, as real servers often do. */
 const failing = createServer((request, response) => response.writeHead(500).end(`cannot serve ${request.url}`));
 let coordinator: SpawnedProgram;
 let node: SpawnedProgram;
@@ -67,8 +70,8 @@ beforeAll(async () => {
     const options = [`network.listen=["/ip4/${host}/tcp/0"]`, ...set].flatMap((one) => ['--set', one]);
     return runProgram(`galaxy-${kind}`, ['start', '--init', '--json', ...where, ...options], { environment });
   };
-  coordinator = start('coordinator', CENTRE, { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: SECRETS.s3 }, [
-    `lobby.listen=["/ip4/${CENTRE}/tcp/0"]`,
+  coordinator = start('coordinator', COORDINATOR, { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: SECRETS.s3 }, [
+    `lobby.listen=["/ip4/${COORDINATOR}/tcp/0"]`,
     `repository.s3.endpoint=http://ada:${SECRETS.inUrl}@${failingAt}`,
   ]);
   node = start('node', NODE, { GALAXY_NODE_MASTER_API_KEY: SECRETS.master, GALAXY_NODE_MAIL_PASSWORD: SECRETS.smtp }, [
@@ -78,7 +81,9 @@ beforeAll(async () => {
   ]);
   url = String((await coordinator.ready).networkUrl);
   await node.ready;
-  expect((await command('coordinator', 'config', 'set', 'logLevel', 'debug')).stdout).toContain('has taken it');
+  expect((await command('coordinator', 'config', 'set', 'logLevel', 'debug')).stdout).toContain(
+    'has applied the change',
+  );
   appendFileSync(nodeFile, 'logLevel: debug\njobs.slots: 1\n');
   await callControl(folders.node, 'reload', {});
   const invitation = { name: 'Uppsala', at: null, days: null };
@@ -103,26 +108,28 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('a request has one id at the gateway, at the node, in its answer, and in the lines of its job and handler', async () => {
+it('a request has the same id in the gateway, node, job and handler logs and in its response', async () => {
   const request = 'ticket-4711';
   const elements = [{ src: 'pasted', paste_content: 'a\n', ext: 'txt' }];
   const upload = { history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] };
-  const answer = await ada.fetch('/api/tools/fetch', post(upload, { 'x-request-id': request }));
-  expect(answer.headers['x-request-id']).toBe(request);
-  const job = answer.json<{ jobs: { id: string }[] }>().jobs[0]?.id;
-  await logged(coordinator, { request, msg: 'a request was passed on' });
+  const response = await ada.fetch('/api/tools/fetch', post(upload, { 'x-request-id': request }));
+  expect(response.headers['x-request-id']).toBe(request);
+  const job = response.json<{ jobs: { id: string }[] }>().jobs[0]?.id;
+  await logged(coordinator, { request, msg: 'request proxied' });
   await logged(node, { request, msg: 'request' });
-  expect(await logged(node, { request, msg: 'jobs were accepted' })).toMatchObject({ jobs: [job] });
-  await logged(node, { request, job, name: 'job-handler', msg: 'a run has ended' });
+  expect(await logged(node, { request, msg: 'accepted jobs' })).toMatchObject({ jobs: [job] });
+  await logged(node, { request, job, name: 'job-handler', msg: 'run finished' });
 
-  const made = (await ada.fetch('/api/version', { headers: { 'x-request-id': 'not an id' } })).headers['x-request-id'];
-  expect(made).toMatch(/^[0-9a-f]{12}$/);
-  await Promise.all([coordinator, node].map((program) => logged(program, { request: made })));
+  const generatedId = (await ada.fetch('/api/version', { headers: { 'x-request-id': 'not an id' } })).headers[
+    'x-request-id'
+  ];
+  expect(generatedId).toMatch(/^[0-9a-f]{12}$/);
+  await Promise.all([coordinator, node].map((program) => logged(program, { request: generatedId })));
 });
 
-it('SIGHUP loads a new tool and gives a waiting job its slot, while a job runs on', async () => {
+it('SIGHUP loads a new tool and adds job slots without interrupting a running job', async () => {
   const [started, tool] = [join(scratch.path, 'started'), join(scratch.path, 'tools/waits.xml')];
-  // A job cannot write into its tool's folder.
+  // Put the tool in its own folder, because a job cannot write its marker file into the tool's folder.
   mkdirSync(join(scratch.path, 'tools'));
   const script = `echo \\$GALAXY_JOB_FOLDER >> ${started}; while [ -e ${started} ]; do sleep 0.1; done`;
   const outputs = '<outputs><data name="out" format="txt"/></outputs>';
@@ -144,29 +151,29 @@ it('SIGHUP loads a new tool and gives a waiting job its slot, while a job runs o
   hangUp();
   await eventually('both jobs run', () => runs().length === 2);
   expect(runs().map((folder) => findRunProcesses(folder).length > 0)).toEqual([true, true]);
-  expect(await logged(node, { msg: 'changed options wait for a restart' })).toMatchObject({
+  expect(await logged(node, { msg: 'changed options take effect after a restart' })).toMatchObject({
     options: ['jobs.handlers'],
   });
   const shown = (await command('node', 'config', 'show')).stdout;
   expect(parse(shown)).toMatchObject({ 'jobs.slots': 3, 'jobs.handlers': 1 });
-  expect(shown).toContain('# DIFFERS: after a restart it is 2');
+  expect(shown).toContain('# DIFFERS: after a restart the value will be 2');
   expect(shown).not.toContain('sesame');
 });
 
-it('a bad file changes nothing and keeps no command from working, and config set mends it', async () => {
+it('an invalid configuration file changes nothing and blocks no command, and `config set` fixes it', async () => {
   appendFileSync(nodeFile, 'sessionHours: 24\n');
   node.child.kill('SIGHUP');
-  const refusal = await logged(node, { msg: 'the configuration was not reloaded; nothing has changed' });
-  expect(refusal.reason).toContain('at most 12');
+  const failure = await logged(node, { msg: 'failed to reload the configuration; nothing was changed' });
+  expect(failure.reason).toContain('at most 12');
   expect(await command('node', 'status')).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/^Warning: .*sessionHours/),
   });
-  expect((await command('node', 'config', 'set', 'sessionHours', '8')).stdout).toContain('has taken it');
+  expect((await command('node', 'config', 'set', 'sessionHours', '8')).stdout).toContain('has applied the change');
   expect(parse(readFileSync(nodeFile, 'utf8')).sessionHours).toBe(8);
 });
 
-it('no log has a secret, or a key twice', async () => {
+it('no log line contains a secret or a duplicate JSON key', async () => {
   const { id } = await ada.whoAmI();
   const key = (await ada.fetch(`/api/users/${id}/api_key`, post({}))).body.toString().replaceAll('"', '');
   expect(key).toHaveLength(48);
@@ -200,8 +207,8 @@ it('no log has a secret, or a key twice', async () => {
 
   await script.api('/user/reset_password', post({ email: 'ada@example.org' }));
   await smtp.received(2);
-  const letter = (smtp.letters[1]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
-  const token = /token=([\w.-]+)/.exec(letter)?.[1] ?? '';
+  const email = (smtp.letters[1]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
+  const token = /token=([\w.-]+)/.exec(email)?.[1] ?? '';
   const forgetful = new SimulatedUser(url);
   await forgetful.open(`/login/start?token=${token}`);
   await forgetful.api(
@@ -210,7 +217,7 @@ it('no log has a secret, or a key twice', async () => {
   );
   secrets.push(key, basic, session.slice(-40), token.slice(-40), new URL(back).searchParams.get('code') ?? '');
 
-  await logged(coordinator, { msg: 'the bucket does not answer; nothing new is taken' });
+  await logged(coordinator, { msg: 'bucket is unavailable; rejecting new blobs' });
   const shown = await command('coordinator', 'config', 'show', '--json');
   expect(JSON.parse(shown.stdout)).toMatchObject({ logLevel: 'debug' });
   await Promise.all([node.killAlone(), coordinator.stop()]);
@@ -223,14 +230,14 @@ it('no log has a secret, or a key twice', async () => {
   expect(lines.filter((line) => isRewritten(line) || line.includes('[object '))).toEqual([]);
 });
 
-it('a process whose terminal closes stops in order', async () => {
+it('a process shuts down cleanly when its terminal closes', async () => {
   const folder = join(scratch.path, 'in-terminal');
-  const local = `'["/ip4/${CENTRE}/tcp/0"]'`;
-  const start = `start --init --json --data ${folder} --listen ${CENTRE}:0 --set network.listen=${local} --set lobby.listen=${local}`;
-  // `script` gives the program a terminal, and takes it along when it is killed.
-  // The shell between them passes SIGHUP on as a user's shell does, and notes how the program ended.
-  const ended = join(scratch.path, 'exit-code');
-  const shell = `trap 'kill -HUP $!' HUP; "$NODE" "$PROGRAM" ${start} & wait $!; wait $!; echo $? > ${ended}`;
+  const local = `'["/ip4/${COORDINATOR}/tcp/0"]'`;
+  const start = `start --init --json --data ${folder} --listen ${COORDINATOR}:0 --set network.listen=${local} --set lobby.listen=${local}`;
+  // `script` gives the program a terminal, which closes when `script` is killed. The shell in between forwards SIGHUP
+  // like a login shell, and records the program's exit code.
+  const exitCodeFile = join(scratch.path, 'exit-code');
+  const shell = `trap 'kill -HUP $!' HUP; "$NODE" "$PROGRAM" ${start} & wait $!; wait $!; echo $? > ${exitCodeFile}`;
   const launcher = ['sh', '-c', 'NODE=$0 PROGRAM=$1 exec script -qfc "$START" /dev/null'];
   const terminal = runProgram('galaxy-coordinator', [], { launcher, environment: { START: shell } });
   const { pid } = await terminal.ready;
@@ -239,7 +246,7 @@ it('a process whose terminal closes stops in order', async () => {
     await eventually('it reloads', () => terminal.output.some((line) => line.includes('was reloaded')));
     expect(existsSync(join(folder, 'process.lock'))).toBe(true);
     await terminal.killAlone();
-    expect(await eventually('it ends', () => readFileSync(ended, 'utf8') || undefined)).toBe('0\n');
+    expect(await eventually('it ends', () => readFileSync(exitCodeFile, 'utf8') || undefined)).toBe('0\n');
     expect(existsSync(join(folder, 'process.lock'))).toBe(false);
   } finally {
     if (isAlive(pid)) process.kill(pid, 'SIGKILL');

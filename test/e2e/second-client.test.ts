@@ -1,4 +1,4 @@
-/** The client of test/conformance/second-client, which shares no code with the product, against real processes. */
+/** Runs the independent protocol client in test/conformance/second-client against real processes. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { callControl } from '../../protocol/runtime/control.js';
@@ -11,11 +11,11 @@ import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, newVisitor } from '../support/stand-alone.js';
 
 const SMALL = 'hello\n';
-/** It has three chunks that differ, the last one short. */
+/** Content that spans three different chunks, of which the last is partial. */
 const LARGE = Array.from({ length: 350_000 }, (_, line) => `${line}\n`).join('');
 const SOURCES = ['the repository', 'a node'] as const;
-/** Uploads, their copies and changes of the member list arrive in their own time. */
-const PATIENCE = { timeout: PROCESS_HANG_MS, interval: 300 };
+/** Polling options for asynchronous uploads, replication and member list updates. */
+const POLL = { timeout: PROCESS_HANG_MS, interval: 300 };
 
 const scratch = scratchFolder('galaxy-second-client-');
 const network = new DemoNetwork({
@@ -55,19 +55,19 @@ afterAll(async () => {
 });
 
 describe('a client that shares no code with the product', () => {
-  it('joins by an invitation line, which no other key can use afterwards', async () => {
+  it('joins with an invitation, which no other key can use afterwards', async () => {
     membership = await join(host, line);
     expect(membership.credential).toMatchObject({ network: 'demo', name: 'Reader', nodeNumber: 2 });
     await expect(join(other, line)).rejects.toMatchObject({ code: 'join/used-invitation' });
   });
 
-  it('registers, and learns who serves', async () => {
+  it('registers and receives the list of serving nodes', async () => {
     peers = await register(await reach('the repository'), membership);
     expect(peers.get(network.node('uppsala').ready.peerId)?.state).toBe('serving');
     expect(await network.peers()).toContainEqual(expect.objectContaining({ name: 'Reader', state: 'joining' }));
   });
 
-  it('gets a member list with a revocation from both, and computes the same version of it', async () => {
+  it('gets a member list with a revocation from the repository and a node, and computes the same list version', async () => {
     const { credential } = await join(other, await network.invite('Former', undefined));
     await callControl(network.folderOf('coordinator'), 'revoke', { who: credential.peerId, reason: 'it has left' });
     for (const source of SOURCES) {
@@ -75,13 +75,13 @@ describe('a client that shares no code with the product', () => {
         const { members, revoked } = await fetchMembers(await reach(source), membership.invitation);
         expect(members.map(({ name }) => name).sort()).toEqual(['Reader', DEMO_INSTITUTIONS.uppsala.name]);
         expect(revoked).toMatchObject([{ peerId: credential.peerId }]);
-      }, PATIENCE);
+      }, POLL);
     }
   });
 
   it.each(SOURCES)('fetches and verifies a small blob and one of several chunks from %s', async (source) => {
     for (const text of [SMALL, LARGE]) {
-      const bytes = await vi.waitFor(async () => fetchBlob(await reach(source), idOfText(text)), PATIENCE);
+      const bytes = await vi.waitFor(async () => fetchBlob(await reach(source), idOfText(text)), POLL);
       expect(bytes.equals(Buffer.from(text))).toBe(true);
     }
     await expect(fetchBlob(await reach(source), idOfText('unknown'))).rejects.toMatchObject({

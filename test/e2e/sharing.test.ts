@@ -1,4 +1,4 @@
-/** A history is shared at one node, and a colleague at another opens the same link: by name, by its id, and as a visitor. */
+/** Histories, libraries and pages shared on one node are accessible on another: by link, by id and anonymously. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
@@ -25,7 +25,7 @@ beforeAll(async () => {
     ['north', { name: 'North', at: '59,17', address: '127.0.1.61' }],
     ['south', { name: 'South', at: '48,7', address: '127.0.1.62' }],
   ] as const) {
-    // The only copy goes to the repository, so South has no file of North until somebody there asks for it.
+    // The only copy goes to the repository, so South must fetch North's files on demand.
     await network.startNode(id, place, id === 'north' ? ['--set', 'replication.copies=1'] : []);
     await network.join(id);
   }
@@ -54,7 +54,7 @@ it('a colleague at another node sees the same history by the same link, and keep
   expect(await bob.contents(history)).toMatchObject([{ id, name: 'reads', state: 'ok' }]);
   expect((await bob.fetch(`/datasets/${id}/display`)).body.toString()).toBe('ACGT\n');
 
-  // What she does next is seen as well.
+  // Later changes by the owner also reach the other node.
   await ana.rename(history, 'Reads of June');
   await eventually('the new name', async () => {
     return (await bob.api<History>(`/api/histories/${history}`)).name === 'Reads of June';
@@ -72,26 +72,26 @@ it('a colleague at another node sees the same history by the same link, and keep
     method: 'PUT',
     json: { user_ids: ['bob@example.org'] },
   });
-  await eventually('it is in the list of what is shared with her', async () => {
+  await eventually('the history is listed as shared', async () => {
     const shared = await bob.api<History[]>('/api/histories/shared_with_me');
     return shared.some((one) => one.id === history && one.username === 'ana');
   });
 });
 
-it('a visitor at the network’s address reads what is shared by link, whichever node she comes to', async () => {
+it('an anonymous user reads a published history through the network’s address or another node', async () => {
   const { visitor: eve, history } = await newVisitor(network.node('north').ready.url, 'eve');
   await eve.paste(history, 'one\n', { name: 'numbers' });
   await eve.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
   for (const base of [network.networkUrl, network.node('south').ready.url]) {
     const visitor = new SimulatedUser(base);
     await eventually(`a visitor of ${base} sees it`, async () => {
-      const answer = await visitor.fetch(`/api/histories/${history}/contents`);
-      return answer.status === 200 && answer.json<{ name: string }[]>()[0]?.name === 'numbers';
+      const response = await visitor.fetch(`/api/histories/${history}/contents`);
+      return response.status === 200 && response.json<{ name: string }[]>()[0]?.name === 'numbers';
     });
   }
 });
 
-it('published histories and libraries stand in the lists of every node', async () => {
+it('published histories and libraries are listed on other nodes', async () => {
   const { visitor: ida, history } = await newVisitor(network.node('north').ready.url, 'ida');
   const { visitor: leo } = await newVisitor(network.node('south').ready.url, 'leo');
   const args = ['--admin', '--email', 'ida@example.org', '--password-stdin', '--data', network.folderOf('north')];
@@ -101,13 +101,13 @@ it('published histories and libraries stand in the lists of every node', async (
   expect(code, stderr).toBe(0);
   const library = await ida.api<History>('/api/libraries', { method: 'POST', json: { name: 'Genomes' } });
   await ida.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
-  const made = { '/api/histories/published': history, '/api/libraries': library.id };
-  for (const [list, id] of Object.entries(made)) {
+  const idsByList = { '/api/histories/published': history, '/api/libraries': library.id };
+  for (const [list, id] of Object.entries(idsByList)) {
     await eventually(`${list} has it`, async () => (await leo.api<History[]>(list)).some((one) => one.id === id));
   }
 });
 
-it('a shared page is the same at another node, by its link and for whom it is shared with', async () => {
+it('a shared page opens by link and is listed for its recipient on another node', async () => {
   const { visitor: zoe } = await newVisitor(network.node('north').ready.url, 'zoe');
   const { visitor: max } = await newVisitor(network.node('south').ready.url, 'max');
   const text = { title: 'What we found', content: '# Phages', content_format: 'markdown' };
@@ -118,7 +118,7 @@ it('a shared page is the same at another node, by its link and for whom it is sh
     return page.status === 200 && new URL(page.url).search === `?id=${id}`;
   });
   expect(await max.api(`/api/pages/${id}`)).toMatchObject({ content: '# Phages', username: 'zoe' });
-  await eventually('it stands in the list of what is shared', async () => {
+  await eventually('the page is listed as shared', async () => {
     const shared = await max.api<History[]>('/api/pages?show_own=false&show_published=false&show_shared=true');
     return shared.some((one) => one.id === id);
   });

@@ -1,4 +1,6 @@
-/** Real processes and a real etcd: the active coordinator's machine is lost under load, and its successor is replaced by hand. */
+/**
+ * Coordinator failover with real processes and etcd: automatic when the active machine is lost under load, then manual.
+ */
 import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,8 +39,11 @@ const untilServing = (name: string, nodes: number) =>
     async () => (await coordinatorStatus(network.folderOf(name))).serving === nodes,
   );
 
-/** A sign-up ends with a redirect through the coordinator's own address, which would fail if that machine died just then. */
-class StayingVisitor extends SimulatedUser {
+/**
+ * A user that skips the redirect through the coordinator after sign-up, which would fail if the coordinator crashed
+ * just then.
+ */
+class NonRedirectingUser extends SimulatedUser {
   override open(path: string) {
     return super.open(path.startsWith('/') ? path : '/api/version');
   }
@@ -82,7 +87,7 @@ itWith('etcd')(
     const keepSigningUp = async () => {
       for (let count = 0; isLoaded; await pause(500)) {
         const name = `user-${count++}`;
-        await new StayingVisitor(network.node('freiburg').ready.url).signUp(`${name}@example.org`, name, PASSWORD);
+        await new NonRedirectingUser(network.node('freiburg').ready.url).signUp(`${name}@example.org`, name, PASSWORD);
         signedUp.push(name);
       }
     };

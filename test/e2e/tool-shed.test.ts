@@ -1,4 +1,4 @@
-/** Tools by name with the real programs: the commands, and BioBlend as Ephemeris uses it. The Tool Shed is an imitation. */
+/** Installing tools from a fake Tool Shed on a real node, with the CLI and with BioBlend as Ephemeris uses it. */
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -32,7 +32,7 @@ async function api<T>(key: string, path: string, body?: object): Promise<T> {
   return (await (await fetch(`${node.url}/api/${path}`, { headers, ...sent })).json()) as T;
 }
 
-/** Every command has the imitation as its first Tool Shed. */
+/** Runs `galaxy-node tool` with the fake Tool Shed as the default one. */
 const tool = (...words: string[]) =>
   runProgramToExit('galaxy-node', ['tool', ...words, '--data', folder, '--set', `tools.sheds=["${shed.url}"]`]);
 
@@ -102,7 +102,7 @@ itWith('python3')(
   },
 );
 
-it('a workflow that lacks a tool names the command, and runs that version after it', async () => {
+it('a workflow with a missing tool names the install command, and then runs the installed version', async () => {
   shed.publish('ada/greet', { files: { 'greet.xml': wrapperOf('greet', '1.0') } });
   shed.publish('ada/greet', { files: { 'greet.xml': wrapperOf('greet', '2.0') } });
   const old = `${shed.host}/repos/ada/greet/greet/1.0`;
@@ -128,7 +128,7 @@ it('a workflow that lacks a tool names the command, and runs that version after 
   expect(await api(keys.user, 'tools?tool_id=greet')).toMatchObject([{ version: '2.0' }]);
 });
 
-it('a list goes on after a failure and says so, also while the node is stopped', async () => {
+it('installing a tool list continues after a failure and reports it, also on a stopped node', async () => {
   await node.program.killGroup();
   shed.publish('ada/last', { files: { 'last.xml': wrapperOf('last', '1') } });
   const list = join(scratch.path, 'tool_list.yaml');

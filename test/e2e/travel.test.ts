@@ -1,6 +1,6 @@
 /**
- * What a user of a Galaxy does in a week, through the network's address; then her node leaves, and everything is read and
- * changed again at another one. The nodes have no addresses of their own: every page and call goes through the gateway.
+ * A user creates many kinds of objects, the home node drains, and each object is then read and changed on another node.
+ * The nodes have no public URLs, so every request goes through the gateway.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
@@ -32,48 +32,48 @@ let network: DemoNetwork;
 let ada: SimulatedUser;
 let bob: SimulatedUser;
 let history: string;
-/** Where she is at home first, and where she goes. */
+/** The user's original home node. */
 let home: keyof typeof PLACES;
-/** How many accounts were made there. */
+/** Number of accounts created on the original home node. */
 let accounts: number;
 
 const post = <T = Named>(path: string, json: object, method = 'POST') => ada.api<T>(path, { method, json });
 
-/** What may differ at another node: when it took a record in, and how long ago something was. */
+/** Response fields that may differ between nodes: relative times, and the time at which a node applied a record. */
 const VOLATILE = new Set(['create_time_pretty', 'update_time']);
 
 const isIds = (value: unknown[]) => value.every((one) => typeof one === 'string' && /^[0-9a-f]{16}$/.test(one));
 
-function lasting(value: unknown): unknown {
-  // Ids of things in one state come in the order in which the node took them in.
-  if (Array.isArray(value)) return isIds(value) ? [...value].sort() : value.map(lasting);
+function normalise(value: unknown): unknown {
+  // Sort lists of ids, whose order depends on when the node applied each record.
+  if (Array.isArray(value)) return isIds(value) ? [...value].sort() : value.map(normalise);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value)
       .filter(([key]) => !VOLATILE.has(key))
-      .map(([key, inner]) => [key, lasting(inner)]),
+      .map(([key, inner]) => [key, normalise(inner)]),
   );
 }
 
-/** Status, type and what is in it, of whatever is at these paths. */
+/** Fetches each path and returns its status, content type and normalised content. */
 async function read(visitor: SimulatedUser, paths: readonly string[]): Promise<Record<string, unknown>> {
   const seen: Record<string, unknown> = {};
   for (const path of paths) {
-    const answer = await visitor.fetch(path, path.startsWith('/api/') ? {} : { headers: { accept: 'text/html' } });
-    expect(answer.status, `${path}: ${answer.body.toString('utf8').slice(0, 300)}`).toBe(200);
-    seen[path] = [answer.status, answer.headers['content-type'], contentOf(answer)];
+    const response = await visitor.fetch(path, path.startsWith('/api/') ? {} : { headers: { accept: 'text/html' } });
+    expect(response.status, `${path}: ${response.body.toString('utf8').slice(0, 300)}`).toBe(200);
+    seen[path] = [response.status, response.headers['content-type'], contentOf(response)];
   }
   return seen;
 }
 
 function contentOf({ headers, body, url }: ApiClientResponse): unknown {
   const type = String(headers['content-type']);
-  if (type.startsWith('application/json')) return lasting(JSON.parse(body.toString('utf8')));
+  if (type.startsWith('application/json')) return normalise(JSON.parse(body.toString('utf8')));
   const text = body.toString('utf8');
-  // The client's own page names its node.
+  // Compare only the path of the web client's page, because its HTML contains the node's name.
   if (text.includes('<div id="app">')) return new URL(url).pathname;
   if (type.startsWith('text/')) return text;
-  // Archives carry the time at which they were written.
+  // Compare archives by length, because they contain their creation time.
   return type.includes('zip') ? body.length : createHash('sha256').update(body).digest('hex');
 }
 
@@ -90,10 +90,10 @@ async function allDone(of = history): Promise<void> {
   });
 }
 
-interface Journey {
-  /** Makes things, and tells where they can be read. */
+interface Scenario {
+  /** Creates the scenario's objects and returns the paths at which they can be read. */
   make(): Promise<string[]>;
-  /** Changes one of them at the new home. */
+  /** Modifies one of the scenario's objects on the new home node. */
   change(): Promise<void>;
 }
 
@@ -105,7 +105,7 @@ let page: string;
 let library: { id: string; root_folder_id: string };
 let inLibrary: string;
 
-const JOURNEYS: Record<string, Journey> = {
+const SCENARIOS: Record<string, Scenario> = {
   'data by URL, from a folder of the server, in collections and from another site': {
     async make() {
       const url = `http://${SITE}:${(site.address() as AddressInfo).port}`;
@@ -119,13 +119,13 @@ const JOURNEYS: Record<string, Journey> = {
       });
       table = (outputs[0] as Named).id;
       const pasted = (name: string) => ({ src: 'pasted', paste_content: `${name}\n`, name });
-      const made = await fetched({
+      const created = await fetched({
         destination: { type: 'hdca' },
         collection_type: 'list:paired',
         name: 'samples',
         elements: ['a', 'b'].map((name) => ({ name, elements: [pasted('forward'), pasted('reverse')] })),
       });
-      pairs = (made.output_collections[0] as Named).id;
+      pairs = (created.output_collections[0] as Named).id;
       const away = await ada.fetch('/tool_runner/data_source_redirect?tool_id=genes', { redirects: 0 });
       const back = new URL(new URL(String(away.headers.location)).searchParams.get('GALAXY_URL') ?? '');
       expect(back.origin).toBe(network.networkUrl);
@@ -198,31 +198,31 @@ const JOURNEYS: Record<string, Journey> = {
   'operations on collections': {
     async make() {
       const input = { values: [{ src: 'hdca', id: pairs }] };
-      const made = await post<{ output_collections: Named[] }>('/api/tools', {
+      const created = await post<{ output_collections: Named[] }>('/api/tools', {
         history_id: history,
         tool_id: '__FLATTEN__',
         inputs: { input },
       });
-      flat = (made.output_collections[0] as Named).id;
+      flat = (created.output_collections[0] as Named).id;
       await allDone();
       return [`/api/dataset_collections/${flat}`, `/api/dataset_collections/${flat}/download`];
     },
     async change() {
-      const made = await post<{ outputs: Named[] }>('/api/tools', {
+      const created = await post<{ outputs: Named[] }>('/api/tools', {
         history_id: history,
         tool_id: '__EXTRACT_DATASET__',
         inputs: { input: { values: [{ src: 'hdca', id: flat }] }, 'which|which_dataset': 'first' },
       });
-      expect((await ada.waitForDataset((made.outputs[0] as Named).id)).state).toBe('ok');
+      expect((await ada.waitForDataset((created.outputs[0] as Named).id)).state).toBe('ok');
     },
   },
 
   'a history as an archive': {
     async make() {
-      const asked = await post<{ storage_request_id: string }>(`/api/histories/${history}/prepare_store_download`, {
+      const prepared = await post<{ storage_request_id: string }>(`/api/histories/${history}/prepare_store_download`, {
         model_store_format: 'tgz',
       });
-      const archive = await ada.fetch(`/api/short_term_storage/${asked.storage_request_id}`);
+      const archive = await ada.fetch(`/api/short_term_storage/${prepared.storage_request_id}`);
       expect(archive.status).toBe(200);
       const form = new FormData();
       form.set('archive_file', new Blob([new Uint8Array(archive.body)]), 'history.tgz');
@@ -234,7 +234,7 @@ const JOURNEYS: Record<string, Journey> = {
       });
       await allDone(imported.history_id);
       return [
-        `/api/short_term_storage/${asked.storage_request_id}/ready`,
+        `/api/short_term_storage/${prepared.storage_request_id}/ready`,
         `/api/histories/${imported.history_id}`,
         `/api/histories/${imported.history_id}/contents?v=dev`,
         `/api/histories/${imported.history_id}/contents/archive?dry_run=false`,
@@ -308,7 +308,7 @@ beforeAll(async () => {
     `uploads.fileSources=${JSON.stringify([{ id: 'runs', label: 'Runs', folder: runs }])}`,
     `uploads.privateHosts=["${SITE}"]`,
     `tools.folders=["${tools}"]`,
-    // Two seconds.
+    // 0.034 minutes is about two seconds.
     'network.quietMinutes=0.034',
   ];
   network = new DemoNetwork({
@@ -328,7 +328,7 @@ beforeAll(async () => {
   ({ visitor: ada, history } = await newVisitor(network.networkUrl, 'ada'));
   ({ visitor: bob } = await newVisitor(network.networkUrl, 'bob'));
   home = (await servedBy()) === PLACES.north.name ? 'north' : 'south';
-  accounts = await atHome();
+  accounts = await countHomeAccounts();
   const args = ['--admin', '--email', 'ada@example.org', '--password-stdin', '--data', network.folderOf(home)];
   const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
     input: 'unused here\n',
@@ -347,42 +347,42 @@ async function servedBy(): Promise<string> {
   return String(headers['x-galaxy-node']).replace(/ \(.*/, '');
 }
 
-async function atHome(): Promise<number> {
+async function countHomeAccounts(): Promise<number> {
   return (await network.peers()).find(({ name }) => name === PLACES[home].name)?.accounts ?? 0;
 }
 
 describe('through the network’s address', () => {
-  it.each(Object.keys(JOURNEYS))('she makes %s', async (name) => {
-    paths[name] = await (JOURNEYS[name] as Journey).make();
+  it.each(Object.keys(SCENARIOS))('the user creates %s', async (name) => {
+    paths[name] = await (SCENARIOS[name] as Scenario).make();
   });
 
-  it('her node leaves, and no answer meanwhile is half empty', async () => {
+  it('the home node drains, and no response during the drain is incomplete', async () => {
     for (const [name, where] of Object.entries(paths)) before[name] = await read(ada, where);
-    let isUnderWay = true;
-    const left = callControl(network.folderOf(home), 'drain', {}).finally(() => {
-      isUnderWay = false;
+    let isDraining = true;
+    const drained = callControl(network.folderOf(home), 'drain', {}).finally(() => {
+      isDraining = false;
     });
     const whole = ['/api/pages', '/api/visualizations', '/api/libraries', `/api/histories/${history}/contents?v=dev`];
     const counts = await Promise.all(whole.map(async (path) => (await ada.api<unknown[]>(path)).length));
     const written: string[] = [];
-    /** Done, or told to come back. */
-    const orLater = (answer: ApiClientResponse) => {
-      if (answer.status === 200) return true;
-      expect([answer.status, answer.headers['retry-after']]).toEqual([503, expect.any(String)]);
+    /** Whether the request succeeded. Any other response must be 503 with Retry-After. */
+    const hasSucceeded = (response: ApiClientResponse) => {
+      if (response.status === 200) return true;
+      expect([response.status, response.headers['retry-after']]).toEqual([503, expect.any(String)]);
       return false;
     };
-    while (isUnderWay) {
+    while (isDraining) {
       for (const [index, path] of whole.entries()) {
-        const answer = await ada.fetch(path);
-        if (orLater(answer)) expect(answer.json<unknown[]>(), path).toHaveLength(counts[index] as number);
+        const response = await ada.fetch(path);
+        if (hasSucceeded(response)) expect(response.json<unknown[]>(), path).toHaveLength(counts[index] as number);
       }
       const tag = `during-${written.length}`;
-      if (orLater(await ada.fetch(`/api/histories/${history}/tags/${tag}`, { method: 'POST', json: {} }))) {
+      if (hasSucceeded(await ada.fetch(`/api/histories/${history}/tags/${tag}`, { method: 'POST', json: {} }))) {
         written.push(tag);
       }
     }
-    expect(await left).toMatchObject({ safe: true });
-    // Whatever is read from now on is elsewhere.
+    expect(await drained).toMatchObject({ safe: true });
+    // Remove the drained node, so that all later reads must come from the other node.
     await network.node(home).program.killGroup();
     renameSync(network.folderOf(home), join(scratch.path, 'gone'));
     expect(await servedBy()).toBe(PLACES[home === 'north' ? 'south' : 'north'].name);
@@ -391,22 +391,22 @@ describe('through the network’s address', () => {
     await post(`/api/histories/${history}`, { tags: ['project:phages'] }, 'PUT');
   });
 
-  it.each(Object.keys(JOURNEYS))('she finds %s at another node', async (name) => {
+  it.each(Object.keys(SCENARIOS))('the user finds %s on another node', async (name) => {
     expect(await read(ada, paths[name] ?? [])).toEqual(before[name]);
   });
 
-  it.each(Object.keys(JOURNEYS))('she goes on there with %s', async (name) => {
-    await (JOURNEYS[name] as Journey).change();
+  it.each(Object.keys(SCENARIOS))('the user continues with %s on the new node', async (name) => {
+    await (SCENARIOS[name] as Scenario).change();
   });
 
-  it('she is at home again once her node is back and she has rested', async () => {
+  it('the account fails back once its original node has returned and the user is idle', async () => {
     await allDone();
-    const asItIs = await read(ada, Object.values(paths).flat());
+    const beforeFailback = await read(ada, Object.values(paths).flat());
     renameSync(join(scratch.path, 'gone'), network.folderOf(home));
     await network.startNode(home, PLACES[home]);
-    // Who asks for her is not at rest.
-    await eventually('everybody who was at home there is so again', async () => (await atHome()) === accounts);
+    // Poll the coordinator, because requests as the user would keep the account from becoming idle.
+    await eventually('all accounts have failed back', async () => (await countHomeAccounts()) === accounts);
     expect(await servedBy()).toBe(PLACES[home].name);
-    expect(await read(ada, Object.values(paths).flat())).toEqual(asItIs);
+    expect(await read(ada, Object.values(paths).flat())).toEqual(beforeFailback);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * docs/start/tutorial.md, as a newcomer follows it: each `sh` block in order, in one shell, as an ordinary user. A `text` block
- * says what the block before it prints. The page names its addresses and ports, so this test does not take free ones.
+ * Runs each `sh` block of docs/start/tutorial.md in order, in one shell, as an unprivileged user. A `text` block is the
+ * expected output of the block before it. The test uses the fixed addresses and ports of the tutorial.
  */
 import { chownSync, readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -32,7 +32,9 @@ const RESUMED_UPLOAD: Step = {
   shown: '2000000\n4000000\n2000000\n4000000\n',
 };
 
-/** The feed never ends, so a line of it arrives only if Caddy does not collect it. */
+/**
+ * Returns a step that reads one event from the dashboard's endless feed, which works only if Caddy does not buffer it.
+ */
 const liveUpdates = (link: string): Step => ({
   commands: `
     key=$(curl -fsS -c cookies -H 'x-operator-key: none' -H 'content-type: application/json' \\

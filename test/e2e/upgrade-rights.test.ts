@@ -1,3 +1,4 @@
+/** Roles, quotas and library permissions survive a rolling upgrade from 0.2.0 and its rollback, with real processes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
 import { eventually, passwordOf } from '../support/stand-alone.js';
@@ -19,8 +20,9 @@ afterAll(async () => {
   scratch.remove();
 });
 
-type Made = { id: string; root_folder_id: string };
-const post = <T = Made>({ script }: User, path: string, json: object) => script.api<T>(path, { method: 'POST', json });
+type Created = { id: string; root_folder_id: string };
+const post = <T = Created>({ script }: User, path: string, json: object) =>
+  script.api<T>(path, { method: 'POST', json });
 
 describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
   'a network of version 0.2.0 (needs its commit in the clone)',
@@ -28,11 +30,11 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
     const { network, found, command, stop, move, start, allSafe } = mixedNetwork('0.2.0', scratch.path);
     /** Ada administers Uppsala, where Cleo has a role. Bea belongs to Freiburg. */
     let [ada, bea, cleo] = [] as unknown as [User, User, User];
-    let library: Made;
+    let library: Created;
     let [restricted, invocation, history] = ['', '', ''];
 
     async function rightsOf({ script }: User) {
-      const libraries = await script.api<Made[]>('/api/libraries');
+      const libraries = await script.api<Created[]>('/api/libraries');
       const folder = libraries.length > 0 ? `/api/folders/${library.root_folder_id}/contents` : undefined;
       const items = folder ? (await script.api<{ folder_contents: { name: string }[] }>(folder)).folder_contents : [];
       return {
@@ -76,7 +78,7 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
       });
 
       const members = [(await ada.script.whoAmI()).id, (await cleo.script.whoAmI()).id];
-      const [group] = await post<Made[]>(ada, '/api/groups', { name: 'lab', user_ids: members });
+      const [group] = await post<Created[]>(ada, '/api/groups', { name: 'lab', user_ids: members });
       const role = await post(ada, '/api/roles', { name: 'cohort', description: 'cohort', group_ids: [group?.id] });
       await post(ada, '/api/quotas', { name: 'lab', description: 'lab', amount: '1 GB', in_groups: [group?.id] });
       library = await post(ada, '/api/libraries', { name: 'Cohort' });
@@ -106,7 +108,7 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
       },
     );
 
-    it('lets the migrated rights and the open run travel to another institution', async () => {
+    it('keeps migrated permissions and a paused workflow when an account moves to another institution', async () => {
       await move(cleo, 'freiburg');
       await expectIntact('moved');
       const { steps } = await cleo.script.invocation(invocation);
@@ -118,7 +120,7 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
       await expectIntact('back home');
     });
 
-    it('goes back to 0.2.0 with all that was done since', async () => {
+    it('rolls back to 0.2.0 and keeps all changes since the upgrade', async () => {
       for (const id of ['freiburg', 'uppsala', 'coordinator'] as const) {
         await stop(id);
         expect(await command(id, 'upgrade', '--undo')).toMatchObject({ from: 3, to: 2, isRestored: false });

@@ -1,6 +1,6 @@
 /**
- * The upgrade drill: real processes of version 0.1.0 are upgraded one by one while people work, and are taken back.
- * The tests of each group build on each other. A clone without that version's commit runs only the last group.
+ * Upgrade drill: real processes of version 0.1.0 are upgraded one by one while users work, and then rolled back. The
+ * tests of each group build on each other. A clone without that version's commit runs only the last group.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -80,12 +80,12 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
       expect(command('uppsala', 'upgrade')).rejects.toMatchObject({ code: 'folder/in-use' }),
     ]);
     expect(checked).toMatchObject({ format: 1, isDue: true, pid: network.node('uppsala').ready.pid });
-    expect(version).toContain('The running node has version 0.1.0. It is behind what is installed');
+    expect(version).toContain('The running node has version 0.1.0. Restart it to use the newer installed version');
     expect(infoOf(network.folderOf('uppsala')).format).toBe(1);
     expect(existsSync(join(network.folderOf('uppsala'), 'upgrade'))).toBe(false);
   });
 
-  it('a node is upgraded with a job under way, and works under the old coordinator and beside the old node', async () => {
+  it('a node is upgraded during a job, and works with the old coordinator and the old node', async () => {
     const [history = '', dataset = ''] = ['history', 'dataset'].map(
       (kind) => Object.entries(ada.noted).find(([name, { purged }]) => name.startsWith(kind) && !purged)?.[0],
     );
@@ -99,18 +99,18 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     await ada.note();
     expect(ada.noted[`dataset ${output}`]?.sha256).toBe(ada.noted[dataset]?.sha256);
 
-    // An entry of a kind that the others do not know, and have to keep.
+    // Write a log entry of a type that version 0.1.0 does not know but must store.
     await ada.script.importWorkflow(WORKFLOW);
     await bothWork('one node is new');
     const status = await statusOf('uppsala');
     expect(status.network).toMatchObject({ coordinatorVersion: '0.1.0', isBehind: false });
     expect(status.text.join('\n')).toContain(`The coordinator is behind: it runs 0.1.0, and this node runs ${NOW}.`);
     expect(await text('coordinator', 'peers')).toContain(
-      `The coordinator (0.1.0) is behind: ${DEMO_INSTITUTIONS.uppsala.name} (${NOW})`,
+      `Nodes with a newer version than the coordinator (0.1.0): ${DEMO_INSTITUTIONS.uppsala.name} (${NOW})`,
     );
   });
 
-  it('the coordinator is upgraded, serves the old node, and says that it is behind', async () => {
+  it('the coordinator is upgraded, serves the old node, and reports that node as outdated', async () => {
     await stop('coordinator');
     await start('coordinator', 'new');
     const { peers } = await listing();
@@ -119,18 +119,18 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
       [DEMO_INSTITUTIONS.freiburg.name]: ['0.1.0', true],
     });
     expect(await text('coordinator', 'peers')).toContain(
-      `Behind the coordinator (${NOW}): ${DEMO_INSTITUTIONS.freiburg.name} (0.1.0)`,
+      `Nodes with an older version than the coordinator (${NOW}): ${DEMO_INSTITUTIONS.freiburg.name} (0.1.0)`,
     );
     await Promise.all([ada.expectSignIn(), bea.expectSignIn()]);
   });
 
-  it('accounts move from the new node to the old one and the other way round, whole', async () => {
+  it('accounts move intact from the new node to the old one and vice versa', async () => {
     await move(ada, 'freiburg');
     await move(bea, 'uppsala');
     await bothWork('homes are swapped');
   });
 
-  it('the last node is upgraded, and shows what it had kept without knowing it', async () => {
+  it('the last node is upgraded, and applies the unknown entries that it had stored', async () => {
     await stop('freiburg');
     expect(await command('freiburg', 'upgrade')).toMatchObject({ from: 1, to: 3 });
     await expectOldRefuses('galaxy-node', network.folderOf('freiburg'));
@@ -140,7 +140,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     expect((await listing()).peers.map(({ isBehind }) => isBehind)).toEqual([false, false]);
   });
 
-  it('a node that goes back to its copy is known as restored, and gets later work from the others', async () => {
+  it('a node rolled back from its copy counts as restored, and gets later changes from its peers', async () => {
     const { storeId } = infoOf(network.folderOf('freiburg'));
     await stop('freiburg');
     for (const to of [2, 1]) {
@@ -152,7 +152,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     await allSafe();
   });
 
-  it('the other node and the coordinator go back with all that was done since', async () => {
+  it('the other node and the coordinator roll back and keep all changes since the upgrade', async () => {
     await Promise.all([stop('uppsala'), stop('coordinator')]);
     await expectOldRefuses('galaxy-coordinator', network.folderOf('coordinator'));
     await expect(command('coordinator', 'upgrade', '--undo', '--from-copy')).rejects.toMatchObject({
@@ -169,8 +169,8 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
   });
 });
 
-describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in the clone)', () => {
-  it('is upgraded after a crash, goes back and forth again, and loses nothing on the way', async () => {
+describeWithHistory('a standalone node of version 0.1.0 (needs its commit in the clone)', () => {
+  it('is upgraded after a crash, rolled back and upgraded again without data loss', async () => {
     const folder = join(scratch.path, 'alone');
     let node = await startAlone(folder, undefined, builtRelease('0.1.0'));
     const user = await User.signUp('cleo', node.url);
@@ -203,9 +203,9 @@ describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in th
 describe('a stored folder of version 0.1.0', () => {
   const folder = join(scratch.path, 'stored');
 
-  it('opens whole after its upgrade was killed, and its copy is deleted on request', async () => {
+  it('opens intact after its upgrade was killed, and its rollback copies are deleted on request', async () => {
     const stored = await unpackFolder(folder);
-    // The process kills itself when it says that it has begun with the accounts.
+    // Make the process kill itself as soon as it prints that it is indexing the accounts.
     const killer = `const write = process.stderr.write.bind(process.stderr);
       process.stderr.write = (text) => /indexing the accounts/.test(text) ? process.kill(process.pid, 'SIGKILL') : write(text);`;
     const nodeFlags = ['--import', `data:text/javascript,${encodeURIComponent(killer)}`];
@@ -223,7 +223,7 @@ describe('a stored folder of version 0.1.0', () => {
     expect(existsSync(join(folder, 'upgrade'))).toBe(false);
   });
 
-  itWith('script')('--version is the number alone for a script, and says more on a terminal', async () => {
+  itWith('script')('--version prints only the number for a script, and more details on a terminal', async () => {
     const environment = { GALAXY_NODE_DATA_FOLDER: folder };
     expect(await runProgramToExit('galaxy-node', ['--version'], { environment })).toEqual({
       code: 0,

@@ -1,4 +1,7 @@
-/** `query` and `report` on real programs: a node alone, then a network in which a user moves and processes are killed. */
+/**
+ * `query` and `report` on real processes: a standalone node, then a network in which a user moves and processes are
+ * killed.
+ */
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
@@ -17,13 +20,13 @@ const UPPSALA = { ...DEMO_INSTITUTIONS.uppsala, address: '127.0.45.11' };
 const FREIBURG = { ...DEMO_INSTITUTIONS.freiburg, address: '127.0.45.12' };
 const coordinator = network.folderOf('coordinator');
 const JOBS = 'SELECT tool, node, state, bytes_in, bytes_out, in_workflow FROM jobs ORDER BY submitted_at';
-const ALONE = [
+const STANDALONE_ROWS = [
   ['__DATA_FETCH__', UPPSALA.name, 'ok', 0, 4, false],
   ['cat1', UPPSALA.name, 'ok', 4, 4, true],
 ];
 let ada: { visitor: SimulatedUser; history: string };
 
-/** What the command does, without its two processes. */
+/** Refreshes the usage tables and runs `sql`, like `query` but without starting its two processes. */
 async function rowsAt(folder: string, sql: string) {
   expect(await callControl(folder, 'usage-refresh', {})).toEqual({ lacking: null });
   return rowsIn(`${folder}/usage`, sql);
@@ -40,7 +43,7 @@ afterAll(async () => {
 });
 
 describe('the usage tables', () => {
-  it('of a node that stands alone have what happened a moment ago, and the node does not load DuckDB', async () => {
+  it('of a standalone node are up to date, and the node does not load DuckDB', async () => {
     const [node] = await Promise.all([network.startNode('uppsala', UPPSALA), network.startCoordinator()]);
     ada = await newVisitor(node.ready.url, 'ada');
     const { visitor, history } = ada;
@@ -58,11 +61,11 @@ describe('the usage tables', () => {
     const workflow = await visitor.importWorkflow({ a_galaxy_workflow: 'true', name: 'copy', steps });
     await visitor.runWorkflow(workflow.id, history, { text: { src: 'hda', id: pasted.id } });
     await finished(2);
-    expect(await node.command('query', JOBS)).toMatchObject({ rows: ALONE, isCut: false, lacking: null });
+    expect(await node.command('query', JOBS)).toMatchObject({ rows: STANDALONE_ROWS, isCut: false, lacking: null });
     expect(readFileSync(`/proc/${node.ready.pid}/maps`, 'utf8')).not.toContain('duckdb');
   });
 
-  it('of the network hold each job once, after a move of its user and kills', async () => {
+  it('of the network contain each job once, after an account move and a coordinator crash', async () => {
     await Promise.all([
       network.join('uppsala'),
       network.startNode('freiburg', FREIBURG).then(() => network.join('freiburg')),
@@ -70,11 +73,11 @@ describe('the usage tables', () => {
     await eventually('the earlier jobs are there', async () => (await rowsAt(coordinator, JOBS)).length === 2);
     const { visitor, history } = ada;
     const { id } = await visitor.whoAmI();
-    await eventually('she moves', () =>
+    await eventually('the account moves', () =>
       callControl(coordinator, 'rehome', { login: 'ada', from: null, to: FREIBURG.name }),
     );
     visitor.base = network.node('freiburg').ready.url;
-    await eventually('she is served there', async () => {
+    await eventually('the new home node serves the user', async () => {
       await visitor.signIn('ada', 'the password of ada');
       return (await visitor.whoAmI()).id === id;
     });
@@ -85,14 +88,14 @@ describe('the usage tables', () => {
     await Promise.all([network.startCoordinator(), finished(3)]);
     const moved = ['__DATA_FETCH__', FREIBURG.name, 'ok', 0, 6, false];
     await eventually('the last job is there', async () => (await rowsAt(coordinator, JOBS))[2]?.[2] === 'ok');
-    expect(await rowsAt(coordinator, JOBS)).toEqual([...ALONE, moved]);
+    expect(await rowsAt(coordinator, JOBS)).toEqual([...STANDALONE_ROWS, moved]);
     expect(await rowsAt(network.folderOf('freiburg'), JOBS)).toEqual([moved]);
-    expect(await rowsAt(network.folderOf('uppsala'), JOBS)).toEqual(ALONE);
+    expect(await rowsAt(network.folderOf('uppsala'), JOBS)).toEqual(STANDALONE_ROWS);
     const users = 'SELECT DISTINCT user_id FROM jobs';
     expect(await rowsAt(network.folderOf('uppsala'), users)).toEqual(await rowsAt(coordinator, users));
   });
 
-  it('answer beside a stopped coordinator, within the time and the memory that are allowed', async () => {
+  it('can be queried on a stopped coordinator, within the time and memory limits', async () => {
     await network.coordinator?.stop();
     await killAllPrograms();
     const run = (...args: string[]) => runProgramToExit('galaxy-coordinator', [...args, '--data', coordinator]);

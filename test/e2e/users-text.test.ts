@@ -36,7 +36,10 @@ afterAll(async () => {
   scratch.remove();
 });
 
-/** The administrator's browser, in which only the given layers work. `ran` collects the markers that ran. */
+/**
+ * Opens a browser as the administrator with only the given XSS protections enabled. `ran` collects the script markers
+ * that executed.
+ */
 async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
   const browser = await TestBrowser.open('users-text', { bypassCSP: !layers.includes('policy') });
   const { context, page } = browser;
@@ -96,11 +99,11 @@ async function visitAll(browser: TestBrowser, marked: MarkedPage[]): Promise<str
   return active;
 }
 
-/** Navigates as the client does itself, which is much faster than loading it again. */
+/** Opens a page with the client's router, which is much faster than a reload, and waits for its markers. */
 async function visit(page: Page, { path, clicks = [], shows }: MarkedPage): Promise<void> {
   const go = (to: string) =>
     page.evaluate(`history.pushState({}, '', '${to}'); dispatchEvent(new PopStateEvent('popstate'))`);
-  // The markers of the previous page must not count for this one.
+  // Visit a neutral page first, so that the previous page's markers are not counted again.
   await go('/about');
   await page.locator('.about-galaxy').waitFor();
   await go(path);
@@ -109,7 +112,7 @@ async function visit(page: Page, { path, clicks = [], shows }: MarkedPage): Prom
   await imagesSettled(page);
 }
 
-/** A marker runs when its image fails, so an image that starts later and fails in the same way ends the wait. */
+/** Waits until the markers' `onerror` handlers would have run, by loading one more image that fails in the same way. */
 async function imagesSettled(page: Page): Promise<void> {
   await page.evaluate(`new Promise((done) => Object.assign(new Image(), { onerror: () => done(), src: 'data:,' }))`);
 }
@@ -222,7 +225,7 @@ describe('the sanitiser', () => {
     expect([...ran]).toEqual([]);
   });
 
-  it('leaves the client its own form, by which it downloads from a library', async () => {
+  it('keeps the form that the client uses for library downloads', async () => {
     const { page } = await openWith('policy', 'sanitizer', 'escaping');
     await visit(page, pages.find(({ shows }) => shows.includes('folderText')) as MarkedPage);
     await page.locator('th .select-checkbox').click();

@@ -1,4 +1,4 @@
-/** "Visualize" in the genuine client: a table, alignments, a tree, a structure and an image each show a picture. */
+/** "Visualize" in Galaxy's client renders a table, alignments, a tree, a structure and an image. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { FrameLocator } from 'playwright-core';
@@ -25,7 +25,7 @@ const STRUCTURE = ATOMS.map(([atom, residue, number, ...place], index) => {
   const at = place.map((value) => value.toFixed(3).padStart(8)).join('');
   return `ATOM  ${String(index + 1).padStart(5)}  ${atom.padEnd(3)} ${residue} A${String(number).padStart(4)}    ${at}  1.00  0.00           ${atom[0]}`;
 });
-/** 8 times 8 pixels, red. */
+/** A red PNG image of 8 × 8 pixels. */
 const IMAGE = Buffer.from(
   'iVBORw0KGgoAAAANSUhEUgAAAAgAAAAICAIAAABLbSncAAAAEklEQVR4nGP4z8CAFWEXHbQSACj/P8Fu7N9hAAAAAElFTkSuQmCC',
   'base64',
@@ -37,7 +37,7 @@ const ids: Record<string, string> = {};
 let url: string;
 let browser: TestBrowser;
 
-/** By the button in the history, the list of what fits, and the one that is chosen there. */
+/** Clicks "Visualize" on a history item, selects the visualisation `title`, and returns its frame. */
 async function visualize(hid: number, title: string): Promise<FrameLocator> {
   const { page } = browser;
   await page.goto(`${url}/`);
@@ -69,7 +69,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  // IGV asks its makers' servers for genomes, which the policy prevents when the history has the sequence.
+  // IGV requests genomes from its own servers, which the Content Security Policy blocks when the history has the
+  // sequence.
   await browser?.close(/^connect-src https:.* in .*\/igv\/show/);
   await killAllPrograms();
   scratch.remove();
@@ -83,7 +84,7 @@ describe('"Visualize"', () => {
     expect(await frame.locator('title').textContent()).toBe('genes.csv');
   });
 
-  it('shows alignments on the sequence of their history, without asking any other server', async () => {
+  it('shows alignments against a sequence from the same history, without contacting another server', async () => {
     const frame = await visualize(3, 'Integrative Genomics Viewer');
     await frame.locator('.igv-track-label', { hasText: 'one.bam' }).waitFor();
     await frame.locator('#viewport canvas').first().waitFor();

@@ -1,6 +1,5 @@
 /**
- * A workflow from nothing in the genuine client: drawn in the editor, run on a list, watched, and run again with
- * another parameter.
+ * Builds a workflow in Galaxy's editor, runs it on a list, follows its progress, and reruns it with another parameter.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
@@ -19,7 +18,7 @@ let ada: SimulatedUser;
 const output = (step: number, name = 'output') => browser.page.locator(`#node-${step}-output-${name}`);
 const input = (step: number, name: string) => browser.page.locator(`#node-${step}-input-${name}`);
 
-/** From the panel, with a label, which is typed: the client hears keys. */
+/** Adds a workflow input from the panel. The label is typed key by key, because the client listens for key events. */
 async function addInput(kind: string, label: string, step: number): Promise<void> {
   const { page } = browser;
   await page.getByText(kind, { exact: true }).first().click();
@@ -31,20 +30,20 @@ async function addInput(kind: string, label: string, step: number): Promise<void
     .waitFor();
 }
 
-/** Starts it from its form. Resolves with what it has made of each element. */
+/** Runs the workflow from its form and returns the output text for each list element. */
 async function runWith(lines: string): Promise<string[]> {
   const { page } = browser;
   await page.locator('input[type=number]').fill(lines);
-  const answer = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
-  const [{ id }] = [await answer.json()].flat() as [{ id: string }];
+  const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
+  const [{ id }] = [await response.json()].flat() as [{ id: string }];
   await eventually('its jobs have ended', async () => {
     const { states } = await ada.api<{ states: { ok?: number } }>(`/api/invocations/${id}/jobs_summary`);
     return states.ok === 2;
   });
-  type Made = { output_collections: { out_file1: { id: string } } };
-  const { output_collections: made } = await ada.api<Made>(`/api/invocations/${id}`);
+  type Invocation = { output_collections: { out_file1: { id: string } } };
+  const { output_collections: collections } = await ada.api<Invocation>(`/api/invocations/${id}`);
   type List = { elements: { object: { id: string } }[] };
-  const { elements } = await ada.api<List>(`/api/dataset_collections/${made.out_file1.id}`);
+  const { elements } = await ada.api<List>(`/api/dataset_collections/${collections.out_file1.id}`);
   const texts = elements.map(({ object }) => ada.fetch(`/api/datasets/${object.id}/display?to_ext=data`));
   return (await Promise.all(texts)).map(({ body }) => body.toString());
 }
@@ -69,7 +68,7 @@ afterAll(async () => {
 });
 
 describe('the workflow editor', () => {
-  it('makes a workflow that runs on a list, and again with another parameter', async () => {
+  it('creates a workflow that runs on a list, and again with another parameter', async () => {
     const { page } = browser;
     await page.goto(`${url}/workflows/edit`);
     await page.click('#activity-workflow-editor-inputs');
@@ -81,7 +80,7 @@ describe('the workflow editor', () => {
     await page.click('#form-element-lineNum button[data-connected]');
     await input(2, 'lineNum').waitFor();
     await page.click('#auto-layout-button');
-    // It moves the boxes for a moment; whoever misses one drags the canvas instead.
+    // Wait for the auto-layout animation to finish, or a drag could miss its step and pan the canvas.
     let before = '';
     await eventually('the boxes stand still', async () => {
       const last = before;
@@ -142,8 +141,8 @@ describe('the run form', () => {
     await page.goto(`${url}/workflows/run?id=${stored.id}`);
     await page.locator('[data-label="mode"] .multiselect').click();
     await page.getByRole('option', { name: /not match/i }).click();
-    const answer = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
-    const [{ id }] = [await answer.json()].flat() as [{ id: string }];
+    const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
+    const [{ id }] = [await response.json()].flat() as [{ id: string }];
     await eventually('its job has ended', async () => (await ada.api(`/api/invocations/${id}/completion`)) !== null);
     type Items = Record<string, { id: string }>;
     const { inputs, outputs } = await ada.api<{ inputs: Items; outputs: Items }>(`/api/invocations/${id}`);

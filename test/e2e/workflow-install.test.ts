@@ -1,4 +1,7 @@
-/** From a workflow file to its results: wrappers from a real `hg serve`, and conda-forge's programs through real micromamba. */
+/**
+ * Installs and runs a workflow from its file, with wrappers from a real `hg serve` and conda-forge packages through
+ * micromamba.
+ */
 
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +20,10 @@ const scratch = scratchFolder('workflow-install-');
 const at = (name: string) => join(scratch.path, name);
 const ENVS = at('node/conda/envs');
 
-/** A channel is a folder of packages with an index, whose entries micromamba keeps beside each unpacked package. */
+/**
+ * Builds a local conda channel from micromamba's package cache, using the index record stored with each unpacked
+ * package.
+ */
 function buildChannel(): void {
   const indexes: Record<string, Record<string, Record<string, object>>> = { noarch: {} };
   for (const path of readdirSync(PACKAGES, { recursive: true, encoding: 'utf8' })) {
@@ -97,7 +103,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     revision = await shed.publishByMercurial('ada/text', FILES, at('repository'));
     // A later revision with the same versions must not be chosen.
     shed.publish('ada/text', { files: FILES });
-    // Like the service's user, this node has no home that it could write to.
+    // Like the system service's user, this node has no writable home folder.
     const environment = { HOME: '/dev/null', GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
     const node = await startStandAlone({ folder: at('node'), listen: '127.0.3.132', more: settings(), environment });
     url = node.url;
@@ -115,7 +121,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     );
     expect(untrusted).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('does not install from the Tool Shed localhost'),
+      stderr: expect.stringMatching(/Installing from the Tool Shed localhost\S* is not allowed/),
     });
     const unconfirmed = await command('workflow', 'install', workflowFile(['one']));
     expect(unconfirmed).toMatchObject({
@@ -183,12 +189,12 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const { code, stdout } = await command('workflow', 'install', workflowFile(['absent']), '--yes');
     expect({ code, stdout }).toEqual({
       code: 1,
-      stdout: expect.stringMatching(/No environment for no-such-package=1: .*does not exist/),
+      stdout: expect.stringMatching(/Could not create the environment for no-such-package=1: .*does not exist/),
     });
     expect(existsSync(join(ENVS, '__no-such-package@1'))).toBe(false);
     for (const action of ['check', 'run']) {
-      const said = await command('workflow', action, at('workflow.ga'));
-      expect(said.stdout + said.stderr).toContain('no-such-package 1');
+      const result = await command('workflow', action, at('workflow.ga'));
+      expect(result.stdout + result.stderr).toContain('no-such-package 1');
     }
   });
 
@@ -230,9 +236,9 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     ]);
   });
 
-  it('creates the programs of an installed revision through the API, and says why one fails', async () => {
+  it('creates the environments of an installed revision through the API, and reports why one fails', async () => {
     rmSync(join(ENVS, '__sed@4.8'), { recursive: true });
-    // After a reboot, an unrelated process may have the id that a marker holds.
+    // After a reboot, the pid in a marker file may belong to an unrelated process.
     writeFileSync(join(ENVS, '__sed@4.8.unfinished'), `${process.pid} 1`);
     await postAsAdmin('tool_shed_repositories/install_repository_revision', {
       tool_shed_url: shed.url,
@@ -246,20 +252,20 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const json = { tool_ids: [toolId('one')] };
     expect(await postAsAdmin(path, json)).toMatchObject([{ status: [{ dependency_type: 'conda', exact: true }] }]);
     await expect(anna.api(`/api/${path}`, { method: 'POST', json })).rejects.toThrow('403');
-    const reason = expect.stringContaining('No environment for no-such-package=1');
+    const reason = expect.stringContaining('Could not create an environment for no-such-package=1');
     expect(await postAsAdmin(path, { tool_ids: [toolId('absent')] })).toMatchObject({ err_msg: reason });
     expect(await postAsAdmin(`tools/${toolId('absent')}/install_dependencies`, {})).toMatchObject([
       { error_message: reason },
     ]);
   });
 
-  it('takes Format 2 from an address, and finds the revision for a step of a subworkflow that records none', async () => {
+  it('installs a Format 2 workflow from a URL, and finds the revision for a subworkflow step that records none', async () => {
     const [wanted] = ['1', '2'].map((version) =>
       shed.publish('ada/inner', { files: { 'inner.xml': wrapperOf('inner', version) } }),
     );
     const inner = `{class: GalaxyWorkflow, steps: {a: {tool_id: "${shed.host}/repos/ada/inner/inner/1"}}}`;
-    const server = createServer((_, answer) =>
-      answer.end(`class: GalaxyWorkflow\nsteps:\n  nested:\n    run: ${inner}\n`),
+    const server = createServer((_, response) =>
+      response.end(`class: GalaxyWorkflow\nsteps:\n  nested:\n    run: ${inner}\n`),
     );
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/nested.yml`;

@@ -1,6 +1,6 @@
 /**
- * `galaxy-node workflow`: workflows of the kinds that Galaxy's training material teaches, run from their files on the phage
- * data, with every byte of what they write; and the command itself when things go wrong.
+ * `galaxy-node workflow`: runs workflows like those in Galaxy's training material on the phage data and compares every
+ * output byte. Also tests the command's error handling.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -58,18 +58,18 @@ async function run(name: string, given: string[], output: string): Promise<Workf
   const file = readdirSync(WORKFLOWS).find((one) => one.startsWith(`${name}.`)) ?? name;
   const definition = readWorkflow(readFileSync(join(WORKFLOWS, file), 'utf8'));
   const inputs = planWorkflowInputs(definition, given, localInputFileSystem);
-  const wish = { definition, inputs, output, user: undefined, history: undefined };
-  return runWorkflow(folder, wish, quiet, AbortSignal.timeout(PROCESS_HANG_MS));
+  const request = { definition, inputs, output, user: undefined, history: undefined };
+  return runWorkflow(folder, request, quiet, AbortSignal.timeout(PROCESS_HANG_MS));
 }
 
-/** By their paths. */
+/** Returns the text of every file under a folder, by relative path. */
 function textsIn(path: string): Record<string, string> {
   const files = readdirSync(path, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const paths = files.map((file) => join(file.parentPath, file.name)).sort();
   return Object.fromEntries(paths.map((file) => [file.slice(path.length + 1), readFileSync(file, 'utf8')]));
 }
 
-describe.concurrent('a workflow of the training kind writes what it must', () => {
+describe.concurrent('a training-style workflow produces the expected outputs', () => {
   for (const [name, programs, given] of KINDS) {
     itWith(...programs)(name.replaceAll('_', ' '), async (test) => {
       const output = join(scratch.path, name);
@@ -91,7 +91,7 @@ describe('galaxy-node workflow', () => {
   const tool = (id: string, more = '') =>
     `class: GalaxyWorkflow\nlabel: one step\ninputs: {table: File}\nsteps:\n  only:\n    tool_id: ${id}\n${more}`;
 
-  it('runs a file, says where the outputs are, and keeps one workflow of one file', async () => {
+  it('runs a file, prints the output paths, and reuses the stored workflow for the same file', async () => {
     const results = [];
     for (const output of ['first', 'second']) {
       const args = ['--input', table, '--input', 'lines=2', '--output', join(scratch.path, output), '--json'];
@@ -106,7 +106,7 @@ describe('galaxy-node workflow', () => {
     expect(results[1]?.workflow).toBe(results[0]?.workflow);
     const again = await command('run', file, '--input', table, '--output', join(scratch.path, 'first'));
     expect(again).toMatchObject({ code: 1, stdout: '' });
-    expect(again.stderr).toContain('There is something in ');
+    expect(again.stderr).toContain(`The output folder ${join(scratch.path, 'first')} is not empty.`);
   });
 
   itWith('tabix', 'bgzip')('uploads files with the given datatype, and tabix files get their index', async () => {
@@ -132,10 +132,10 @@ describe('galaxy-node workflow', () => {
     }
   });
 
-  it('says what a workflow needs, and names the tools that are missing', async () => {
+  it("lists a workflow's inputs and missing tools", async () => {
     const known = await command('check', file);
     expect(known.code).toBe(0);
-    expect(known.stdout).toContain('--input "pattern=…"  text; by default ".", may be left out');
+    expect(known.stdout).toContain('--input "pattern=…"  text; by default ".", optional');
     const unknown = written('unknown.yml', tool('no_such_tool'));
     expect(await command('check', unknown, '--json')).toMatchObject({
       code: 1,
@@ -146,7 +146,7 @@ describe('galaxy-node workflow', () => {
     expect(refused.stderr).toMatch(/^Tools of this workflow are not installed on the node: no_such_tool\. [^\n]*$/);
   });
 
-  it('refuses bad input in one line, and makes no history for it', async () => {
+  it('rejects invalid input in one line, and creates no history', async () => {
     const histories = () => visitor.api<object[]>('/api/histories');
     const before = await histories();
     const wrong = await command('run', file, '--input', `tabel=${data('table.tabular')}`);
@@ -154,15 +154,15 @@ describe('galaxy-node workflow', () => {
     expect(wrong.stderr).toMatch(/^The workflow has no input "tabel"; it has "table", "pattern", "lines"\. [^\n]*$/);
     const broken = await command('run', written('broken.ga', '{"steps": '), '--input', table);
     expect(broken.code).toBe(1);
-    expect(broken.stderr).toMatch(/^This is no workflow: [^\n]*$/);
+    expect(broken.stderr).toMatch(/^This is not a valid workflow: [^\n]*$/);
     expect(await histories()).toHaveLength(before.length);
   });
 
-  it('exits with 1 when a job fails, and says what it said', async () => {
+  it("exits with 1 when a job fails, and prints the job's error", async () => {
     const state = '    in: {input: table}\n    state: {cond: "c1 ==== 2"}\n';
     const { code, stdout } = await command('run', written('failing.yml', tool('Filter1', state)), '--input', table);
     expect(code).toBe(1);
-    expect(stdout).toMatch(/^It did not end well/);
+    expect(stdout).toMatch(/^The workflow did not succeed/);
     expect(stdout).toContain('step 2, Filter1, failed: ');
   });
 
@@ -177,7 +177,7 @@ describe('galaxy-node workflow', () => {
       return 'running' in jobs.states && found;
     });
     expect(await running.stop('SIGINT')).toMatchObject({ code: 130 });
-    expect(running.errors.at(-1)).toMatch(/^Interrupted; /);
+    expect(running.errors.at(-1)).toMatch(/^Interrupted\. The workflow run was cancelled/);
     const id = invocation?.id;
     expect(await visitor.api(`/api/invocations/${id}`)).toMatchObject({ state: 'cancelled' });
     await eventually('its job has ended', async () => {

@@ -183,7 +183,7 @@ describe('values', () => {
     expect(messages).toMatchObject([{ details: expect.stringContaining('cannot be matched element by element') }]);
   });
 
-  it('connects to the chosen case, also where each element chooses its own', async () => {
+  it('connects an input to the selected case of a conditional, also when the case differs per element', async () => {
     const last = { tool_id: 'reference', state: { source: { kind: 'history' } }, in: { 'source|genome': 'genome' } };
     expect(await result({ genome: await file('ACGT') }, { last })).toBe('ACGT');
     const inputs = {
@@ -244,7 +244,7 @@ describe('shapes', () => {
     expect(await result(inputs, { last })).toEqual({ x: 'defaultX', y: 'null' });
   });
 
-  it("gives a run's value to all jobs of that run", async () => {
+  it('passes the value of each subworkflow run to all jobs of that run', async () => {
     const inner = workflow(
       { files: { type: 'collection', collection_type: 'list' }, word: 'text' },
       { last: say({ file: 'files', word: 'word' }) },
@@ -281,7 +281,7 @@ describe('failures', () => {
     }
   });
 
-  it('ends when a value will never come, because its job is paused', async () => {
+  it('fails the invocation when a required value comes from a paused job', async () => {
     const steps = { picky, between: say({ file: 'picky/out' }), last: say({ word: 'between/out' }) };
     expect(await run({ files: await file('bad\n') }, steps)).toMatchObject({
       state: 'failed',
@@ -289,7 +289,7 @@ describe('failures', () => {
     });
   });
 
-  it('runs a step that only waits for another if that one succeeds', async () => {
+  it('runs a step with an ordering-only dependency only if the earlier step succeeds', async () => {
     const steps = { picky, last: say({ $step: 'picky' }) };
     expect(await result({ files: await file('good\n') }, steps)).toBe('default');
     expect((await run({ files: await file('bad\n') }, steps)).messages).toMatchObject([{ reason: 'job_failed' }]);
@@ -318,7 +318,7 @@ describe('failures', () => {
     ['misspelt', { run: inner, in: { misspelt: { default: 'x' } } }],
     ['word', { run: inner, state: { word: 'x' } }],
     ['RenameDatasetAction', { run: inner, out: { out: { rename: 'new' } } }],
-  ])('refuses a step that would lose "%s"', async (name, last) => {
+  ])('rejects a step whose "%s" would be silently ignored', async (name, last) => {
     const answer = await run({ file: await file('A'), no: false }, { last }).catch(
       (error: RequestFailed) => error.answer,
     );
@@ -326,14 +326,14 @@ describe('failures', () => {
     expect(String((answer as RequestFailed['answer']).body)).toContain(name);
   });
 
-  it("takes the step's default for an optional input that the form left empty", async () => {
+  it("uses the step's default for an optional input that the form left empty", async () => {
     const last = { tool_id: 'count', in: { n: { source: 'n', default: 3 } } };
     const { id } = await outputOf(await run({ n: undefined }, { last }, undefined, { inputs: { n: null } }));
     await finished({ id });
     expect(await anna.api(`/api/datasets/${id}/display`)).toBe(3);
   });
 
-  it('keeps the digits of a number in a dataset that feeds a text', async () => {
+  it('keeps the exact digits of a number that a dataset passes to a text parameter', async () => {
     expect(await result({ file: await file('1.10\n') }, { last: say({ word: 'file' }) })).toBe('1.10');
   });
 

@@ -1,4 +1,4 @@
-/** A workflow on a node of its own process, which is killed while it runs. */
+/** A workflow run on a real node that is killed midway. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ interface Step {
   outputs: Record<string, { id: string }>;
 }
 
-/** Each step puts the lines of the one before it together with the first ones. */
+/** Returns a linear workflow in which each step appends the input as a new column to the previous step's output. */
 function chain() {
   const steps = Array.from({ length: STEPS }, (_, n) => ({
     id: n + 1,
@@ -53,7 +53,7 @@ function chain() {
   };
 }
 
-it('ends complete though its node was killed in the middle, and no step has run to two ends', async () => {
+it('a workflow completes after its node is killed midway, with exactly one job per step', async () => {
   const { id } = await anna.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow: chain() } });
   const dataset = await anna.paste(history, 'a\n', { ext: 'tabular' });
   const sent = { history_id: history, inputs_by: 'name', inputs: { lines: { src: 'hda', id: dataset.id } } };

@@ -1,6 +1,6 @@
 /**
- * As an administrator does it: the packed package goes into an empty prefix, its service into an empty root, and root gives commands.
- * The tests follow one another. They need root, to be other users.
+ * Installs the packed npm package into an empty prefix and its service into an empty root, then runs commands as root.
+ * The tests build on each other, and need root to switch users.
  */
 import { type ExecFileOptions, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,7 +32,7 @@ import { DESCRIBERS, missingFrom, RELEASES, readRecord } from '../support/releas
 import { eventually } from '../support/stand-alone.js';
 
 const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze', 'setpriv'].every(programPath);
-/** Nobody of this machine. */
+/** An unprivileged uid and gid that no real account uses. */
 const INSTALLER = { uid: 54_321, gid: 54_321 };
 const EMBEDDER = { uid: 54_322, gid: 54_322 };
 const PACKED_FROM = /^(bin|coordinator|dist|docs|node|protocol|package\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
@@ -55,7 +55,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
   const installed = (...parts: string[]) => at('prefix/lib/node_modules/distributed-galaxy', ...parts);
   const folder = (...parts: string[]) => at('root/var/lib/galaxy-node', ...parts);
   const unit = (program: string) => at(`root/etc/systemd/system/${program}.service`);
-  const surroundings = () => ({
+  const spawnOptions = () => ({
     cwd: at('roots-home'),
     env: {
       PATH: process.env.PATH,
@@ -64,11 +64,11 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       npm_config_registry: registry?.url,
     },
   });
-  let installing = '';
+  let installStderr = '';
 
   function run(program: string, args: string[], options: ExecFileOptions = {}, input = '') {
     return new Promise<{ code: unknown; stdout: string; stderr: string }>((resolve) => {
-      const all = { ...surroundings(), timeout: PROCESS_HANG_MS, ...options, encoding: 'utf8' as const };
+      const all = { ...spawnOptions(), timeout: PROCESS_HANG_MS, ...options, encoding: 'utf8' as const };
       const child = execFile(program, args, all, (error, stdout, stderr) =>
         resolve({ code: error ? (error.code ?? error.signal) : 0, stdout, stderr }),
       );
@@ -96,10 +96,11 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     mkdirSync(at('roots-home'), { mode: 0o700 });
     mkdirSync(at('prefix'));
     chownSync(at('prefix'), INSTALLER.uid, INSTALLER.gid);
-    // Packing adds the libraries to dist/, and other tests use the checkout's meanwhile.
+    // Pack a copy, because packing adds libraries to dist/ while other tests use the checkout's dist/.
     for (const name of readdirSync(packageRoot()).filter((one) => PACKED_FROM.test(one)))
       cpSync(join(packageRoot(), name), at('clone', name), { recursive: true });
-    // Through a symbolic link npm would pack the bundled packages without what they need. Hard links need one file system.
+    // Hard-link node_modules, or copy it across file systems: through a symlink, npm would omit the bundled packages'
+    // dependencies.
     const modules = [realpathSync(join(packageRoot(), 'node_modules')), at('clone/node_modules')];
     if ((await run('cp', ['-alT', ...modules])).code !== 0) await output(run('cp', ['-aT', ...modules]));
     await output(run(process.execPath, [at('clone/bin/build/libraries.mjs')]));
@@ -107,10 +108,11 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       const args = ['pack', ...what, '--offline', '--ignore-scripts', '--silent', '--pack-destination', scratch.path];
       return at((await output(run('npm', args, { cwd: at('clone'), env: process.env }))).trim());
     };
-    // The client is in npm's cache since `npm ci` fetched it.
+    // Packing the web client works offline, because `npm ci` has put it in npm's cache.
     const [archive, client] = await Promise.all([pack(), pack(`${CLIENT_ASSET.name}@${CLIENT_ASSET.version}`)]);
     const native = RUNTIME.filter(([, { inBundle }]) => !inBundle).map(([path]) => join(packageRoot(), path));
-    // A native module asks for this one by a range. A release that came after the lock must not be taken.
+    // A native module depends on a version range of detect-libc. Offer a newer release to check that the locked one is
+    // installed.
     mkdirSync(at('later'));
     writeFileSync(at('later/package.json'), JSON.stringify({ name: 'detect-libc', version: '2.99.0' }));
     registry = await startRegistry([
@@ -118,7 +120,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       fromFolder(at('later')),
       { manifest: { name: CLIENT_ASSET.name, version: CLIENT_ASSET.version }, archive: readFileSync(client) },
     ]);
-    const env = { ...surroundings().env, HOME: at('prefix') };
+    const env = { ...spawnOptions().env, HOME: at('prefix') };
     const args = [
       'install',
       '-g',
@@ -131,7 +133,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     ];
     const { code, stderr } = await run('npm', args, { ...INSTALLER, env, cwd: at('prefix') });
     expect(code, stderr).toBe(0);
-    installing = stderr;
+    installStderr = stderr;
   });
   afterAll(() => {
     registry?.close();
@@ -139,7 +141,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
   });
 
   it('is installed by a user without privileges, with the locked versions and no warning about Node.js', () => {
-    expect(installing).not.toMatch(/EBADENGINE|deprecated/);
+    expect(installStderr).not.toMatch(/EBADENGINE|deprecated/);
     expect(differencesFromLock(installed())).toEqual([]);
   });
 
@@ -161,7 +163,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
   });
 
-  it('gives a program every module and name of each release, with libraries that work', async () => {
+  it('exports every module and name of each earlier release, with working libraries', async () => {
     const modules = await DESCRIBERS.modules(installed());
     expect(RELEASES.flatMap((release) => missingFrom(modules, readRecord(release, 'modules')))).toEqual([]);
     const program = `const load = (path) => import('distributed-galaxy/dist/' + path);
@@ -174,7 +176,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const [, example = ''] =
       /```js\n(.*?)```/s.exec(readFileSync(installed('docs/reference/embedding.md'), 'utf8')) ?? [];
     writeFileSync(at('prefix/lib/example.mjs'), example);
-    // As a user who cannot write into the package, where a later test expects no web client.
+    // Run as a user who cannot write to the package folder, because a later test expects no web client there.
     mkdirSync(at('embedder'));
     chownSync(at('embedder'), EMBEDDER.uid, EMBEDDER.gid);
     const printed = await output(
@@ -183,7 +185,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(JSON.parse(printed)).toHaveProperty('version_major');
   });
 
-  it('shows its unit to everybody, and installs it for root alone', async () => {
+  it('prints its systemd unit for any user, but installs it only for root', async () => {
     const asUser = { ...INSTALLER, cwd: '/' };
     expect(await output(node('service install --print', asUser))).toContain(
       'galaxy-node start --data /var/lib/galaxy-node\n',
@@ -192,18 +194,20 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(existsSync(at('root'))).toBe(false);
   });
 
-  it('gives no folder with other files to the service', async () => {
+  it('refuses a service data folder that contains unrelated files', async () => {
     mkdirSync(at('root/srv'), { recursive: true });
     writeFileSync(at('root/srv/thesis.tex'), '');
-    expect((await node('service install --data /srv')).stderr).toContain('holds other files (thesis.tex)');
+    expect((await node('service install --data /srv')).stderr).toContain('is not empty (it contains thesis.tex)');
     expect(readdirSync(at('root'))).toEqual(['srv']);
     expect(owners(at('root'))).toEqual(['0:0']);
   });
 
-  it('makes a user, a folder and a unit that systemd takes, for each program', async () => {
+  it('creates a user, a data folder and a valid systemd unit for each program', async () => {
     for (const program of ['galaxy-node', 'galaxy-coordinator']) {
-      const said = await output(run(at('prefix/bin', program), ['service', 'install', '--root', at('root'), '--json']));
-      const { files } = JSON.parse(said) as { files: string[] };
+      const report = await output(
+        run(at('prefix/bin', program), ['service', 'install', '--root', at('root'), '--json']),
+      );
+      const { files } = JSON.parse(report) as { files: string[] };
       expect(files.map((path) => basename(path))).toEqual(
         expect.arrayContaining([`${program}.1`, `_${program}`, `${program}.fish`]),
       );
@@ -216,7 +220,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(verified).toEqual({ code: 0, stdout: '', stderr: '' });
   });
 
-  it('root finds the folder without a flag, reads her own files, and leaves none there', async () => {
+  it("run by root, finds the service's data folder, reads root's files, and leaves no root-owned files", async () => {
     writeFileSync(at('roots-home/shout.xml'), WRAPPER, { mode: 0o600 });
     await output(node('init --name Uppsala --listen 127.0.0.1:0 --set storage.minFreeBytes=0'));
     await output(node('user create --admin --email ada@example.org --password-stdin', {}, 'a long password\n'));
@@ -232,9 +236,9 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     });
   });
 
-  it('started by root it runs as its user, who has no home and fetches the client into the data folder', async () => {
+  it('started by root, runs as the service user and downloads the web client into the data folder', async () => {
     const child = spawn(at('prefix/bin/galaxy-node'), ['start', '--json', '--data', folder()], {
-      ...surroundings(),
+      ...spawnOptions(),
       stdio: ['ignore', 'pipe', 'ignore'],
     });
     const ended = once(child, 'exit');
@@ -266,7 +270,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(owners(folder())).toEqual([account('galaxy-node')]);
   });
 
-  it('root keeps a target of her own, prunes that of the service, and restores for the service', async () => {
+  it('run by root, preserves the owners of backup targets and restores for the service user', async () => {
     expect(owners(at('roots-home/backups'))).toEqual(['0:0']);
     await output(node('backup new-backups'));
     await output(node('backup prune new-backups --keep 1'));
@@ -279,24 +283,24 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     }
   });
 
-  it('a signal to root’s command reaches the process that does the work', async () => {
+  it('forwards a signal from root’s command to the worker process', async () => {
     const args = ['user', 'passwd', 'ada@example.org', '--password-stdin'];
-    const child = spawn(at('prefix/bin/galaxy-node'), args, surroundings());
+    const child = spawn(at('prefix/bin/galaxy-node'), args, spawnOptions());
     const ended = once(child, 'close');
-    // SIGWINCH is bit 28, and the last of those that are passed on.
-    const isPassingOn = () => /^SigCgt:\t\w{9}[89a-f]/m.test(readFileSync(`/proc/${child.pid}/status`, 'utf8'));
-    await eventually('the command runs', isPassingOn);
+    // Check bit 28 of SigCgt: SIGWINCH is the last signal for which the command installs a forwarding handler.
+    const isForwardingSignals = () => /^SigCgt:\t\w{9}[89a-f]/m.test(readFileSync(`/proc/${child.pid}/status`, 'utf8'));
+    await eventually('the command runs', isForwardingSignals);
     child.kill('SIGTERM');
     expect(await ended).toEqual([143, null]);
   });
 
-  it('a folder beside the caller comes before that of the service', async () => {
+  it("prefers a data folder in the working directory to the service's", async () => {
     await output(node('init --name Own'));
     expect(JSON.parse(await output(node('config show --json'))).name).toBe('Own');
     expect(owners(at('roots-home/galaxy-data'))).toEqual(['0:0']);
   });
 
-  it('where the owner cannot reach her folder, commands work and a start is refused', async () => {
+  it("runs commands but refuses to start if the data folder's owner cannot reach it", async () => {
     cpSync(at('roots-home/galaxy-data'), at('roots-home/hers'), { recursive: true });
     await output(run('chown', ['-R', `${INSTALLER.uid}:${INSTALLER.gid}`, 'hers']));
     await output(node('rejoin --data hers'));
@@ -304,7 +308,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect(JSON.parse((await node('start --data hers --json')).stdout).error.code).toBe('service/out-of-reach');
   });
 
-  it('installed again it keeps the environment; uninstalled it keeps the data; a foreign unit it leaves alone', async () => {
+  it('keeps the environment file on reinstall and the data on uninstall, and leaves a foreign unit alone', async () => {
     const environment = at('root/etc/distributed-galaxy/galaxy-node.env');
     writeFileSync(environment, 'A=b\n');
     writeFileSync(folder('left-by-root'), '');

@@ -1,4 +1,4 @@
-/** The product's main job with real processes: a user's work survives the node that she did it on. */
+/** Smoke test with real processes: a user's data survives the drain of the node on which it was created. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

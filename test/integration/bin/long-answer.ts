@@ -1,4 +1,4 @@
-/** A command with an answer that no pipe holds. */
+/** Test program: a command whose output is larger than a pipe's buffer. */
 import { runCommand } from '../../../bin/cli/run.js';
 
 const BYTES = 4 * 2 ** 20;

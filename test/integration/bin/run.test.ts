@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { compileEntry } from '../../fixtures/compile.js';
 
-it('a long answer comes whole to a reader that is in no hurry, and then the exit code', async () => {
+it('a command delivers all of a large output to a slow reader before it exits', async () => {
   const child = spawn(process.execPath, [compileEntry('test/integration/bin/long-answer.ts')], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const exited = once(child, 'exit');
-  // Nobody reads until all of it was handed over.
+  // Do not read stdout until the command has queued all its output.
   await once(child.stderr, 'data');
   let bytes = 0;
   for await (const chunk of child.stdout) bytes += (chunk as Buffer).length;

@@ -1,4 +1,7 @@
-/** docs/operate/monitoring.md, the alerts and the dashboard name the metrics that the programs declare, and Prometheus takes them. */
+/**
+ * Checks that the manual, the alert rules and the Grafana dashboard match the declared metrics, and that promtool
+ * accepts them.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -27,6 +30,7 @@ interface Panel {
 }
 
 const FILE = 'docs/operate/monitoring.md';
+const METRICS = 'docs/reference/metrics.md';
 const ALERTS = 'docs/monitoring/alerts.yml';
 const rules = (parse(textOf(ALERTS)) as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
 const { panels } = JSON.parse(textOf('docs/monitoring/grafana-dashboard.json')) as { panels: Panel[] };
@@ -39,30 +43,30 @@ const queries = panels.flatMap(({ title, targets = [] }) =>
 );
 
 const scratch = scratchFolder();
-let ofNode: readonly MetricDefinition[] = [];
-let ofCoordinator: readonly MetricDefinition[] = [];
+let nodeMetrics: readonly MetricDefinition[] = [];
+let coordinatorMetrics: readonly MetricDefinition[] = [];
 
 beforeAll(async () => {
   const on = { 'metrics.token': TOKEN };
   const options = await newNodeOptions(join(scratch.path, 'node'), on);
   const node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), QUIET);
-  ofNode = node.parts.monitor.metrics?.declared() ?? [];
+  nodeMetrics = node.parts.monitor.metrics?.declared() ?? [];
   await node.stop();
   const coordinator = await startCoordinator(join(scratch.path, 'coordinator'), on);
-  ofCoordinator = coordinator.parts.monitor.metrics?.declared() ?? [];
+  coordinatorMetrics = coordinator.parts.monitor.metrics?.declared() ?? [];
   await coordinator.stop();
 });
 afterAll(() => scratch.remove());
 
-/** Prometheus adds them to every series. */
+/** Labels that Prometheus adds to every series. */
 const TARGET_LABELS = ['job', 'instance'];
 const KEYWORDS = ['and', 'or', 'unless', 'bool', 'offset'];
 const GROUPING = /\b(?:by|without|on|ignoring) *\(([^)]*)\)/g;
 
-/** Series name → its labels. */
+/** Returns the labels of every declared series, by series name. */
 function knownSeries(): Map<string, readonly string[]> {
   const known = new Map<string, readonly string[]>([['up', []]]);
-  for (const { name, type, labels } of [...ofNode, ...ofCoordinator]) {
+  for (const { name, type, labels } of [...nodeMetrics, ...coordinatorMetrics]) {
     if (type !== 'histogram') known.set(name, labels);
     else
       known
@@ -73,8 +77,8 @@ function knownSeries(): Map<string, readonly string[]> {
   return known;
 }
 
-/** The metrics and labels that an expression, or the text that is shown with it, names in vain. */
-function unknownIn(expr: string, shown: string): string[] {
+/** Returns the undeclared metrics and labels that a PromQL expression or its display text refers to. */
+function findUnknownNames(expr: string, shown: string): string[] {
   const known = knownSeries();
   const bare = expr.replace(/"[^"]*"/g, '""').replace(/\[\w+\]/g, '');
   const selectors = [...bare.replace(GROUPING, '()').matchAll(/\b([a-z_]\w*)\b(?! *\()(?:\{([^}]*)\})?/g)];
@@ -94,28 +98,32 @@ function unknownIn(expr: string, shown: string): string[] {
   return [...unknown, ...[...grouped, ...named].filter((label) => !offered.has(label))];
 }
 
-describe(FILE, () => {
+describe('the monitoring documentation', () => {
   it('lists every metric of both programs', () => {
     const isIn = (list: readonly MetricDefinition[], { name }: MetricDefinition) =>
       list.some((other) => other.name === name);
     const render = (list: readonly MetricDefinition[]) =>
       table(
-        ['metric', 'type', 'labels', 'what it says'],
+        ['metric', 'type', 'labels', 'description'],
         list.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), cell(help)]),
       );
-    expect(Math.min(ofNode.length, ofCoordinator.length)).toBeGreaterThan(40);
-    expectSection(FILE, 'metrics of both', render(ofNode.filter((one) => isIn(ofCoordinator, one))));
-    expectSection(FILE, 'metrics of a node', render(ofNode.filter((one) => !isIn(ofCoordinator, one))));
-    expectSection(FILE, 'metrics of the coordinator', render(ofCoordinator.filter((one) => !isIn(ofNode, one))));
+    expect(Math.min(nodeMetrics.length, coordinatorMetrics.length)).toBeGreaterThan(40);
+    expectSection(METRICS, 'metrics of both', render(nodeMetrics.filter((one) => isIn(coordinatorMetrics, one))));
+    expectSection(METRICS, 'metrics of a node', render(nodeMetrics.filter((one) => !isIn(coordinatorMetrics, one))));
+    expectSection(
+      METRICS,
+      'metrics of the coordinator',
+      render(coordinatorMetrics.filter((one) => !isIn(nodeMetrics, one))),
+    );
   });
 
   it('lists every reason for not being ready', () => {
     const rows = Object.entries(NOT_READY_MESSAGES).map(([code, message]) => [`\`${code}\``, message]);
-    expectSection(FILE, 'reasons', table(['reason', 'what it says'], rows));
+    expectSection(FILE, 'reasons', table(['reason', 'description'], rows));
   });
 
-  it('says of every alert what it means and what to do', () => {
-    const rows = rules.map(({ alert, labels, for: after = 'at once', annotations: { description, action } }) => {
+  it('documents the meaning of every alert and what to do', () => {
+    const rows = rules.map(({ alert, labels, for: after = 'immediately', annotations: { description, action } }) => {
       expect(`${labels.severity}: ${description} | ${action}`, alert).toMatch(
         /^(warning|critical): .{20,}\. \| .{20,}\.$/,
       );
@@ -126,9 +134,9 @@ describe(FILE, () => {
 });
 
 describe('the alerts and the dashboard', () => {
-  it('name only metrics and labels that there are', () => {
+  it('refer only to existing metrics and labels', () => {
     const wrong = 'sum by (colour) (rate(galaxy_jobs{kind="tool"}[5m])) / galaxy_gone';
-    expect(unknownIn(wrong, '{{size}} {{ $labels.state }}')).toEqual([
+    expect(findUnknownNames(wrong, '{{size}} {{ $labels.state }}')).toEqual([
       'galaxy_jobs{kind}',
       'galaxy_gone',
       'colour',
@@ -137,17 +145,17 @@ describe('the alerts and the dashboard', () => {
     expect(Math.min(rules.length, queries.length)).toBeGreaterThan(20);
     expect([
       ...rules.flatMap(({ alert, expr, annotations }) =>
-        unknownIn(expr, annotations.summary).map((one) => `${alert}: ${one}`),
+        findUnknownNames(expr, annotations.summary).map((one) => `${alert}: ${one}`),
       ),
       ...queries.flatMap(({ title, expr, legendFormat }) =>
-        unknownIn(expr, legendFormat).map((one) => `${title}: ${one}`),
+        findUnknownNames(expr, legendFormat).map((one) => `${title}: ${one}`),
       ),
     ]).toEqual([]);
   });
 
-  it('alert on every reason for not being ready but a drain', () => {
+  it('cover every reason for not being ready except a drain', () => {
     const watched = rules.flatMap(({ expr }) => /reason=~"([^"]+)"/.exec(expr)?.[1]?.split('|') ?? []);
-    // A full disk has an alert on the room that is left.
+    // `disk-full` is covered by a separate alert on free space.
     expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(Object.keys(NOT_READY_MESSAGES).sort());
   });
 
@@ -164,7 +172,7 @@ describe('the alerts and the dashboard', () => {
     }
   });
 
-  itWith('promtool')('fire when they should, and stay quiet when all is well', () => {
+  itWith('promtool')('fire when they should, and stay quiet on a healthy network', () => {
     const { status, said } = promtool(['test', 'rules', join(ROOT, 'test/data/alerts-test.yml')]);
     expect(status, said).toBe(0);
   });

@@ -22,14 +22,14 @@ let admin: SimulatedUser;
 
 const command = (name: string, args: Record<string, unknown>) => callControl(folder, name, args);
 const setOption = (name: keyof NodeOptions, value: unknown) => command('option', { name, value });
-const stranger = () => new SimulatedUser(node.url);
+const anonymous = () => new SimulatedUser(node.url);
 const signUp = async (name: string) => (await newVisitor(node.url, name)).visitor;
 const idOf = async (user: SimulatedUser) => (await user.whoAmI()).id;
 const send = (user: SimulatedUser, method: string, path: string, json: object = {}) =>
   user.fetch(path, { method, json });
 const statusOf = async (user: SimulatedUser, path = '/api/users/current/usage') => (await user.fetch(path)).status;
 const newKey = async (user: SimulatedUser) => (await send(user, 'POST', '/api/users/current/api_key')).json<string>();
-const keyStatus = (key: string) => statusOf(stranger(), `/api/histories?key=${key}`);
+const keyStatus = (key: string) => statusOf(anonymous(), `/api/histories?key=${key}`);
 const changeEmail = (user: SimulatedUser, email: string) =>
   send(user, 'PUT', '/api/users/current/information/inputs', { email });
 const makeAdmin = (email: string) => command('user-create', { email, username: null, admin: true, password: '' });
@@ -43,12 +43,12 @@ async function set(name: keyof NodeOptions, value: unknown): Promise<void> {
 
 async function baseauthStatus(name: string): Promise<number> {
   const headers = { authorization: `Basic ${btoa(`${name}:${passwordOf(name)}`)}` };
-  return (await stranger().fetch('/api/authenticate/baseauth', { headers })).status;
+  return (await anonymous().fetch('/api/authenticate/baseauth', { headers })).status;
 }
 
-async function byProvider(claims: OpenIdProviderServer['user']) {
+async function signInWithProvider(claims: OpenIdProviderServer['user']) {
   provider.user = claims;
-  const user = stranger();
+  const user = anonymous();
   const begun = await user.api<{ redirect_uri: string }>('/authnz/uni/login', { method: 'POST' });
   const page = await user.open(begun.redirect_uri);
   const token = new URL(page.url).searchParams.get('provider_token');
@@ -79,9 +79,9 @@ it('applies the domain list to the form, providers and address changes, but not 
   const old = await signUp('olga');
   await set('accounts.emailDomains', ['uni.example']);
   await expect(signUp('outsider')).rejects.toThrow('only e-mail addresses at uni.example');
-  expect((await byProvider({ sub: 'x', email: 'x@example.org', email_verified: true })).status).toBe(403);
-  expect(await stranger().api('/api/configuration')).toMatchObject({ require_login: true });
-  await stranger().signUp('ines@uni.example', 'ines', passwordOf('ines'));
+  expect((await signInWithProvider({ sub: 'x', email: 'x@example.org', email_verified: true })).status).toBe(403);
+  expect(await anonymous().api('/api/configuration')).toMatchObject({ require_login: true });
+  await anonymous().signUp('ines@uni.example', 'ines', passwordOf('ines'));
   expect(await baseauthStatus('olga')).toBe(200);
   expect((await changeEmail(old, 'olga@example.org')).status).toBe(200);
   expect((await changeEmail(old, 'olga@other.example')).status).toBe(403);
@@ -89,19 +89,19 @@ it('applies the domain list to the form, providers and address changes, but not 
   expect((await send(admin, 'POST', '/api/users', guest)).status).toBe(200);
 });
 
-it('keeps a new user out until she opens the mailed link herself', async () => {
+it('blocks a new user until that same user opens the emailed link', async () => {
   await set('mail.server', smtp.address);
-  const vera = stranger();
-  // She starts as an anonymous user with a history.
+  const vera = anonymous();
+  // Start as an anonymous user with a history.
   await vera.currentHistory();
   await vera.signUp('vera@example.org', 'vera', passwordOf('vera'));
   const link = await activationLink(smtp, 'vera@example.org');
-  expect((await stranger().open(link)).url).toContain('/login/start');
+  expect((await anonymous().open(link)).url).toContain('/login/start');
   expect((await admin.open(link)).status).toBe(400);
   expect((await vera.open(link.slice(0, -4))).status).toBe(400);
   expect((await send(vera, 'PUT', '/api/users/current', { active: true })).status).toBe(403);
   expect([await statusOf(vera), await baseauthStatus('vera'), await statusOf(admin)]).toEqual([403, 403, 200]);
-  await expect(makeAdmin('vera@example.org')).rejects.toThrow('without confirming');
+  await expect(makeAdmin('vera@example.org')).rejects.toThrow('never confirmed');
   await vera.open(link);
   expect(await statusOf(vera)).toBe(200);
 
@@ -114,7 +114,7 @@ it('keeps a new user out until she opens the mailed link herself', async () => {
 
 it('limits repeated links, and lets an administrator confirm an address or turn verification off', async () => {
   await set('mail.server', smtp.address);
-  const users = { una: stranger(), udo: stranger(), uwe: stranger() };
+  const users = { una: anonymous(), udo: anonymous(), uwe: anonymous() };
   for (const [name, user] of Object.entries(users)) await user.signUp(`${name}@example.org`, name, passwordOf(name));
   const statuses = new Set<number>();
   for (let n = 0; n < 11; n++) statuses.add((await send(users.una, 'POST', '/user/resend_verification')).status);
@@ -133,10 +133,10 @@ it('disconnects the identity that claimed an unverified address when the passwor
   await set('mail.server', smtp.address);
   await set('accounts.emailDomains', ['uni.example']);
   const claims = { sub: 'not-rita', email: 'rita@uni.example' };
-  expect(await statusOf((await byProvider(claims)).user)).toBe(403);
+  expect(await statusOf((await signInWithProvider(claims)).user)).toBe(403);
   await command('user-passwd', { login: claims.email, password: passwordOf('rita') });
   await command('user-verify', { login: claims.email });
-  expect([await baseauthStatus('rita'), await statusOf((await byProvider(claims)).user)]).toEqual([200, 403]);
+  expect([await baseauthStatus('rita'), await statusOf((await signInWithProvider(claims)).user)]).toEqual([200, 403]);
 });
 
 it('requires the current terms for sessions and first keys, and lets existing keys work', async () => {
@@ -161,16 +161,16 @@ it('admits only by the provider, and connects an existing account by its verifie
   await expect(setOption('openid.providers', [])).rejects.toThrow('nobody could sign in');
   expect(await pia.api('/api/configuration')).toMatchObject({ disable_local_accounts: true });
   await expect(signUp('paul')).rejects.toThrow("institution's login");
-  await expect(stranger().signIn('pia', passwordOf('pia'))).rejects.toThrow("institution's login");
+  await expect(anonymous().signIn('pia', passwordOf('pia'))).rejects.toThrow("institution's login");
   expect([await baseauthStatus('pia'), await keyStatus(key)]).toEqual([403, 200]);
   expect((await changeEmail(pia, 'dean@example.org')).status).toBe(403);
-  expect(await statusOf((await byProvider({ sub: 'paul', email: 'paul@example.org' })).user)).toBe(200);
+  expect(await statusOf((await signInWithProvider({ sub: 'paul', email: 'paul@example.org' })).user)).toBe(200);
 
   const claims = { sub: 'pia', email: 'pia@example.org' };
-  expect((await byProvider(claims)).status).toBe(403);
-  const { user } = await byProvider({ ...claims, email_verified: true });
+  expect((await signInWithProvider(claims)).status).toBe(403);
+  const { user } = await signInWithProvider({ ...claims, email_verified: true });
   expect([await idOf(user), await keyStatus(key), await statusOf(pia)]).toEqual([id, 401, 403]);
-  expect((await byProvider({ ...claims, sub: 'namesake', email_verified: true })).status).toBe(403);
+  expect((await signInWithProvider({ ...claims, sub: 'namesake', email_verified: true })).status).toBe(403);
   expect((await send(user, 'DELETE', '/authnz/uni/disconnect')).status).toBe(403);
   // The old password must stop working, because a stranger may have registered the address.
   await setOption('accounts.providerOnly', false);
@@ -184,10 +184,10 @@ it('admits only by the provider, and connects an existing account by its verifie
 
 it('disconnects identities only when a revocation asks for it', async () => {
   const claims = { sub: 'ida', email: 'ida@example.org' };
-  await byProvider(claims);
+  await signInWithProvider(claims);
   for (const identities of [false, true]) {
     await command('user-revoke', { login: claims.email, identities });
-    expect((await (await byProvider(claims)).user.whoAmI()).email).toBe(identities ? undefined : claims.email);
+    expect((await (await signInWithProvider(claims)).user.whoAmI()).email).toBe(identities ? undefined : claims.email);
   }
 });
 
@@ -219,7 +219,7 @@ it('restricts a file source to its group, also for a dataset that was deferred e
   expect(await sam.api('/api/remote_files/plugins')).toEqual([]);
   expect(await admin.api('/api/remote_files/plugins')).toHaveLength(1);
   const inputs = { 'files_0|url_paste': file.url };
-  for (const answer of [
+  for (const response of [
     await sam.fetch('/api/remote_files?target=gxfiles://runs'),
     await upload({ elements: [file] }),
     await upload({ elements: [{ ...file, link_data_only: true }] }),
@@ -227,7 +227,7 @@ it('restricts a file source to its group, also for a dataset that was deferred e
     await send(sam, 'POST', '/api/tools', { history_id: history, tool_id: 'upload1', inputs }),
     await send(sam, 'POST', '/api/histories/from_store', { store_content_uri: file.url }),
   ]) {
-    expect(answer.body.toString()).toContain('no file source');
+    expect(response.body.toString()).toContain('no file source');
   }
   await send(sam, 'POST', materialize);
   expect((await newest()).state).toBe('error');
@@ -235,7 +235,7 @@ it('restricts a file source to its group, also for a dataset that was deferred e
 
 it('adds keys for scripts, replaces them for the web client, and revokes everything by command', async () => {
   const kim = await signUp('kim');
-  const addKey = (key: string) => send(stranger(), 'POST', `/api/users/current/api_key?key=${key}`);
+  const addKey = (key: string) => send(anonymous(), 'POST', `/api/users/current/api_key?key=${key}`);
   const first = await newKey(kim);
   const second = (await addKey(first)).json<string>();
   expect(await Promise.all([first, second].map(keyStatus))).toEqual([200, 200]);
@@ -252,11 +252,11 @@ it('adds keys for scripts, replaces them for the web client, and revokes everyth
 it('records who signed up, signed in, administered and changed permissions', async () => {
   const { visitor: lena, history } = await newVisitor(node.url, 'lena');
   const [id, root] = [await idOf(lena), await idOf(admin)];
-  await expect(stranger().signIn('lena', 'wrong')).rejects.toThrow();
-  await stranger().signIn('lena', passwordOf('lena'));
+  await expect(anonymous().signIn('lena', 'wrong')).rejects.toThrow();
+  await anonymous().signIn('lena', passwordOf('lena'));
   await lena.waitForDataset((await lena.paste(history, 'a', { name: 'Patients' })).id);
   await send(lena, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [root] });
-  await send(stranger(), 'PUT', `/api/histories/${history}/publish?run_as=${id}&key=${await newKey(admin)}`);
+  await send(anonymous(), 'PUT', `/api/histories/${history}/publish?run_as=${id}&key=${await newKey(admin)}`);
   await admin.fetch(`/api/users/${id}/api_key/detailed`);
   await command('user-passwd', { login: 'lena', password: 'a new password' });
   expect(await events({ user: 'lena' })).toMatchObject([

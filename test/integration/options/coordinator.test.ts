@@ -1,4 +1,4 @@
-/** Live options of one real coordinator. Those about nodes that come and go are in network.test.ts. */
+/** Changing options on a running coordinator. Options about node liveness are tested in network.test.ts. */
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
@@ -29,7 +29,7 @@ const options = testOptions(scratch.path, { logLevel: 'warn' });
 const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options);
 const set = (name: keyof CoordinatorOptions, value: unknown) => live.set(name, value);
 let core: CoordinatorCore;
-let doors: CoordinatorAdapters;
+let adapters: CoordinatorAdapters;
 let gateway: unknown;
 
 beforeAll(async () => {
@@ -55,7 +55,7 @@ beforeAll(async () => {
     ...{ opened: new MemoryStore(new Rows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
     fetch: () => Promise.reject(new Error('it was tried')),
   });
-  doors = createCoordinatorAdapters({
+  adapters = createCoordinatorAdapters({
     core,
     lifecycle,
     createDoor: (deps, settings) => {
@@ -71,8 +71,8 @@ afterAll(async () => {
   scratch.remove();
 });
 
-it('the log level holds from the next line on, and an error page names the request that the log names', async () => {
-  const page = () => new SimulatedUser(doors.networkUrl()).open('/');
+it('applies a new log level immediately, and an error page shows the logged request id', async () => {
+  const page = () => new SimulatedUser(adapters.networkUrl()).open('/');
   await page();
   expect(lines).toEqual([]);
   await set('logLevel', 'info');
@@ -82,27 +82,29 @@ it('the log level holds from the next line on, and an error page names the reque
   expect(JSON.parse(lines.at(-1) ?? '')).toMatchObject({ request: headers['x-request-id'], code: 'gateway/no-node' });
 });
 
-it('where visitors are', async () => {
+it('applies changes to client locations and trusted proxies', async () => {
   await expect(set('locations', { '192.0.2.0/24': 'north' })).rejects.toThrow(/north/);
   await expect(set('geo.database', `${scratch.path}/none.mmdb`)).rejects.toThrow(/none\.mmdb/);
   await set('locations', { '192.0.2.0/24': '59.86,17.64' });
   expect(core.locationOf('192.0.2.7')).toEqual({ lat: 59.86, lon: 17.64 });
 
-  const asked: string[] = [];
+  const latitudes: string[] = [];
   const nearest = core.homes.nearest.bind(core.homes);
   core.homes.nearest = (place) => {
-    asked.push(String(place?.lat));
+    latitudes.push(String(place?.lat));
     return nearest(place);
   };
-  const ask = () =>
-    new SimulatedUser(doors.networkUrl()).fetch('/api/network/home', { headers: { 'x-forwarded-for': '192.0.2.7' } });
-  await ask();
+  const requestHome = () =>
+    new SimulatedUser(adapters.networkUrl()).fetch('/api/network/home', {
+      headers: { 'x-forwarded-for': '192.0.2.7' },
+    });
+  await requestHome();
   await set('trustedProxies', ['127.0.0.1/32']);
-  await ask();
-  expect(asked).toEqual(['undefined', '59.86']);
+  await requestHome();
+  expect(latitudes).toEqual(['undefined', '59.86']);
 });
 
-it('invitations, plain HTTP and the room on the disk', async () => {
+it('applies changes to the invitation lifetime, plain HTTP and minimum free space', async () => {
   await set('invitationDays', 1);
   expect(Math.round(((await inviteNode(core, { name: 'Uppsala' })).expiresAt - clock.now()) / DAY_MS)).toBe(1);
   const check = async () => (await core.reachability.url('http://galaxy.example.org', core.key.peerId)).reason;
@@ -113,7 +115,7 @@ it('invitations, plain HTTP and the room on the disk', async () => {
   expect(core.repository.blobs.room()).toBe(0);
 });
 
-it('figures that the parts read for each decision reach them', async () => {
+it('passes changed limits and intervals to the services that use them', async () => {
   await set('sessionDays', 3);
   await set('requireReachableUrl', true);
   await set('repository.rebuildBytesPerSecond', 5000);
@@ -125,7 +127,7 @@ it('figures that the parts read for each decision reach them', async () => {
   await set('liveness.loopLateMs', 13);
   await set('gateway.streamsPerClientMax', 5);
   expect(core.sessions).toHaveProperty('options.sessionDays', 3);
-  expect(doors.registrations).toMatchObject({ options: { requireReachableUrl: true, redialMs: 900 } });
+  expect(adapters.registrations).toMatchObject({ options: { requireReachableUrl: true, redialMs: 900 } });
   expect(core.rebuild).toHaveProperty('options.bytesPerSecond', 5000);
   expect(core.judges).toHaveProperty('options.graceMs', 10 * DAY_MS);
   expect(core.scrub).toHaveProperty('options.withinMs', 2 * DAY_MS);
@@ -133,5 +135,5 @@ it('figures that the parts read for each decision reach them', async () => {
   expect(gateway).toHaveProperty('options.streamsPerClientMax', 5);
   await set('copies', 3);
   await set('liveness.graceMinutes', 1);
-  expect(doors.page.gameDay).toMatchObject({ options: { copies: 3, limits: { repairMs: 6 * 60_000 } } });
+  expect(adapters.page.gameDay).toMatchObject({ options: { copies: 3, limits: { repairMs: 6 * 60_000 } } });
 });

@@ -1,4 +1,6 @@
-/** The leader key against a real etcd that demands a client certificate or a password. Both can change while it runs. */
+/**
+ * Leader election against a real etcd that requires a client certificate or a password. Both can be changed at runtime.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +18,7 @@ import { testOptions } from '../../fixtures/coordinator/support.js';
 import { startEtcd } from '../../support/etcd.js';
 import { itWith } from '../../support/programs.js';
 
-/** A client without credentials, and the function that changes its options as `config set` does. */
+/** Returns an etcd client without credentials, and a function that changes its options as `config set` does. */
 function liveClient(folder: string, url: string) {
   const options = testOptions(folder, { 'etcd.endpoints': [url], 'etcd.leaseSeconds': 600 });
   const live = new LiveOptions({ log: silentLogger, clock: systemClock }, COORDINATOR_OPTIONS, options);
@@ -24,49 +26,52 @@ function liveClient(folder: string, url: string) {
   return { client: new EtcdLeaderKey({ coordinator: 'test', clock: systemClock }, options), set };
 }
 
-itWith('etcd', 'openssl')('one machine gets the key, and the other when its lease has ended', async ({ signal }) => {
-  const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
-  const request = 'req -x509 -newkey rsa:2048 -nodes -subj /O=test -addext subjectAltName=IP:127.0.6.1';
-  execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key], { stdio: 'ignore' });
-  const [etcd, stopped] = await Promise.all([startEtcd(folder, { cert, key }), startEtcd(folder)]);
-  onTestFinished(etcd.stop);
-  await stopped.stop();
-  const client = (more: Partial<EtcdOptions> = {}) =>
-    new EtcdLeaderKey(
-      { coordinator: 'test', clock: systemClock },
-      {
-        'etcd.endpoints': [stopped.url, etcd.url],
-        'etcd.leaseSeconds': 3,
-        'etcd.caFile': cert,
-        'etcd.certFile': cert,
-        'etcd.keyFile': key,
-        'etcd.user': null,
-        'etcd.passwordFile': null,
-        ...more,
-      },
-    );
-  const [first, second] = [client(), client({ 'etcd.leaseSeconds': 600 })];
+itWith('etcd', 'openssl')(
+  'one machine holds the leader key, and the other gets it when the lease expires',
+  async ({ signal }) => {
+    const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
+    const request = 'req -x509 -newkey rsa:2048 -nodes -subj /O=test -addext subjectAltName=IP:127.0.6.1';
+    execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key], { stdio: 'ignore' });
+    const [etcd, stopped] = await Promise.all([startEtcd(folder, { cert, key }), startEtcd(folder)]);
+    onTestFinished(etcd.stop);
+    await stopped.stop();
+    const client = (more: Partial<EtcdOptions> = {}) =>
+      new EtcdLeaderKey(
+        { coordinator: 'test', clock: systemClock },
+        {
+          'etcd.endpoints': [stopped.url, etcd.url],
+          'etcd.leaseSeconds': 3,
+          'etcd.caFile': cert,
+          'etcd.certFile': cert,
+          'etcd.keyFile': key,
+          'etcd.user': null,
+          'etcd.passwordFile': null,
+          ...more,
+        },
+      );
+    const [first, second] = [client(), client({ 'etcd.leaseSeconds': 600 })];
 
-  expect(await first.hold('first', undefined, signal)).toBe(true);
-  await eventually('the lease ends', 30_000, async () => (await second.read(signal)) === undefined);
-  expect(await second.hold('second', undefined, signal)).toBe(true);
-  expect(await first.hold('first', undefined, signal)).toBe(false);
+    expect(await first.hold('first', undefined, signal)).toBe(true);
+    await eventually('the lease ends', 30_000, async () => (await second.read(signal)) === undefined);
+    expect(await second.hold('second', undefined, signal)).toBe(true);
+    expect(await first.hold('first', undefined, signal)).toBe(false);
 
-  const seen = await first.read(signal);
-  expect(await second.hold('second', seen, signal)).toBe(true);
-  expect(await first.read(signal)).toEqual({ value: 'second', revision: seen?.revision });
-  expect(await first.hold('promoted by hand', seen, signal)).toBe(true);
+    const seen = await first.read(signal);
+    expect(await second.hold('second', seen, signal)).toBe(true);
+    expect(await first.read(signal)).toEqual({ value: 'second', revision: seen?.revision });
+    expect(await first.hold('promoted by hand', seen, signal)).toBe(true);
 
-  const { client: third, set } = liveClient(folder, etcd.url);
-  await set('etcd.caFile', cert);
-  await expect(third.read(signal)).rejects.toMatchObject({ code: 'standby/etcd' });
-  await set('etcd.certFile', cert);
-  await set('etcd.keyFile', key);
-  await eventually('the key is vacant again', 30_000, async () => (await second.read(signal)) === undefined);
-  expect(await third.hold('third', undefined, signal)).toBe(true);
-});
+    const { client: third, set } = liveClient(folder, etcd.url);
+    await set('etcd.caFile', cert);
+    await expect(third.read(signal)).rejects.toMatchObject({ code: 'standby/etcd' });
+    await set('etcd.certFile', cert);
+    await set('etcd.keyFile', key);
+    await eventually('the key is vacant again', 30_000, async () => (await second.read(signal)) === undefined);
+    expect(await third.hold('third', undefined, signal)).toBe(true);
+  },
+);
 
 itWith('etcd')('a user signs in with a password, and again when the token has become invalid', async ({ signal }) => {
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));

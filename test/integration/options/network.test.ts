@@ -1,4 +1,4 @@
-/** Live options that matter in a network, in simulated worlds. */
+/** Changing network-related options at runtime, in the simulator. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import type { NodeReport } from '../../../node/status/node-status.js';
 import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
-function handsOf({ world }: Scene) {
+function createOptionControls({ world }: Scene) {
   return {
     set: (name: keyof NodeOptions, value: unknown, node: NodeMachine) =>
       world.until(node.command('option', { name, value })),
@@ -18,19 +18,19 @@ function handsOf({ world }: Scene) {
   };
 }
 
-it('copies follow their number, the hours, the caps, the room and whom they may go to', () =>
+it('replication follows changes to the copy count, hours, bandwidth limits, capacity and allowed holders', () =>
   playScript({
     nodes: 2,
     async play(scene) {
       const { world } = scene;
-      const { set, setCentrally, statusOf } = handsOf(scene);
+      const { set, setCentrally, statusOf } = createOptionControls(scene);
       const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
       const anna = await scene.user('anna', home);
       const isSafeAfter = async (ms: number) => {
         await world.pass(ms);
         return (await statusOf(home)).copies.atRisk.objects === 0;
       };
-      /** One more file waits for its copies while `hold` is in force, and gets them after `release`. */
+      /** Expects a new upload to stay at risk after `hold`, and to become safe after `release`. */
       const expectHeld = async (hold: () => Promise<unknown>, release: () => Promise<unknown>, withinMs = 5000) => {
         await hold();
         await world.pass(2000);
@@ -57,7 +57,7 @@ it('copies follow their number, the hours, the caps, the room and whom they may 
         () => set('replication.maySendTo', [], home),
         () => set('replication.maySendTo', null, home),
       );
-      // What a holder has refused is offered again after a minute.
+      // A blob that a holder rejected is offered again after a minute.
       await expectHeld(
         () => set('replication.mayHoldFrom', [], other),
         () => set('replication.mayHoldFrom', null, other),
@@ -94,7 +94,7 @@ it('a new home prefetches as many bytes as its option allows', () =>
   playScript({
     nodes: 2,
     async play(scene) {
-      const { set, statusOf } = handsOf(scene);
+      const { set, statusOf } = createOptionControls(scene);
       const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
       for (const node of [home, other]) await set('replication.copies', 1, node);
       const anna = await scene.user('anna', home);
@@ -111,12 +111,12 @@ it('a new home prefetches as many bytes as its option allows', () =>
     },
   }));
 
-it('slots are lent and borrowed from the moment at which both nodes say so, and no longer', () =>
+it('job slots are lent only while both the lender and the borrower enable it', () =>
   playScript({
     nodes: 2,
     async play(scene) {
       const { world } = scene;
-      const { set } = handsOf(scene);
+      const { set } = createOptionControls(scene);
       const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
       const anna = await scene.user('anna', home);
       await scene.upload(anna);
@@ -141,28 +141,28 @@ it('slots are lent and borrowed from the moment at which both nodes say so, and 
     },
   }));
 
-it('a host changes the quota of its guests, and whom it hosts', () =>
+it('applies changes to the quota of hosted accounts and to the hosted institutions', () =>
   playScript({
     nodes: 2,
     async play(scene) {
-      const { set } = handsOf(scene);
+      const { set } = createOptionControls(scene);
       const [home, host] = [scene.node('Uppsala'), scene.node('Freiburg')];
       const anna = await scene.user('anna', home);
       await scene.rehome(anna, host);
       await set('hosting.quotaBytes', 10, host);
-      const room = host.ask(({ accounts }) => accounts.usage.requireRoom(anna.account ?? '', 11));
-      await expect(scene.world.until(room)).rejects.toMatchObject({ code: 'accounts/over-quota' });
+      const quotaCheck = host.ask(({ accounts }) => accounts.usage.requireRoom(anna.account ?? '', 11));
+      await expect(scene.world.until(quotaCheck)).rejects.toMatchObject({ code: 'accounts/over-quota' });
       await set('hosting.institutions', [], host);
       await scene.untilAt(anna, home);
     },
   }));
 
-it('how long a node is waited for, and what its leaving means', () =>
+it('applies changes to liveness timeouts, failback, planned absence and drain options', () =>
   playScript({
     nodes: 3,
     async play(scene) {
       const { world } = scene;
-      const { set, setCentrally, statusOf } = handsOf(scene);
+      const { set, setCentrally, statusOf } = createOptionControls(scene);
       const [home, other, third] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
       const anna = await scene.user('anna', home);
       const { registry } = world.coordinator.parts;
@@ -171,17 +171,17 @@ it('how long a node is waited for, and what its leaving means', () =>
       await setCentrally('liveness.deadMs', 40_000);
       await setCentrally('liveness.graceMinutes', 1);
       await set('replication.graceMinutes', 600, other);
-      const mend = scene.cutOff(home);
+      const reconnect = scene.cutOff(home);
       await world.pass(30_000);
       expect(registry.get(home.key.peerId)?.presence).toBe('unroutable');
       await world.pass(120_000);
       expect((await statusOf(other)).repair?.missing[0]?.repairInMs).toBeGreaterThan(500 * 60_000);
-      const refuge = scene.homeOf(anna) as NodeMachine;
-      expect(refuge).not.toBe(home);
+      const newHome = scene.homeOf(anna) as NodeMachine;
+      expect(newHome).not.toBe(home);
 
       await setCentrally('liveness.wellMs', 1000);
-      await set('network.quietMinutes', 0.1, refuge);
-      mend();
+      await set('network.quietMinutes', 0.1, newHome);
+      reconnect();
       await world.pass(120_000);
       expect(scene.homeOf(anna)).toBe(home);
 
@@ -214,7 +214,7 @@ it('replication.waitSeconds switches the wait for a second holder off and on', (
       const { account = '' } = await scene.user('anna', home);
       const { secondHolder, accounts } = home.parts;
       for (const seconds of [0, 5]) {
-        await handsOf(scene).set('replication.waitSeconds', seconds, home);
+        await createOptionControls(scene).set('replication.waitSeconds', seconds, home);
         const mark = secondHolder.mark();
         const isConfirmed = accounts.signOutEverywhere(account).then(() => secondHolder.wait(mark));
         expect(await scene.world.until(isConfirmed)).toBe(seconds > 0);

@@ -1,4 +1,6 @@
-/** Live options of one real node, seen from outside: at its API, at a mail server, and in what its runs are given. */
+/**
+ * Changing options on a running node, observed through its API, a mail server and the specifications of its job runs.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -28,13 +30,13 @@ const scratch = scratchFolder();
 const runs: { spec: RunSpec; events: RunEvents }[] = [];
 const changes = new Listeners();
 let node: GalaxyNode;
-let doors: NodeHttpServerDeps;
+let serverDeps: NodeHttpServerDeps;
 let ada: SimulatedUser;
 let account: string;
 let history: string;
 
-const set = (name: keyof NodeOptions, value: unknown) => doors.setOption(name, value);
-const stranger = () => new SimulatedUser(node.describe().url);
+const set = (name: keyof NodeOptions, value: unknown) => serverDeps.setOption(name, value);
+const anonymous = () => new SimulatedUser(node.describe().url);
 const statusOf = async (...request: Parameters<SimulatedUser['fetch']>) => (await ada.fetch(...request)).status;
 
 function write(name: string, text: string): string {
@@ -64,7 +66,7 @@ beforeAll(async () => {
     {
       ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoop },
       ...{ bundledTools: false, visualizations: false },
-      // Its runs never end.
+      // A fake executor whose runs never finish.
       createExecutor: (_deps, options) => ({
         slots: () => options.slots,
         free: () => options.slots - runs.reduce((sum, { spec }) => sum + (spec.slots ?? 1), 0),
@@ -81,7 +83,7 @@ beforeAll(async () => {
     {
       createControl: () => ({}),
       createDoors: async (deps) => {
-        doors = deps;
+        serverDeps = deps;
         const server = await createNodeHttpServer(deps);
         server.app.get('/client-address', async (request) => ({ address: request.clientAddress }));
         return server;
@@ -89,7 +91,7 @@ beforeAll(async () => {
     },
   );
   await node.start();
-  ada = stranger();
+  ada = anonymous();
   await ada.signUp('ada@example.org', 'ada', 'the password of ada');
   account = (await ada.whoAmI()).id;
   history = (await ada.currentHistory()).id;
@@ -107,7 +109,7 @@ async function run(number: number): Promise<RunSpec> {
 
 const submit = async () => (await ada.runTool(history, 'idle', {})).jobs[0]?.id as string;
 
-it('slots, limits and routing files hold for jobs that wait already', async () => {
+it('applies new slots, limits and routing files to jobs that are already queued', async () => {
   await submit();
   await run(1);
   await set('jobs.slots', 8);
@@ -150,18 +152,18 @@ it('slots, limits and routing files hold for jobs that wait already', async () =
   expect(await run(5)).toMatchObject({ job: waiting });
 });
 
-it('who may come in, and for how long', async () => {
+it('applies changes to registration, authentication and anonymous access', async () => {
   await set('allowRegistration', false);
-  await expect(stranger().signUp('bob@example.org', 'bob', 'the password of bob')).rejects.toThrow(/403/);
+  await expect(anonymous().signUp('bob@example.org', 'bob', 'the password of bob')).rejects.toThrow(/403/);
   const master = { headers: { 'x-api-key': 'a master key of enough length' } };
   expect(await statusOf('/api/users', master)).toBe(401);
   await set('masterApiKey', master.headers['x-api-key']);
   expect(await statusOf('/api/users', master)).toBe(200);
   await set('allowUserImpersonation', true);
   expect(await ada.api('/api/configuration')).toMatchObject({ allow_user_impersonation: true });
-  expect((await stranger().open('/')).url).toContain('/login/start');
+  expect((await anonymous().open('/')).url).toContain('/login/start');
   await set('requireLogin', false);
-  expect((await stranger().open('/')).url).not.toContain('/login/start');
+  expect((await anonymous().open('/')).url).not.toContain('/login/start');
   await set('requireLogin', true);
 
   const forwarded = { headers: { 'x-forwarded-for': '192.0.2.7' } };
@@ -170,9 +172,9 @@ it('who may come in, and for how long', async () => {
   expect(await ada.api('/client-address', forwarded)).toEqual({ address: '192.0.2.7' });
 
   await ada.api(`/api/histories/${history}/publish`, { method: 'PUT', headers: { origin: ada.base } });
-  expect((await stranger().fetch(`/api/histories/${history}`)).status).toBe(200);
+  expect((await anonymous().fetch(`/api/histories/${history}`)).status).toBe(200);
   await set('sharing.visitors', false);
-  expect((await stranger().fetch(`/api/histories/${history}`)).status).toBe(403);
+  expect((await anonymous().fetch(`/api/histories/${history}`)).status).toBe(403);
 
   const provider = await openIdProvider();
   onTestFinished(() => provider.close());
@@ -181,7 +183,7 @@ it('who may come in, and for how long', async () => {
   expect(begun.redirect_uri).toContain(provider.issuer);
 });
 
-it('a shorter session length holds for new sign-ins, and revives none that was signed out', async () => {
+it('applies a shorter session length to new sign-ins, without reviving signed-out sessions', async () => {
   const { accounts, log } = node.parts;
   const long = accounts.sessions.issue(account).session;
   await set('sessionHours', 1);
@@ -193,7 +195,7 @@ it('a shorter session length holds for new sign-ins, and revives none that was s
   expect(revoked[0]).toBeGreaterThanOrEqual(long.expiresAt);
 });
 
-it('what users are offered', async () => {
+it('applies changes to the brand, registries, file sources, tours and tools', async () => {
   await set('brand', 'Institute');
   expect((await ada.open('/')).body.toString()).toContain('Galaxy | Institute');
   await set('workflows.registries', []);
@@ -208,14 +210,14 @@ it('what users are offered', async () => {
   expect(await statusOf('/api/tours/ours')).toBe(200);
   await set('tools.folders', [wrapper('idle'), wrapper('other')]);
   expect(await statusOf('/api/tools/other')).toBe(200);
-  const mayAdd = () => doors.domain.userTools.mayUse({ admin: false });
+  const mayAdd = () => serverDeps.domain.userTools.mayUse({ admin: false });
   expect(mayAdd()).toBe(false);
   await set('tools.userTools', 'everyone');
   expect(mayAdd()).toBe(true);
 });
 
-it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', async () => {
-  const { sheds, tables } = doors.domain;
+it('applies changes to Tool Sheds, data tables and the metrics token', async () => {
+  const { sheds, tables } = serverDeps.domain;
   const shed = await ToolShed.start();
   onTestFinished(() => shed.stop());
   const newest = async () => sheds.newest({ shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab' });
@@ -233,7 +235,7 @@ it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', asy
   expect([await scrape('the-first-token-of-metrics'), await scrape('the-second-token-of-metrics')]).toEqual([401, 200]);
 });
 
-it('what counts as holding the event loop', async () => {
+it('applies a new threshold for reporting a blocked event loop', async () => {
   const isCounted = async () => {
     const loop = openEventLoop(() => {});
     await yieldToEventLoop();
@@ -250,7 +252,7 @@ it('what counts as holding the event loop', async () => {
   expect(await isCounted()).toBe(true);
 });
 
-it('how much is taken', async () => {
+it('applies changes to the upload size limit and minimum free space', async () => {
   const headers = { origin: ada.base, 'tus-resumable': '1.0.0', 'upload-length': String(60 * 2 ** 30) };
   const begin = (more = {}) =>
     statusOf('/api/upload/resumable_upload', { method: 'POST', headers: { ...headers, ...more } });
@@ -261,10 +263,10 @@ it('how much is taken', async () => {
   expect([await begin({ 'upload-length': '10' }), node.parts.blobs.room()]).toEqual([507, 0]);
 });
 
-it('mail is switched on, and a letter that waits goes to the next server at once', async () => {
+it('enables mail at runtime, and sends a queued message to a new server immediately', async () => {
   const [first, second] = [await openSmtpServer(), await openSmtpServer()];
   onTestFinished(async () => void (await Promise.all([first.close(), second.close()])));
-  await expect(set('mail.server', first.address)).rejects.toThrow(/mail.from is not/);
+  await expect(set('mail.server', first.address)).rejects.toThrow(/mail.from is missing/);
   await set('mail.from', 'galaxy@example.org');
   await set('mail.security', 'none');
   await set('mail.password', 'one');
@@ -283,8 +285,8 @@ it('mail is switched on, and a letter that waits goes to the next server at once
   expect(second.letters[0]?.to).toEqual(['help@example.org']);
 });
 
-it('periods of days, and the time of interactive tools, reach the parts that keep to them', async () => {
-  const { deletion, scrub, jobs } = doors.domain;
+it('passes new grace, scrub and interactive time limits to the services that use them', async () => {
+  const { deletion, scrub, jobs } = serverDeps.domain;
   await set('storage.graceDays', 10);
   await set('storage.scrubDays', 2);
   await set('interactive.walltimeMinutes', 3);

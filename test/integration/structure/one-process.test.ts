@@ -1,4 +1,7 @@
-/** Whole programs in one process, on hosts, stores, disks and runners of jobs that they are given: what a simulator needs. */
+/**
+ * Runs both programs in one process with injected hosts, stores, blob stores and job executors, as the simulator
+ * requires.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -17,27 +20,27 @@ import { eventually } from '../../support/stand-alone.js';
 
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/0'];
 
-/** Says who asked for what. */
-function machine(asked: Set<string>) {
+/** Returns injectable dependencies that record in `used` which of them the program created. */
+function createRecordingDeps(used: Set<string>) {
   const rows = new Rows();
   return {
     stores: { refuseDamaged: () => {}, open: async () => new MemoryStore(rows) },
     createHost: (...given: Parameters<typeof createDefaultLibp2pHost>) => {
-      asked.add(given[1].gossip ? 'network' : 'lobby');
+      used.add(given[1].gossip ? 'network' : 'lobby');
       return createDefaultLibp2pHost(...given);
     },
     openBlobs: (...given: Parameters<typeof openBlobStore>) => {
-      asked.add('blobs');
+      used.add('blobs');
       return openBlobStore(...given);
     },
   };
 }
 
-it('a coordinator and a node run on what they are given', async () => {
+it('a coordinator and a node use their injected dependencies', async () => {
   const { path, remove } = await temporaryFolder();
   onTestFinished(remove);
-  const asked = { coordinator: new Set<string>(), node: new Set<string>() };
-  const coordinator = await startCoordinator(join(path, 'coordinator'), {}, machine(asked.coordinator));
+  const used = { coordinator: new Set<string>(), node: new Set<string>() };
+  const coordinator = await startCoordinator(join(path, 'coordinator'), {}, createRecordingDeps(used.coordinator));
   onTestFinished(() => coordinator.stop());
 
   const dataFolder = join(path, 'node');
@@ -49,9 +52,9 @@ it('a coordinator and a node run on what they are given', async () => {
   };
   const runtime = {
     ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
-    ...machine(asked.node),
+    ...createRecordingDeps(used.node),
     createExecutor: () => {
-      asked.node.add('executor');
+      used.node.add('executor');
       return { slots: () => 7, free: () => 7, run: () => false, cancel: () => {}, onFree: () => () => {} };
     },
   };
@@ -63,7 +66,7 @@ it('a coordinator and a node run on what they are given', async () => {
   await node.start();
 
   await eventually('the node serves', () => coordinator.peers().peers.some(({ slots }) => slots === 7));
-  expect([...asked.coordinator].sort()).toEqual(['blobs', 'lobby', 'network']);
-  expect([...asked.node].sort()).toEqual(['blobs', 'executor', 'lobby', 'network']);
+  expect([...used.coordinator].sort()).toEqual(['blobs', 'lobby', 'network']);
+  expect([...used.node].sort()).toEqual(['blobs', 'executor', 'lobby', 'network']);
   expect(existsSync(join(dataFolder, 'store'))).toBe(false);
 });

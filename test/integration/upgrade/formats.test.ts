@@ -35,19 +35,22 @@ const NEW_STORE_ID = 'f'.repeat(32);
 const LATER = { ns: 'admin', key: 'later', value: '' };
 const [TO_2] = NODE_MIGRATIONS as [Migration];
 const ALL = { migrations: NODE_MIGRATIONS };
-let made = 0;
+let copyCount = 0;
 
 const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
 
-/** By default with the first migration only: the tests of the mechanism take one step. */
+/**
+ * Returns the upgrade dependencies for a folder. Defaults to only the first migration, since most tests need just one
+ * step.
+ */
 function depsOf(path: string, more: Partial<UpgradeDeps> = {}): UpgradeDeps {
   const folder = DataFolder.open(path, 'node');
   return { folder, migrations: [TO_2], stores: levelStoreFactory, clock, log: silentLogger, ...more };
 }
 
 function copyOf(path: string): string {
-  made += 1;
-  const copy = join(scratch.path, String(made));
+  copyCount += 1;
+  const copy = join(scratch.path, String(copyCount));
   cpSync(path, copy, { recursive: true });
   return copy;
 }
@@ -58,7 +61,7 @@ async function write(path: string, ...ops: StoreOp[]): Promise<void> {
   await store.close();
 }
 
-/** Without what tells only when, how often or in which order a row was written. */
+/** Returns the store's rows, without the data that only records when, how often or in which order they were written. */
 async function contentsOf(path: string, only = /^/): Promise<Record<string, string>> {
   const rows = Object.entries(await rowsOf(path))
     .filter(([key]) => only.test(key) && !/^(store\.batch|ledger\.own|log\.outline|log\.changed)\0/.test(key))
@@ -66,31 +69,34 @@ async function contentsOf(path: string, only = /^/): Promise<Record<string, stri
   return Object.fromEntries(rows.map(([key, text]) => [key, text.replace(/"applied":\d+/, '')]));
 }
 
-/** What a kill would leave: the folder after each change of a name in it, and after each commit. */
-async function crashesOf(from: string, work: (deps: UpgradeDeps) => Promise<unknown>): Promise<string[]> {
+/**
+ * Runs `work` and returns a copy of the folder for each possible crash point: after each rename, link, removal and
+ * commit.
+ */
+async function collectCrashStates(from: string, work: (deps: UpgradeDeps) => Promise<unknown>): Promise<string[]> {
   const path = copyOf(from);
-  const left = new Map<string, string>();
-  const keep = () => {
+  const states = new Map<string, string>();
+  const snapshot = () => {
     const state = JSON.stringify(folderHash(path));
-    if (!left.has(state)) left.set(state, copyOf(path));
+    if (!states.has(state)) states.set(state, copyOf(path));
   };
   for (const name of ['renameSync', 'linkSync', 'rmSync'] as const) {
     const real = fs[name] as (...args: unknown[]) => void;
     vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
       real(...args);
-      keep();
+      snapshot();
     });
   }
   syncBuiltinESMExports();
   const open: StoreFactory['open'] = async (folder) => {
     const store = await levelStoreFactory.open(folder);
     const commit = store.commit.bind(store);
-    return Object.assign(store, { commit: (ops: readonly StoreOp[]) => commit(ops).then(keep) });
+    return Object.assign(store, { commit: (ops: readonly StoreOp[]) => commit(ops).then(snapshot) });
   };
   await work(depsOf(path, { stores: { ...levelStoreFactory, open } }));
   restoreDisk();
-  expect(left.size).toBeGreaterThan(10);
-  return [...left.values()];
+  expect(states.size).toBeGreaterThan(10);
+  return [...states.values()];
 }
 
 function restoreDisk(): void {
@@ -104,7 +110,7 @@ const CONFIRMED = { storeId: 'a'.repeat(32), at: 7 };
 
 beforeAll(async () => {
   const { rows } = await unpackFolder(OLD);
-  // As a member has them.
+  // Add ledger rows like those of a member node.
   const blob = Object.keys(rows)
     .find((key) => key.startsWith('blob\0'))
     ?.slice('blob\0'.length) as string;
@@ -134,7 +140,7 @@ describe('the list of migrations', () => {
     }
   });
 
-  it('runs in order from the format that the store is known to have, and not over a gap', () => {
+  it("is selected in order from the store's format, and never across a gap", () => {
     const list = [4, 2, 3].map((to) => ({ ...TO_2, to }));
     expect(selectPendingMigrations(list, { folder: 3, store: 2 })?.map(({ to }) => to)).toEqual([3, 4]);
     expect(selectPendingMigrations(list, { folder: 4, store: 4 })).toEqual([]);
@@ -143,12 +149,16 @@ describe('the list of migrations', () => {
 });
 
 describe('an upgrade', () => {
-  it('keeps a copy, leaves every entry as it is, makes the indexes, and tells its progress', async () => {
+  it('keeps a rollback copy, leaves log entries unchanged, builds the indexes and reports progress', async () => {
     const path = copyOf(OLD);
-    const ended = new Set<string>();
-    const deps = depsOf(path, { onProgress: ({ doing, done, total }) => done === total && ended.add(doing) });
+    const finishedSteps = new Set<string>();
+    const deps = depsOf(path, { onProgress: ({ doing, done, total }) => done === total && finishedSteps.add(doing) });
     expect(await upgradeFolder(deps)).toEqual({ from: 1, to: 2 });
-    expect([...ended]).toEqual(['copying the store', 'indexing the accounts', 'indexing who holds which copies']);
+    expect([...finishedSteps]).toEqual([
+      'copying the store',
+      'indexing the accounts',
+      'indexing the replication ledger',
+    ]);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
     expect(deps.folder.countStart().format).toBe(2);
     expect(matching(after, ENTRIES)).toEqual(matching(before, ENTRIES));
@@ -161,8 +171,8 @@ describe('an upgrade', () => {
     expect(folderHash(path)).toEqual(untouched);
   });
 
-  it('killed anywhere leaves the old store or a folder that the old program refuses, and ends the same', async () => {
-    for (const path of await crashesOf(OLD, upgradeFolder)) {
+  it('killed at any point leaves the old store or a folder that the old version rejects, and can be completed', async () => {
+    for (const path of await collectCrashStates(OLD, upgradeFolder)) {
       const isRefused = DataFolder.open(path, 'node').info.format > 1;
       expect(await contentsOf(copyOf(isRefused ? join(path, 'upgrade/format-1') : path))).toEqual(before);
       await upgradeFolder(depsOf(path));
@@ -171,7 +181,7 @@ describe('an upgrade', () => {
     }
   });
 
-  it('does nothing under a process that has the store open and that no lock file shows', async () => {
+  it('does nothing while another process has the store open, even without a lock file', async () => {
     const path = copyOf(OLD);
     const other = await openStore(join(path, 'store'));
     await expect(upgradeFolder(depsOf(path))).rejects.toMatchObject({ code: 'store/locked' });
@@ -179,25 +189,25 @@ describe('an upgrade', () => {
     expect([DataFolder.open(path, 'node').info.format, existsSync(join(path, 'upgrade'))]).toEqual([1, false]);
   });
 
-  it('does not begin without room for the copy, and leaves none of it behind', async () => {
+  it('does not start without free space for the rollback copy, and leaves no partial copy', async () => {
     const deps = depsOf(copyOf(OLD));
     vi.spyOn(fs, 'copyFileSync').mockImplementation(() => {
       throw new Error('ENOSPC: no space left on device');
     });
     syncBuiltinESMExports();
-    await expect(upgradeFolder(deps)).rejects.toThrow(/could not be copied.*no space left/);
+    await expect(upgradeFolder(deps)).rejects.toThrow(/Could not create a rollback copy.*no space left/);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 1, store: 1 });
     expect(fs.readdirSync(deps.folder.file('upgrade'))).toEqual([]);
   });
 
-  it('is not needed by a new folder, whose store says its format from the first start on', async () => {
+  it('is not needed for a new folder, whose store records its format at the first start', async () => {
     const { kind, peerId, storeId, createdAt } = DataFolder.open(OLD, 'node').info;
     const { path } = DataFolder.create(join(scratch.path, 'fresh'), { kind, peerId, storeId, createdAt });
     expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 3, to: 3 });
     expect(readFileSync(join(path, 'store/FORMAT'), 'utf8')).toBe('3\n');
   });
 
-  it('takes no room for the tables of its copy', async () => {
+  it('hard-links the table files of its rollback copy', async () => {
     const path = copyOf(OLD);
     await upgradeFolder(depsOf(path, { migrations: [{ ...TO_2, forward: [] }] }));
     const store = join(path, 'upgrade/format-1/store');
@@ -205,18 +215,18 @@ describe('an upgrade', () => {
     expect(tables.map((name) => statSync(join(store, name)).nlink)).toContain(2);
   });
 
-  it('is not held up by one damaged account', async () => {
+  it('is not blocked by one damaged account', async () => {
     const path = copyOf(OLD);
     const key = (Object.keys(before).find((name) => name.startsWith('log.entry\0')) as string).split('\0')[1] as string;
     await write(path, { ns: 'log.entry', key, delete: true });
     expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 1, to: 3 });
   });
 
-  it('that fails says where, and the copy brings back exactly what was there', async () => {
+  it('that fails names the step, and the rollback copy restores the exact previous state', async () => {
     const path = copyOf(OLD);
     const failing = { doing: 'sorting', run: () => Promise.reject(new Error('the disk is gone')) };
     const deps = depsOf(path, { migrations: [{ ...TO_2, forward: [...TO_2.forward, failing] }] });
-    await expect(upgradeFolder(deps)).rejects.toThrow(/to format 2 stopped while sorting: the disk is gone\./);
+    await expect(upgradeFolder(deps)).rejects.toThrow(/to format 2 failed while sorting: the disk is gone\./);
     expect(await undoUpgradeFromCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
     expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
     expect(await contentsOf(path)).toEqual(before);
@@ -224,29 +234,29 @@ describe('an upgrade', () => {
 
   it.each([
     ['4\n', /store was written by a newer version \(format 4; this program reads up to 3\)/],
-    ['two', /FORMAT is damaged: it holds no number/],
-  ])('refuses a store that says %j of itself, and changes nothing', async (said, refusal) => {
+    ['two', /FORMAT is damaged: it does not contain a format number/],
+  ])('rejects a store whose FORMAT file contains %j, and changes nothing', async (format, message) => {
     const path = copyOf(NEW);
-    writeFileSync(join(path, 'store/FORMAT'), said);
+    writeFileSync(join(path, 'store/FORMAT'), format);
     const untouched = folderHash(path);
-    await expect(upgradeFolder(depsOf(path))).rejects.toThrow(refusal);
+    await expect(upgradeFolder(depsOf(path))).rejects.toThrow(message);
     expect(folderHash(path)).toEqual(untouched);
   });
 });
 
-it('the step to format 3 and back, killed anywhere, can be repeated and keeps every entry', async () => {
+it('the migration to format 3 and back, killed at any point, can be repeated and keeps every entry', async () => {
   const thereAndBack = async (deps: UpgradeDeps) => {
     expect(await upgradeFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
     expect(await undoUpgrade({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
   };
-  for (const path of await crashesOf(NEW, thereAndBack)) {
+  for (const path of await collectCrashStates(NEW, thereAndBack)) {
     await thereAndBack(depsOf(path));
     expect(await contentsOf(path, ENTRIES)).toEqual(matching(before, ENTRIES));
   }
 });
 
-describe('going back', () => {
-  async function expectBack(path: string): Promise<void> {
+describe('a rollback', () => {
+  async function expectRolledBack(path: string): Promise<void> {
     const rows = await contentsOf(path);
     expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
     for (const only of [ENTRIES, LEDGER]) expect(matching(rows, only)).toEqual(matching(before, only));
@@ -254,19 +264,19 @@ describe('going back', () => {
     expect(rows['admin\0later']).toBe('');
   }
 
-  it('killed anywhere can be repeated or upgraded again, and keeps what was stored since', async () => {
-    for (const path of await crashesOf(NEW, undoUpgrade)) {
+  it('killed at any point can be repeated or upgraded again, and keeps data stored since the upgrade', async () => {
+    for (const path of await collectCrashStates(NEW, undoUpgrade)) {
       const again = copyOf(path);
       await upgradeFolder(depsOf(again));
       const indexed = /^log\.(blob|owner|account|record)\0|^ledger\.blobs\0/;
       expect(Object.keys(await contentsOf(again, indexed))).toEqual(Object.keys(matching(after, indexed)));
       if (DataFolder.open(path, 'node').info.format > 1) await undoUpgrade(depsOf(path));
-      await expectBack(path);
+      await expectRolledBack(path);
     }
   });
 
-  it('to the copy, killed anywhere, never leaves the old store under the old storeId, and loses neither store', async () => {
-    for (const path of await crashesOf(NEW, (deps) => undoUpgradeFromCopy(deps, NEW_STORE_ID))) {
+  it('from the copy, killed at any point, never leaves the old store under the old storeId, and loses neither store', async () => {
+    for (const path of await collectCrashStates(NEW, (deps) => undoUpgradeFromCopy(deps, NEW_STORE_ID))) {
       const started = copyOf(path);
       await upgradeFolder(depsOf(started));
       const isRewound = (await contentsOf(started))['admin\0later'] === undefined;
@@ -278,7 +288,7 @@ describe('going back', () => {
     }
   });
 
-  it('is refused with each thing that the older program would get wrong', async () => {
+  it('is refused with a list of everything that the older version cannot handle', async () => {
     const path = copyOf(NEW);
     const lease = issueTemporaryHomeLease(await NodeKey.generate(), { lease: 'a', credential: 'b' });
     await write(
@@ -288,7 +298,9 @@ describe('going back', () => {
     );
     writeFileSync(join(path, 'shared-folder.json'), JSON.stringify({ folders: ['/share/node-1'] }));
     const deps = depsOf(path);
-    await expect(undoUpgrade(deps)).rejects.toThrow(/\/share\/node-1.*1 unfinished job.*stood in.*what it wrote\./);
+    await expect(undoUpgrade(deps)).rejects.toThrow(
+      /\/share\/node-1.*1 unfinished job.*temporary home.*cannot read those changes\./,
+    );
     await expect(undoUpgradeFromCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
     expect(readFormatVersions(deps.folder)).toEqual({ folder: 2, store: 2 });
     const [withBucket] = coordinatorMigrations({ 'repository.s3.endpoint': 'https://s3.example.net' });

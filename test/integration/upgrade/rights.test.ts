@@ -34,7 +34,7 @@ const UPPSALA = institutionLogId('Uppsala');
 const [ADA, BEN] = [hex(1), hex(2)];
 const trust = createSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
 
-/** Issued in 1970, so it expired long ago. */
+/** Returns a credential that was issued in 1970 and has therefore expired. */
 const credentialOf = (peerId: string, name: string, signer = coordinator) =>
   issueCredential(signer, { network: 'lab', peerId, name, nodeNumber: 1, location: null }, 0).token;
 const leaseOf = (node: NodeKey, credential?: string) =>
@@ -74,7 +74,7 @@ const joinUppsala = ({ store, key }: NodeCore) =>
     joinedAt: 0,
   });
 
-it("a segment counts after its writer's credential has expired", () => {
+it("a segment stays valid after its writer's credential has expired", () => {
   expect(check(leaseOf(member, credentialOf(member.peerId, 'Uppsala')))).toEqual({ node: member.peerId });
 });
 
@@ -89,10 +89,10 @@ it.each([
 });
 
 it.each(['standalone', 'just joined', 'member'])(
-  'a %s node keeps its rights over an undo and a second upgrade',
+  'a %s node keeps its roles and quotas across a rollback and a second upgrade',
   async (state) => {
     const node = await newNode(state);
-    // More members than fit one entry.
+    // Use more role members than fit in one log entry.
     const users = Array.from({ length: 5000 }, (_, index) => hex(5000 - index));
     const { kept, purged } = await node.run(async (core) => {
       const { roles, quotas } = core.accounts;
@@ -137,7 +137,7 @@ it("the upgrade deletes an outsider's segment that the older version had stored"
     const stored = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: '' });
     await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);
     await stored.stop?.();
-    // 0.2.0 marks what it has folded with this version of the reducers.
+    // Version 0.2.0 records reducer version 10 for accounts whose entries it has applied.
     const row = { ...readJson<object>(await store.get(LOG_NAMESPACE.account, UPPSALA)), reducer: 10 };
     await store.commit([{ ns: LOG_NAMESPACE.account, key: UPPSALA, value: JSON.stringify(row) }]);
   });
