@@ -22,8 +22,8 @@ const TEST_FAILED = /^ +× .*/gm;
 /** The test file and the first lines of the error, in vitest's report of a failed test. */
 const FAILURE_REPORT = /^ FAIL .*?(\S+\.test\.ts).*\n(?! FAIL )(?:.*\n){1,6}/gm;
 
-const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
-const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * patience * 60_000;
+const timeoutFactor = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
+const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * timeoutFactor * 60_000;
 const keptLogs = process.env.GALAXY_TEST_LOGS;
 const scratch = mkdtempSync(join(tmpdir(), 'galaxy-test-'));
 const logs = keptLogs ?? scratch;
@@ -31,8 +31,8 @@ const interrupt = new AbortController();
 const results = new Map<Stage, StageCount>();
 
 const print = (line: string) => process.stdout.write(`${CLEAR_LINE}${line}\n`);
-const logOf = ({ name }: Stage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
-const countText = ({ passed, failed, skipped }: StageCount) =>
+const getLogFile = ({ name }: Stage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
+const formatCount = ({ passed, failed, skipped }: StageCount) =>
   `${passed} passed, ${failed} failed, ${skipped.length} skipped`;
 
 async function main(): Promise<number> {
@@ -57,14 +57,14 @@ async function main(): Promise<number> {
   printOmitted(stages.filter((stage) => !results.has(stage)));
   printFirstErrors();
   const total = sumResults();
-  print(countText(total));
+  print(formatCount(total));
   return total.failed === 0 && total.passed > 0 && !interrupt.signal.aborted ? 0 : 1;
 }
 
 async function run(stage: Stage, isVerbose: boolean): Promise<void> {
   const startedAt = performance.now();
   const elapsed = () => `${Math.round((performance.now() - startedAt) / 1000)} s`;
-  const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * patience * 60_000, endsAt - startedAt));
+  const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * timeoutFactor * 60_000, endsAt - startedAt));
   const late = new AbortController();
   const deadline = setTimeout(() => late.abort(`not done after ${formatDuration(limitMs)}`), limitMs);
   let files = 0;
@@ -73,11 +73,11 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
     if (!isVerbose) process.stdout.write(CLEAR_LINE ? `${CLEAR_LINE}${line}` : `${line}\n`);
   }, PROGRESS_MS);
 
-  writeFileSync(logOf(stage), '');
+  writeFileSync(getLogFile(stage), '');
   const exitCode = await runStage(stage, AbortSignal.any([interrupt.signal, late.signal]), (output) => {
     const text = stripVTControlCharacters(output);
     files += text.match(FILE_DONE)?.length ?? 0;
-    appendFileSync(logOf(stage), text);
+    appendFileSync(getLogFile(stage), text);
     if (isVerbose) process.stdout.write(text);
     else for (const line of text.match(TEST_FAILED) ?? []) print(line);
   });
@@ -87,15 +87,18 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
   const count = stage.count?.(exitCode) ?? { passed: exitCode === 0 ? 1 : 0, failed: 0, skipped: [] };
   if (exitCode !== 0) count.failed ||= 1;
   results.set(stage, count);
-  print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${countText(count)}, ${elapsed()}`);
-  const lines = readFileSync(logOf(stage), 'utf8').trimEnd().split('\n');
+  print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${formatCount(count)}, ${elapsed()}`);
+  const lines = readFileSync(getLogFile(stage), 'utf8').trimEnd().split('\n');
   if (count.failed > 0) printFailure(stage, lines);
   else if (stage.inBackground || lines.at(-1)?.endsWith(LEFTOVERS)) print(`      ${lines.at(-1)}`);
 }
 
-/** Printed as soon as the stage ends, because a CI service may end the whole run before the summary. */
+/**
+ * Prints the end of a failed stage's log. Called as soon as the stage ends, because CI may kill the run before the
+ * summary.
+ */
 function printFailure(stage: Stage, lines: string[]): void {
-  print(`\nThe end of ${logOf(stage)}, without the tests that passed:`);
+  print(`\nThe end of ${getLogFile(stage)}, without the tests that passed:`);
   const relevant = lines.filter((line) => !/^\s*✓/.test(line));
   print(`${relevant.slice(-LAST_LINES).join('\n')}\n`);
 }
@@ -104,7 +107,7 @@ function printFailure(stage: Stage, lines: string[]): void {
 function printFirstErrors(): void {
   const printed = new Set<string | undefined>();
   for (const stage of results.keys()) {
-    for (const [report, file] of readFileSync(logOf(stage), 'utf8').matchAll(FAILURE_REPORT)) {
+    for (const [report, file] of readFileSync(getLogFile(stage), 'utf8').matchAll(FAILURE_REPORT)) {
       if (!printed.has(file)) print(report);
       printed.add(file);
     }
@@ -120,7 +123,10 @@ function printOmitted(omitted: Stage[]): void {
   print('');
 }
 
-/** Also names each skipped test. With CI=true, a test that lacks a program counts as failed. */
+/**
+ * Sums the counts of all stages and prints each skipped test. With CI=true, a test skipped for a missing program counts
+ * as failed.
+ */
 function sumResults(): StageCount {
   const total: StageCount = { passed: 0, failed: 0, skipped: [] };
   for (const { passed, failed, skipped } of results.values()) {

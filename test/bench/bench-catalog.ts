@@ -1,4 +1,4 @@
-/** The cost of advertising tools for a node and the coordinator. No two nodes have the same catalog. */
+/** Measures what tool advertising costs a node and the coordinator. No two nodes have the same catalog. */
 import { createRequirementGapCounter } from '../../coordinator/homes/fit.js';
 import { chooseBestNode, type RoutingNode } from '../../coordinator/members/routing.js';
 import { CapabilityCatalog, fingerprintRequirement } from '../../protocol/account/catalog.js';

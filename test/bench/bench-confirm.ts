@@ -21,20 +21,20 @@ const WAIT_SECONDS = 5;
 
 interface ConfirmOptions {
   runs: number;
-  /** The writes of each client in one measurement. */
+  /** Number of writes per client in one measurement. */
   writes: number;
   signal: AbortSignal;
 }
 
 export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-confirm-'));
-  const line = { port: await freePort(), roundTripMs: 0 };
-  const relay = createRelay(line);
+  const link = { port: await freePort(), roundTripMs: 0 };
+  const relay = createRelay(link);
   try {
     const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0 });
     const address = (option: string, port: number) => ['--set', `${option}=["/ip4/${HOST}/tcp/${port}"]`];
     await network.startCoordinator([
-      ...address('network.listen', line.port),
+      ...address('network.listen', link.port),
       ...address('network.announce', await listen(relay)),
     ]);
     const node = await network.startNode('home', DEMO_INSTITUTIONS.uppsala);
@@ -49,9 +49,9 @@ export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
       await write();
       return medianMs(write, clients, options);
     };
-    // The first requests of a process are slow.
+    // Warm up: the first requests to a process are slow.
     await measure(Math.max(...CLIENTS), WAIT_SECONDS);
-    return await compare(line, measure, options.runs);
+    return await compare(link, measure, options.runs);
   } finally {
     await killAllPrograms();
     relay.close();
@@ -60,13 +60,13 @@ export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
 }
 
 async function compare(
-  line: { roundTripMs: number },
+  link: { roundTripMs: number },
   measure: (clients: number, waitSeconds: number) => Promise<number>,
   runs: number,
 ): Promise<Row[]> {
   const figures = new Figures();
   for (const roundTripMs of ROUND_TRIPS_MS) {
-    line.roundTripMs = roundTripMs;
+    link.roundTripMs = roundTripMs;
     for (const clients of CLIENTS) {
       const name = `${roundTripMs} ms, ${clients} at once`;
       for (let run = 0; run < runs; run++) {
@@ -105,18 +105,21 @@ async function medianMs(
   return percentile(times, 0.5);
 }
 
-/** The delay may only grow while connections are open, or bytes would overtake each other. */
-function createRelay(line: { port: number; roundTripMs: number }): Server {
+/**
+ * Creates a TCP relay that adds latency. The delay must not decrease while connections are open, or data would be
+ * reordered.
+ */
+function createRelay(link: { port: number; roundTripMs: number }): Server {
   const forward = (from: Socket, to: Socket) => {
     from.setNoDelay();
     from.on('data', (bytes) => {
-      if (line.roundTripMs === 0) to.write(bytes);
-      else systemClock.after(line.roundTripMs / 2, () => to.write(bytes));
+      if (link.roundTripMs === 0) to.write(bytes);
+      else systemClock.after(link.roundTripMs / 2, () => to.write(bytes));
     });
     for (const event of ['error', 'close']) from.on(event, () => to.destroy());
   };
   return createServer((near) => {
-    const far = connect(line.port, HOST);
+    const far = connect(link.port, HOST);
     forward(near, far);
     forward(far, near);
   });

@@ -1,6 +1,6 @@
 /**
- * What one update of the operator's page takes in a large network: the coordinator's part, and from there until Chromium has
- * painted it. Every node changes its load in every update, which is the worst that a real network does.
+ * Measures one dashboard update in a large network: the time in the coordinator, then the time until Chromium has
+ * painted it. Every node's load changes in every update, which is the worst case.
  */
 import type { Page } from 'playwright-core';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
@@ -10,12 +10,18 @@ import { Figures, percentile, type Row } from './rows.js';
 
 const UPDATES = 20;
 const WARM_UP = 3;
-/** Real updates are a second apart. Without a pause one would be measured together with the rest of the one before. */
+/**
+ * Pause between updates, so that a measurement does not include leftover work from the previous one. Real updates are a
+ * second apart.
+ */
 const PAUSE_MS = 300;
-/** In each update this share of the nodes is lost, and those of the update before come back. */
+/** Fraction of nodes that fail in each update, by case. The nodes that failed in the previous update recover. */
 const CASES = { 'all loads change': 0, 'and a tenth fail': 0.1 };
 
-/** Sets `painted`. A message that is posted in an animation frame arrives when that frame has been painted. */
+/**
+ * Sets `window.painted` to a promise of the time at which the new job count is painted. A message posted in an
+ * animation frame arrives after that frame has been painted.
+ */
 function awaitPaint(page: Page, running: number): Promise<unknown> {
   return page.evaluate(`void (window.painted = new Promise((resolve) => {
     const figure = document.querySelector('[data-figure="Jobs running"] strong');
@@ -32,30 +38,30 @@ function awaitPaint(page: Page, running: number): Promise<unknown> {
   }))`);
 }
 
-export async function benchDashboard(given: { runs: number; nodes: number; signal: AbortSignal }): Promise<Row[]> {
+export async function benchDashboard(options: { runs: number; nodes: number; signal: AbortSignal }): Promise<Row[]> {
   const figures = new Figures();
   const network = await SimulatedNetwork.start();
   let browser: TestBrowser | undefined;
   try {
-    // They are spread evenly, so that few of them share a marker.
-    const placeOf = (index: number) => ({
+    // Spread the nodes evenly, so that few share a map marker.
+    const getLocation = (index: number) => ({
       lat: ((index * 61.8034) % 115) - 50,
-      lon: (index * 360) / given.nodes - 180,
+      lon: (index * 360) / options.nodes - 180,
     });
     const peers = await network.add(
-      Array.from({ length: given.nodes }, (_, index) => ({ name: `Node ${index}`, ...placeOf(index) })),
+      Array.from({ length: options.nodes }, (_, index) => ({ name: `Node ${index}`, ...getLocation(index) })),
     );
     for (const [index, peer] of peers.entries())
-      network.doors.page.ways.add('192.0.2.1', placeOf((index + 34) % given.nodes), peer);
+      network.doors.page.ways.add('192.0.2.1', getLocation((index + 34) % options.nodes), peer);
     browser = await TestBrowser.open('bench');
     await browser.page.goto(network.doors.page.link().url);
     await browser.page.locator('.nodes tbody tr').first().waitFor();
     let round = 0;
-    for (let run = 0; run < given.runs; run++) {
+    for (let run = 0; run < options.runs; run++) {
       for (const [name, share] of Object.entries(CASES)) {
         const times: { server: number; whole: number }[] = [];
         for (let update = 0; update < WARM_UP + UPDATES; update++) {
-          await sleep(systemClock, PAUSE_MS, given.signal);
+          await sleep(systemClock, PAUSE_MS, options.signal);
           const running = ++round;
           const isLost = (index: number) => share > 0 && index > 0 && (index + running) % (1 / share) === 0;
           await awaitPaint(browser.page, running * peers.filter((_, index) => !isLost(index)).length);
@@ -76,7 +82,7 @@ export async function benchDashboard(given: { runs: number; nodes: number; signa
           if (update >= WARM_UP) times.push({ server, whole });
         }
         const add = (metric: string, values: number[], at: number) =>
-          figures.add({ case: `${given.nodes} nodes, ${name}`, metric, value: percentile(values, at), unit: 'ms' });
+          figures.add({ case: `${options.nodes} nodes, ${name}`, metric, value: percentile(values, at), unit: 'ms' });
         add(
           'coordinator',
           times.map(({ server }) => server),

@@ -1,6 +1,7 @@
 /**
- * How soon twelve processes notice that one of them died, stopped, or is cut off, and whether they take anybody for dead who is
- * only slow. Ours with the coordinator and without, and Serf, which does the same and nothing else.
+ * Measures how fast twelve processes detect that one of them crashed, left or is partitioned, and whether slow members
+ * are falsely declared dead. Compares our nodes (with and without the coordinator) with Serf, a dedicated failure
+ * detector.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,19 +15,19 @@ import { Figures, type Row } from './rows.js';
 export const DETECT_CASES = ['ours-coordinator', 'ours', 'serf'];
 
 export interface DetectOptions {
-  /** Absent: all cases. */
+  /** Cases to run. Defaults to all. */
   only?: readonly string[] | undefined;
   runs: number;
   members: number;
-  /** How long it is watched whether somebody is taken for dead wrongly: once for each case, after its runs. 0: not at all. */
+  /** How long to watch for members falsely declared dead, once per case after its runs. 0 skips the check. */
   seconds: number;
   say: (line: string) => void;
   signal: AbortSignal;
 }
 
-const NOTICED_MS = 60_000;
-/** A member that has just started is busy with the handshakes of its connections. */
-const AT_REST_MS = 3000;
+const DETECTION_TIMEOUT_MS = 60_000;
+/** Time for a restarted member to finish its connection handshakes. */
+const SETTLE_MS = 3000;
 /** The starved process runs for 50 ms of each 500. */
 const [STARVED_RUNS_MS, STARVED_WAITS_MS] = [50, 450];
 const STOPPED_MS = 2000;
@@ -54,10 +55,10 @@ async function measureOurs(only: readonly string[], figures: Figures, options: D
   const { members, signal, say } = options;
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-detect-'));
   const ours = new Ours(folder, signal);
-  // Whoever waits for one of them goes on, and cleans up.
+  // Stopping the processes unblocks any code that waits for them, so that the cleanup runs.
   signal.addEventListener('abort', () => void ours.stop(), { once: true });
   try {
-    say(`${members} nodes start`);
+    say(`starting ${members} nodes`);
     await ours.start(members);
     if (only.includes('ours-coordinator')) await measure(ours, 'ours-coordinator', figures, options);
     if (!only.includes('ours')) return;
@@ -81,7 +82,7 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
     const since = systemClock.monotonic();
     await cluster.leave(victim);
     const ended = systemClock.monotonic() - since;
-    const { all } = await sightings.seenBy(others, victim, ['left', 'dead'], since, NOTICED_MS);
+    const { all } = await sightings.seenBy(others, victim, ['left', 'dead'], since, DETECTION_TIMEOUT_MS);
     await cluster.revive(victim);
     return { ended, all };
   };
@@ -89,24 +90,24 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
     signal.throwIfAborted();
     let since = systemClock.monotonic();
     await cluster.crash(victim);
-    const crash = await sightings.seenBy(others, victim, ['dead'], since, NOTICED_MS);
+    const crash = await sightings.seenBy(others, victim, ['dead'], since, DETECTION_TIMEOUT_MS);
     add('crash_first', crash.first);
     add('crash_all', crash.all);
     await cluster.revive(victim);
     if (run === 0) add('leave_starting', (await leave()).all);
 
-    await sleep(systemClock, AT_REST_MS, signal);
+    await sleep(systemClock, SETTLE_MS, signal);
     const left = await leave();
     add('leave_ended', left.ended);
     add('leave_all', left.all);
 
-    // Connections stay open, and nothing comes through them: as when a line is cut.
+    // SIGSTOP simulates a partition: connections stay open but carry no data.
     since = systemClock.monotonic();
     cluster.signal(victim, 'SIGSTOP');
-    const cut = await sightings.seenBy(others, victim, ['dead'], since, NOTICED_MS);
+    const cut = await sightings.seenBy(others, victim, ['dead'], since, DETECTION_TIMEOUT_MS);
     cluster.signal(victim, 'SIGCONT');
     add('cut_all', cut.all);
-    await sightings.seenBy(others, victim, ['alive'], since, NOTICED_MS);
+    await sightings.seenBy(others, victim, ['alive'], since, DETECTION_TIMEOUT_MS);
   }
   if (seconds === 0) return;
   say(`${name}: watching for false deaths`);
@@ -114,12 +115,12 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
   await disturb(cluster, seconds, signal);
   signal.throwIfAborted();
   const deaths = sightings.deaths.slice(before);
-  for (const { by, about } of deaths) say(`${name}: ${by} took ${about} for dead`);
+  for (const { by, about } of deaths) say(`${name}: ${by} declared ${about} dead`);
   figures.add({ case: name, metric: 'false_deaths', value: deaths.length, unit: '' });
   say(`${name}: ${deaths.length} false deaths in ${seconds} s`);
 }
 
-/** One gets a tenth of a processor, and of the others one after the other is stopped for two seconds. */
+/** Throttles one member to a tenth of a CPU, and suspends each of the others in turn for two seconds. */
 async function disturb(cluster: Cluster, seconds: number, signal: AbortSignal): Promise<void> {
   const [starved, ...others] = cluster.members as [string, ...string[]];
   const end = systemClock.monotonic() + seconds * 1000;

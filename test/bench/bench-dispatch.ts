@@ -1,10 +1,9 @@
 /**
- * How long from submitting a job until a handler has picked it up and until its script says its first word, what such a job
- * costs in CPU, and how many jobs a second are accepted (fsynced). The script writes its word to a named pipe that is read here.
- *
- * `local` is the product as it is: real store, log, queue and handler process. The polling cases are the same but for
- * one thing: the dispatcher learns of new jobs only when a timer of 0.5 or 1 s has read the queue in the store, as
- * Galaxy's handlers read their database. `floor` is the least that this machine needs for a job (floor.ts).
+ * Measures job dispatch: the time from submission to handler pickup and to the script's first output (read from a named
+ * pipe), the CPU cost per job, and the jobs accepted (fsynced) per second.
+ * `local` is the unmodified product: real store, log, queue and handler process. In the polling cases the dispatcher
+ * sees new jobs only when a timer of 0.5 or 1 s reads the stored queue, as Galaxy's handlers poll their database.
+ * `floor` is the lower bound for a job on the same machine (floor.ts).
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -37,13 +36,13 @@ import { machineMs, Receipts } from './receipts.js';
 import { Figures, percentile, type Row } from './rows.js';
 
 export interface DispatchOptions {
-  /** Each figure is the median of this many runs. */
+  /** Number of runs. Each result is their median. */
   runs?: number;
-  /** Jobs whose latency is measured per run: pushed, and polled (each of which takes up to a second). */
+  /** Number of latency samples per run. The polling cases, where a job takes up to a second, use `pollingSamples`. */
   samples?: number;
   pollingSamples?: number;
   acceptedJobs?: number;
-  /** The handlers' script; by default the built one. */
+  /** Entry script of the handler processes. Defaults to the built one. */
   handlerEntry?: string;
 }
 
@@ -51,7 +50,9 @@ interface Case {
   name: string;
   pollMs: number | undefined;
   samples: number;
-  /** Between two submissions; beside no multiple of the polling interval, so that every phase of it is met. */
+  /**
+   * Pause between submissions. Not aligned with the polling interval, so that every phase of the interval is sampled.
+   */
   gapMs: number;
 }
 
@@ -87,7 +88,7 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
   return figures.medians();
 }
 
-/** A few single jobs, each submitted to an idle node: by polling as Galaxy does, and by the product. */
+/** Times a few single jobs on an idle node, with Galaxy-style polling and with our event-driven dispatch. */
 export async function probeDispatch(options: DispatchOptions = {}): Promise<Probe[]> {
   const probes: Probe[] = [];
   for (const it of [
@@ -119,23 +120,24 @@ interface Bench {
   jobs: JobManager;
   store: Store;
   receipts: Receipts;
-  /** When the node hears that a handler has started each. */
+  /** Time at which the node learned that a handler had started each job. */
   started: Moments;
+  /** Time of each job's first output. */
   spoke: Moments;
   ended: Moments;
-  /** What this process, the handler and all its children have used so far. */
+  /** Returns the CPU time used so far by this process, the handler and its children. */
   cpuMs(): number | undefined;
 }
 
 interface Times {
   job: string;
-  /** In `machineMs`. */
+  /** Submission time, on the `machineMs` clock. */
   submittedAt: number;
   started: number;
   spoke: number;
 }
 
-/** Resolves when the job's outcome is stored and its files are gone. */
+/** Runs and times one job. Resolves when its outcome is stored and its files are removed. */
 async function runOne(bench: Bench): Promise<Times> {
   const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
   const [{ job = '' } = {}] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
@@ -144,7 +146,10 @@ async function runOne(bench: Bench): Promise<Times> {
   return { job, submittedAt, started: (await bench.started.of(job)) - from, spoke: (await bench.spoke.of(job)) - from };
 }
 
-/** Jobs and bare commits take turns on an idle node, each after the same pause: a disk that has rested answers later. */
+/**
+ * Measures event-driven dispatch. Jobs alternate with plain store commits, each after the same pause, because an idle
+ * disk responds more slowly.
+ */
 async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
   const times: (Times & { commit: number })[] = [];
   for (let count = -WARM_UP; count < samples; count++) {
@@ -188,7 +193,7 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
   return measured;
 }
 
-/** No job waits for the one before it, which would tie each to the same phase of the timer. */
+/** Measures polled dispatch. Jobs do not wait for each other, which would lock them all to one phase of the timer. */
 async function measurePolled(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
   const waiting: Promise<number>[] = [];
   for (let count = 0; count < samples + WARM_UP; count++) {
@@ -265,7 +270,7 @@ async function withJobs<T>(
       fetchBytesMax: 2 ** 30,
     },
   );
-  const [started, spoke, ended] = [new Moments('was started'), new Moments('spoke'), new Moments('ended')];
+  const [started, spoke, ended] = [new Moments('started'), new Moments('produced output'), new Moments('ended')];
   const stopListening = listenAt(pipe, (job) => spoke.note(job));
   jobs.onChange(({ job, state }) => {
     if (state === 'running') started.note(job);
@@ -289,7 +294,7 @@ async function withJobs<T>(
   }
 }
 
-/** Lets the dispatcher see free slots only in the moment after a timer has read the queue from the store. */
+/** Simulates polling: the dispatcher sees free slots only right after a timer has read the queue from the store. */
 class PollingExecutor implements JobExecutor {
   private readonly listeners = new Set<() => void>();
   private open = false;

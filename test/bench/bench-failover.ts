@@ -1,7 +1,7 @@
 /**
- * A user's home is killed: how long until the network's address gives her her history again, and how long until the
- * download of a large dataset begins at a new home that has no byte of it. Then the active coordinator is killed: how long
- * until its standby, elected through etcd, lets somebody sign up.
+ * Measures failover. After a user's home node is killed: the time until the network address serves the history again,
+ * and until a large download starts at a new home without a copy. After the active coordinator is killed: the time
+ * until the standby, elected through etcd, accepts a sign-up.
  */
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,9 +24,9 @@ export interface FailoverOptions {
   signal: AbortSignal;
 }
 
-/** The repository's copy is the only one, so whichever node takes over lacks the dataset. */
+/** Arguments that make the repository hold the only replica, so that the new home node lacks the dataset. */
 const ONE_COPY = ['--set', 'replication.copies=1'];
-/** A coordinator moves no home in its first 15 s (`liveness.startGraceMs`). */
+/** Period after its start in which the coordinator reassigns no home nodes (`liveness.startGraceMs`). */
 const START_GRACE_MS = 15_000;
 
 export async function benchFailover(options: FailoverOptions): Promise<Row[]> {
@@ -46,12 +46,12 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
   const now = systemClock.monotonic;
   const graceEnd = now() + START_GRACE_MS;
   const others = [await network.addNode('Second', ONE_COPY), await network.addNode('Third', ONE_COPY)];
-  say(`uploading ${largeMib} MiB, and waiting until they are safe`);
+  say(`uploading ${largeMib} MiB and waiting for replication`);
   const { id, sha256 } = await network.upload(largeMib);
   await network.untilSafe(home);
   await sleep(systemClock, Math.max(0, graceEnd - now()), signal);
 
-  say('the home is killed');
+  say('killing the home node');
   const killed = now();
   await home.program.killGroup();
   const isAnswered = async () => {
@@ -59,7 +59,7 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
     const items = await user.contents(history).catch(() => []);
     return items.some((item) => item.id === id && item.state === 'ok');
   };
-  await until('a good answer', isAnswered, STEP_MS);
+  await until('a successful response', isAnswered, STEP_MS);
   const answered = now();
   for (const node of others) await assertLacks(node, largeMib * MiB);
 
@@ -68,7 +68,7 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
   const got = await user.download(id, () => {
     firstByte = Math.min(firstByte, now());
   });
-  if (got.sha256 !== sha256) throw new Error('the download is not what was uploaded');
+  if (got.sha256 !== sha256) throw new Error('the download differs from the upload');
   return [
     { case: 'ours', metric: 'first_answer', value: (answered - killed) / 1000, unit: 's' },
     { case: 'ours', metric: 'first_byte', value: (firstByte - asked) / 1000, unit: 's' },
@@ -94,7 +94,7 @@ async function takeOverWithEtcd(options: FailoverOptions): Promise<Row> {
 async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }: FailoverOptions): Promise<Row> {
   for (const name of ['Second', 'Third']) await small.addNode(name);
   await startStandby(small.network);
-  say('the active coordinator is killed');
+  say('killing the active coordinator');
   const killed = systemClock.monotonic();
   await small.network.coordinator?.killGroup();
   let count = 0;
@@ -113,6 +113,6 @@ async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }:
 async function assertLacks(node: RunningNode, bytes: number): Promise<void> {
   for (const file of await listBlobFiles(node.folder, { unfinished: true })) {
     if ((await stat(file)).size === bytes)
-      throw new Error(`${node.place.name} had the dataset before it was asked for`);
+      throw new Error(`${node.place.name} had the dataset before it was requested`);
   }
 }

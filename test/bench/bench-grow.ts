@@ -1,6 +1,6 @@
 /**
- * Whether cost follows the work and not the pile: the same requests to a node with a small history and a large one, with
- * few accounts and many, with few open pages and many. The node is a process of its own, which is asked over HTTP.
+ * Measures whether request cost grows with the amount of stored data. Sends the same HTTP requests to a node process
+ * with small and large histories, few and many accounts, and few and many open pages.
  */
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ export const GROW_PARTS = ['history', 'accounts', 'pages'] as const;
 export interface GrowOptions {
   runs: number;
   only: readonly (typeof GROW_PARTS)[number][];
-  /** The sizes of the cases of each part. */
+  /** History sizes to measure. `accounts` and `pages` list the sizes for the other parts. */
   items: readonly number[];
   accounts: readonly number[];
   pages: readonly number[];
@@ -36,13 +36,13 @@ export const GROW_DEFAULTS = {
 };
 
 const CALLS = 100;
-/** In the history of each of many users. */
+/** Number of history items per user in the cases with many users. */
 const FEW_ITEMS = 2;
 
 export async function benchGrow(options: GrowOptions): Promise<{ rows: Row[]; notes: string[] }> {
   requireProc();
   const scratch = await mkdtemp(join(tmpdir(), 'galaxy-bench-grow-'));
-  const growth = new Growth(scratch, options);
+  const growth = new GrowBench(scratch, options);
   const sizes = (part: GrowOptions['only'][number], all: readonly number[]) =>
     options.only.includes(part) ? [...new Set(all)] : [];
   const histories = sizes('history', options.items);
@@ -59,14 +59,14 @@ export async function benchGrow(options: GrowOptions): Promise<{ rows: Row[]; no
   const rows = growth.figures.medians();
   const notes = missedAims(rows);
   if (options.only.includes('pages') && oneCore() === undefined) {
-    notes.push('The node of the open pages had all cores, because taskset is not installed.');
+    notes.push('The node in the open-pages cases used all cores, because taskset is not installed.');
   }
   return { rows, notes };
 }
 
-class Growth {
+class GrowBench {
   readonly figures = new Figures();
-  /** The users in each folder, by its name. */
+  /** The users in each data folder, by folder name. */
   private readonly users = new Map<string, Owner[]>();
 
   constructor(
@@ -74,23 +74,24 @@ class Growth {
     private readonly options: GrowOptions,
   ) {}
 
-  /** The largest come first, so that their nodes catch up while the others are being made. */
-  async makeFolders(histories: readonly number[], crowds: readonly number[]): Promise<void> {
+  /** Generates the data folders, largest first, so that their nodes catch up while the rest are generated. */
+  async makeFolders(histories: readonly number[], accountCounts: readonly number[]): Promise<void> {
     const { say, signal } = this.options;
     const firstStarts: Promise<PromiseSettledResult<void>[]>[] = [];
     const make = async (name: string, fill: (maker: Maker) => Promise<Owner[]>) => {
       const folder = join(this.scratch, name);
-      say(`${name}: making the folder`);
+      say(`${name}: generating the data folder`);
       this.users.set(name, await makeFolder(folder, fill, signal));
       // A node that had run all along would have its caches and usage tables up to date, so this start is not measured.
       firstStarts.push(Promise.allSettled([withNode({ folder, signal }, untilQuiet)]));
     };
-    const falling = (sizes: readonly number[]) => [...sizes].sort((a, b) => b - a);
+    const descending = (sizes: readonly number[]) => [...sizes].sort((a, b) => b - a);
     try {
-      for (const items of falling(histories)) {
+      for (const items of descending(histories)) {
         await make(`history-${items}`, async (maker) => [await maker.user(items), await maker.user(FEW_ITEMS)]);
       }
-      for (const count of falling(crowds)) await make(`accounts-${count}`, (maker) => maker.crowd(count, FEW_ITEMS));
+      for (const count of descending(accountCounts))
+        await make(`accounts-${count}`, (maker) => maker.crowd(count, FEW_ITEMS));
       say('waiting until a node has caught up with each folder');
     } finally {
       await Promise.all(firstStarts);
@@ -108,7 +109,7 @@ class Growth {
       say(`${name}: run ${run} of ${runs}`);
       await cp(join(this.scratch, name), folder, { recursive: true, preserveTimestamps: true });
       await withNode({ folder, signal }, (node) =>
-        measureHistory(node, { owner, other, calls: CALLS }, this.noteOf(name)),
+        measureHistory(node, { owner, other, calls: CALLS }, this.createRecorder(name)),
       );
       await rm(folder, { recursive: true });
     }
@@ -117,8 +118,8 @@ class Growth {
   async accounts(count: number): Promise<void> {
     const name = `accounts-${count}`;
     const { runs, say, signal } = this.options;
-    const { folder, owners } = this.crowd(count);
-    const note = this.noteOf(name);
+    const { folder, owners } = this.getAccountsFolder(count);
+    const note = this.createRecorder(name);
     for (let run = 1; run <= runs; run++) {
       say(`${name}: run ${run} of ${runs}`);
       await withNode({ folder, signal }, (node, startMs) => {
@@ -131,26 +132,26 @@ class Growth {
   async pages(count: number): Promise<void> {
     const name = `pages-${count}`;
     const { runs, seconds, say, signal } = this.options;
-    const { folder, owners } = this.crowd(count);
+    const { folder, owners } = this.getAccountsFolder(count);
     const schedule = { runs, rounds: Math.ceil((seconds * 1000) / POLL_MS), pollMs: POLL_MS };
     say(`${name}: ${runs} × ${(schedule.rounds * POLL_MS) / 1000} s of polling`);
     await withNode({ folder, signal, launcher: oneCore() }, async (node) => {
       await untilQuiet(node);
-      await measurePages(node, owners, schedule, this.noteOf(name));
+      await measurePages(node, owners, schedule, this.createRecorder(name));
     });
   }
 
-  private crowd(count: number): { folder: string; owners: Owner[] } {
+  private getAccountsFolder(count: number): { folder: string; owners: Owner[] } {
     const name = `accounts-${count}`;
     return { folder: join(this.scratch, name), owners: this.users.get(name) ?? [] };
   }
 
-  private noteOf(name: string): Note {
+  private createRecorder(name: string): Note {
     return (metric, unit, value) => this.figures.add({ case: name, metric, value, unit });
   }
 }
 
-/** One table for each part, with the sizes across. */
+/** Formats one table per benchmark part, with a column for each size. */
 export function growTables(all: readonly Row[]): string[] {
   const tables = GROW_PARTS.map((part) => all.filter((row) => partOf(row) === part))
     .filter((rows) => rows.length > 0)

@@ -1,6 +1,6 @@
 /**
- * What a user waits for the API, through the network's address, while her node copies a large dataset to the repository
- * and to another node as fast as its defaults allow; and how fast these copies go, with her requests and without.
+ * Measures API latency through the network address while the home node replicates a large dataset to the repository and
+ * another node with default settings. Also measures replication throughput with and without API requests.
  */
 import type { RunningNode } from '../../bin/demo/network.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
@@ -10,9 +10,9 @@ import { MiB, SmallNetwork } from './small-network.js';
 export interface InterfereOptions {
   runs: number;
   largeMib: number;
-  /** Requests a second. */
+  /** API requests per second. */
   requests: number;
-  /** How long the API is measured at rest: half before the copying, half after it. */
+  /** How long to measure the API on an idle node: half before replication, half after. */
   seconds: number;
   say: (line: string) => void;
   signal: AbortSignal;
@@ -20,9 +20,9 @@ export interface InterfereOptions {
 
 const COPIES = 2;
 const DATASETS = 20;
-/** Code that is not compiled yet would make the figure at rest look worse, and the ratio better. */
+/** Number of requests that warm up the JIT compiler. Cold code would inflate the idle latency and flatter the ratio. */
 const WARM_UP_REQUESTS = 1000;
-/** After so long a node has forgotten the last request. */
+/** Time after the last request until a node considers its API idle. */
 const QUIET_MS = 5000;
 
 export async function benchInterfere(options: InterfereOptions): Promise<Row[]> {
@@ -38,8 +38,8 @@ async function interfere(network: SmallNetwork, home: RunningNode, options: Inte
   const { largeMib, requests, seconds, say, signal } = options;
   const { user, history } = network;
   await network.addNode('Holder');
-  for (let made = 0; made < DATASETS; made++) await user.paste(history, `line ${made}\n`);
-  // As in a page that is used: mostly reads, and now and then a change, which is fsynced.
+  for (let count = 0; count < DATASETS; count++) await user.paste(history, `line ${count}\n`);
+  // Mimic an active page: mostly reads, with an occasional fsynced write.
   const request = (turn: number) =>
     turn % 10 === 0 ? user.rename(history, `name ${systemClock.now()}`) : user.contents(history);
   const pause = (isPaused: boolean) => home.command('config', 'set', 'replication.paused', String(isPaused));
@@ -53,25 +53,25 @@ async function interfere(network: SmallNetwork, home: RunningNode, options: Inte
     await network.untilSafe(home);
     return (COPIES * largeMib * MiB) / 1000 / (systemClock.monotonic() - begun);
   };
-  const atRest = () => waitsDuring(sleep(systemClock, seconds * 500, signal), requests, request);
+  const measureIdle = () => measureLatencies(sleep(systemClock, seconds * 500, signal), requests, request);
 
-  say(`copying ${largeMib} MiB while nobody asks`);
+  say(`replicating ${largeMib} MiB without API requests`);
   await prepare();
   await pause(false);
   const rateAlone = await copyRate();
 
-  say('requests at rest');
+  say('sending requests to the idle node');
   for (let turn = 0; turn < WARM_UP_REQUESTS; turn++) await request(turn);
-  const before = await atRest();
+  const before = await measureIdle();
 
-  say('requests while as much again is copied');
+  say('sending requests during replication');
   await prepare();
-  // She is at work when the copying begins. These waits do not count: the command that begins it is a process too.
-  await waitsDuring(pause(false), requests, request);
+  // The user is already active when replication resumes. Discard these latencies: the resume command itself uses CPU.
+  await measureLatencies(pause(false), requests, request);
   const rate = copyRate();
-  const replicating = await waitsDuring(rate, requests, request);
-  const rest = [...before, ...(await atRest())];
-  say(`${rest.length} requests at rest, ${replicating.length} while replicating`);
+  const replicating = await measureLatencies(rate, requests, request);
+  const rest = [...before, ...(await measureIdle())];
+  say(`${rest.length} requests while idle, ${replicating.length} while replicating`);
   const row = (metric: string, value: number, unit: string): Row => ({ case: 'ours', metric, value, unit });
   return [
     row('p99_rest', percentile(rest, 0.99), 'ms'),
@@ -83,8 +83,11 @@ async function interfere(network: SmallNetwork, home: RunningNode, options: Inte
   ];
 }
 
-/** Requests leave on schedule, whether earlier ones are answered or not: a stall counts for all that it holds up. */
-async function waitsDuring(
+/**
+ * Returns request latencies while `work` runs. Requests are sent at a fixed rate, so a stall counts for every request
+ * it delays.
+ */
+async function measureLatencies(
   work: Promise<unknown>,
   perSecond: number,
   request: (turn: number) => Promise<unknown>,
@@ -93,7 +96,7 @@ async function waitsDuring(
   const send = () => {
     const sent = systemClock.monotonic();
     const wait = request(waits.length).then(() => systemClock.monotonic() - sent);
-    wait.catch(() => {}); // thrown below
+    wait.catch(() => {}); // `Promise.all` below rethrows the error.
     waits.push(wait);
   };
   send();

@@ -1,6 +1,6 @@
 /**
- * What replication costs a node at rest that has many blobs, each with its two copies: a report of what is safe (one each
- * second), a peer that connects, and memory. In a process of its own for each number of blobs (`ledger-process.ts`).
+ * Measures the replication ledger of an idle node with many fully replicated blobs: the per-second durability report, a
+ * peer connection, and memory. Each blob count runs in its own process (`ledger-process.ts`).
  */
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -15,9 +15,9 @@ export async function benchLedger({ runs, blobs }: { runs: number; blobs: number
   for (const count of blobs) {
     const folder = scratchFolder('galaxy-bench-ledger-');
     try {
-      await inProcess('fill', folder.path, String(count));
+      await runLedgerProcess('fill', folder.path, String(count));
       for (let run = 0; run < runs; run++) {
-        const measured = JSON.parse(await inProcess('measure', folder.path, String(count))) as LedgerFigures;
+        const measured = JSON.parse(await runLedgerProcess('measure', folder.path, String(count))) as LedgerFigures;
         for (const [metric, unit] of Object.entries(UNITS)) {
           figures.add({ case: String(count), metric, value: measured[metric as keyof LedgerFigures], unit });
         }
@@ -29,7 +29,7 @@ export async function benchLedger({ runs, blobs }: { runs: number; blobs: number
   return figures.medians();
 }
 
-function inProcess(...args: string[]): Promise<string> {
+function runLedgerProcess(...args: string[]): Promise<string> {
   const program = fileURLToPath(new URL('./ledger-process.js', import.meta.url));
   const child = spawn(process.execPath, ['--expose-gc', program, ...args], { stdio: ['ignore', 'pipe', 'inherit'] });
   let out = '';
@@ -39,7 +39,7 @@ function inProcess(...args: string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     child.on('error', reject);
     child.on('exit', (code) =>
-      code === 0 ? resolve(out) : reject(new Error(`the measuring process ended with ${code}`)),
+      code === 0 ? resolve(out) : reject(new Error(`the measuring process exited with code ${code}`)),
     );
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Networks too large for one machine, simulated: how soon all members know of a change, and what it costs each of them.
- * Times and messages come from a network of detectors in virtual time, processor time from one node's real bookkeeping.
+ * Simulates networks too large for one machine, to measure how fast a membership change spreads and what it costs each
+ * member. Times and message counts come from failure detectors in virtual time, CPU time from one real node.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,9 +11,9 @@ import { NetworkSim, peerName } from '../support/network-sim.js';
 import { OneNode } from './members/one-node.js';
 import { Figures, type Row } from './rows.js';
 
-type Add = (metric: string, value: number, unit: string) => void;
+type RecordMetric = (metric: string, value: number, unit: string) => void;
 
-const NOTICED_MS = 20_000;
+const DETECTION_TIMEOUT_MS = 20_000;
 const REST_SECONDS = 600;
 const BUSY_SECONDS = 30;
 const CHANGES_A_SECOND = 10;
@@ -29,9 +29,9 @@ export async function benchMembers(options: {
     for (let seed = 1; seed <= options.runs; seed++) {
       for (const members of options.members) {
         options.signal.throwIfAborted();
-        const add: Add = (metric, value, unit) => figures.add({ case: String(members), metric, value, unit });
-        spread(members, seed, add);
-        await cost(members, join(folder, 'peers.json'), add);
+        const add: RecordMetric = (metric, value, unit) => figures.add({ case: String(members), metric, value, unit });
+        measurePropagation(members, seed, add);
+        await measureCpuCost(members, join(folder, 'peers.json'), add);
       }
     }
   } finally {
@@ -40,14 +40,14 @@ export async function benchMembers(options: {
   return figures.medians();
 }
 
-function spread(members: number, seed: number, add: Add): void {
+function measurePropagation(members: number, seed: number, add: RecordMetric): void {
   const sim = new NetworkSim({ members, seed, loss: 0.01, missed: 0.01, redialMs: REDIAL_MS });
-  const seen = (happens: 'start' | 'leave' | 'crash' | 'cut', index: number, to: Liveness) => {
+  const seen = (event: 'start' | 'leave' | 'crash' | 'cut', index: number, to: Liveness) => {
     const since = sim.now;
-    sim[happens](peerName(index));
-    sim.run(NOTICED_MS);
+    sim[event](peerName(index));
+    sim.run(DETECTION_TIMEOUT_MS);
     const at = sim.allSaw(peerName(index), to);
-    if (at === undefined) throw new Error(`not all of ${members} members saw a ${happens} (seed ${seed})`);
+    if (at === undefined) throw new Error(`not all of ${members} members saw a ${event} (seed ${seed})`);
     return (at - since) / 1000;
   };
   sim.run(3000);
@@ -60,7 +60,7 @@ function spread(members: number, seed: number, add: Add): void {
   add('messages', Math.max(...nodes.map(({ load }) => load)) / (sim.now / 1000), '1/s');
 }
 
-async function cost(members: number, file: string, add: Add): Promise<void> {
+async function measureCpuCost(members: number, file: string, add: RecordMetric): Promise<void> {
   const node = await OneNode.start(members, file);
   const cpuMs = async (work: () => Promise<void>) => {
     const before = process.cpuUsage();
@@ -71,15 +71,15 @@ async function cost(members: number, file: string, add: Add): Promise<void> {
   const first = node.announcements(members - 1);
   const changes = node.announcements(BUSY_SECONDS * CHANGES_A_SECOND);
   const start = async () => {
-    for (const said of first) node.hear(said);
+    for (const announcement of first) node.hear(announcement);
     for (let second = 0; second < 5; second++) await node.pass(1000);
   };
   const rest = async () => {
     for (let second = 0; second < REST_SECONDS; second++) await node.pass(1000);
   };
   const busy = async () => {
-    for (const said of changes) {
-      node.hear(said);
+    for (const announcement of changes) {
+      node.hear(announcement);
       await node.pass(1000 / CHANGES_A_SECOND);
     }
   };

@@ -1,7 +1,7 @@
 /**
- * A new home of an account that was used for years: from the coordinator's word until its histories, and the datasets of the
- * newest, can be read there. Stores, logs and libp2p hosts are real; the former home is gone. `log partner` followed the account's
- * log before, as two nodes of the network do; `stranger` has nothing of it and reads it from that one.
+ * Measures how long a new home node takes to open a large account: from the coordinator's assignment until the
+ * histories and the newest datasets are readable. Stores, logs and libp2p hosts are real; the former home is down. In
+ * the case `log partner` the new home already has the log; in `stranger` it must fetch the log from that partner.
  */
 import type { DraftEntry } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
@@ -13,34 +13,34 @@ export interface OpenOptions {
   entries: number;
   seed: number;
   runs: number;
-  /** Also a new home that has nothing of the account. */
+  /** Whether to also measure a new home node that has no copy of the account log. */
   stranger?: boolean;
   say: (line: string) => void;
   signal: AbortSignal;
 }
 
 const ENTRIES_PER_APPEND = 1000;
-const ENTRIES_PER_WORD = 50_000;
+const ENTRIES_PER_PROGRESS_LINE = 50_000;
 const RUN_BYTES = 2 ** 20;
 
 export async function benchOpen({ entries, seed, runs, stranger, say, signal }: OpenOptions): Promise<Row[]> {
   const figures = new Figures();
   const world = await World.create();
   try {
-    say(`writing ${entries} entries, and giving them to a log partner`);
+    say(`writing ${entries} entries and replicating them to a log partner`);
     const partner = await world.node('partner');
     await fill(world, partner, { entries, seed, say, signal });
     let epoch = 2;
     for (let run = 0; run < runs; run++) {
       await partner.restart();
       await world.meet();
-      figures.add(seconds('log partner', await firstAnswer(world, partner, epoch++)));
+      figures.add(seconds('log partner', await timeFirstResponse(world, partner, epoch++)));
     }
     if (stranger) {
-      say('the same at a node that has nothing of it');
+      say('repeating at a node without a copy of the log');
       const node = await world.node('stranger');
       await world.meet();
-      figures.add(seconds('stranger', await firstAnswer(world, node, epoch)));
+      figures.add(seconds('stranger', await timeFirstResponse(world, node, epoch)));
     }
   } finally {
     await world.end();
@@ -48,7 +48,7 @@ export async function benchOpen({ entries, seed, runs, stranger, say, signal }: 
   return figures.medians();
 }
 
-/** As the home's pushes would have brought them. */
+/** Writes the account's entries at a home node and passes them to the log partner, as replication would. */
 async function fill(
   world: World,
   partner: TestNode,
@@ -59,39 +59,40 @@ async function fill(
   await home.leases.grant(ACCOUNT, epoch, token);
   const key = { account: ACCOUNT, epoch, writer: home.log.writer };
   let drafts: DraftEntry[] = [];
-  let given = 0;
-  const give = async () => {
+  let replicated = 0;
+  const flush = async () => {
     signal.throwIfAborted();
-    const some = drafts;
+    const batch = drafts;
     drafts = [];
-    await home.log.append(ACCOUNT, () => some);
+    await home.log.append(ACCOUNT, () => batch);
     for (;;) {
-      const run = await home.log.read(key, given + 1, RUN_BYTES);
+      const run = await home.log.read(key, replicated + 1, RUN_BYTES);
       if (run === undefined || run.entries.length === 0) return;
-      given = (await partner.log.receive(run)).seq;
+      replicated = (await partner.log.receive(run)).seq;
     }
   };
   for (const draft of longUsedAccount(ACCOUNT, { seed, entries })) {
     drafts.push(draft);
     if (drafts.length < ENTRIES_PER_APPEND) continue;
-    await give();
-    if (given % ENTRIES_PER_WORD === 0) say(`${given} entries written`);
+    await flush();
+    if (replicated % ENTRIES_PER_PROGRESS_LINE === 0) say(`${replicated} entries written`);
   }
-  if (drafts.length > 0) await give();
+  if (drafts.length > 0) await flush();
   await home.stop();
 }
 
-async function firstAnswer(world: World, node: TestNode, epoch: number): Promise<number> {
-  // A real repository has the log already. This one would be sent all of it, and fold it in the process that is measured.
+async function timeFirstResponse(world: World, node: TestNode, epoch: number): Promise<number> {
+  // A real repository already has the log. The test repository would receive and apply all of it inside the measured
+  // process.
   node.logReplicator.setPaused(true);
   const from = systemClock.monotonic();
-  // A first try that fails is followed by others.
+  // The node retries by itself if the first attempt fails.
   await node.homes.adopt(ACCOUNT, undefined, world.lease(ACCOUNT, epoch, node)).catch(() => {});
   while (node.homes.status(ACCOUNT).at !== 'here') await sleep(systemClock, 10);
   const view = await node.log.view(ACCOUNT);
   const newest = [...view.list('history')].at(-1);
   const { datasets } = view.items(newest?.id ?? '');
-  if (datasets.length === 0) throw new Error('the account came without its datasets');
+  if (datasets.length === 0) throw new Error('the adopted account has no datasets');
   return systemClock.monotonic() - from;
 }
 

@@ -1,9 +1,8 @@
 /**
- * A thousand users submit ten jobs each at the same moment, through the network's address to three nodes. Everything
- * is judged by what the API tells those users, while it goes on and after all nodes were killed and started again.
- *
- * Users take turns to look, so that watching costs the same however many they are. Rejected: the administrator's list
- * of all jobs, which sorts ten thousand at each look and does not move the homes of a dead node's users.
+ * Load test: a thousand users submit ten jobs each at the same moment, through the network address to three nodes.
+ * Results are based on the API responses to those users, during the run and after all nodes are killed and restarted.
+ * Users poll in turn, so the polling load is independent of their number. The administrator's job list is not used: it
+ * sorts ten thousand jobs per request and does not trigger failover for a dead node's users.
  */
 import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
@@ -26,30 +25,30 @@ export interface ThousandOptions {
   signal: AbortSignal;
 }
 
-interface Measured {
+interface LoadTestResult {
   rows: Row[];
-  /** What was promised and did not hold. */
+  /** Descriptions of violated guarantees. */
   faults: string[];
   notes: string[];
 }
 
-/** All users together list their jobs this often, so that watching leaves the cores to the nodes. */
-const LOOKS_PER_SECOND = 25;
+/** Total rate at which users poll their job lists. Kept low to leave the CPU to the nodes. */
+const POLLS_PER_SECOND = 25;
 const CHECK_MS = 500;
 const PROGRESS_MS = 5000;
-/** When no job has ended for so long, the rest is not waited for. A dead node's runs start again well before. */
+/** Time without a finished job after which the benchmark stops waiting. A dead node's jobs restart much sooner. */
 const STALL_MS = 300_000;
 const SETTLE_MS = 120_000;
-/** Requests at a time, before and after what is measured. */
-const CHORES_MAX = 12;
-const JAIN_AIM = 0.95;
+/** Maximum number of concurrent requests during setup and final verification. */
+const SETUP_REQUESTS_MAX = 12;
+const JAIN_TARGET = 0.95;
 const EXAMPLES_MAX = 3;
-const LOSES_HANDLER: NodeName = 'First';
-const DIES: NodeName = 'Third';
+const KILLED_HANDLER_NODE: NodeName = 'First';
+const KILLED_NODE: NodeName = 'Third';
 
 const now = () => systemClock.monotonic();
 
-export async function benchThousand(options: ThousandOptions): Promise<Measured> {
+export async function benchThousand(options: ThousandOptions): Promise<LoadTestResult> {
   const figures = new Figures();
   const faults: string[] = [];
   const notes: string[] = [];
@@ -57,9 +56,11 @@ export async function benchThousand(options: ThousandOptions): Promise<Measured>
     for (const name of THOUSAND_CASES.filter((one) => options.only?.includes(one) ?? true)) {
       const say = (line: string) => options.say(`${name}: ${line}`);
       say('starting a coordinator and three nodes');
-      const one = await Cluster.run(options.signal, (cluster) => new Rush(cluster, name, { ...options, say }).run());
+      const one = await Cluster.run(options.signal, (cluster) =>
+        new LoadTest(cluster, name, { ...options, say }).run(),
+      );
       for (const row of one.rows) figures.add(row);
-      // A median would hide the one run that lost a job.
+      // Report the faults of every run: a median would hide a single run that lost a job.
       faults.push(...one.faults.map((line) => `${name}, run ${run + 1}: ${line}`));
       notes.push(...one.notes.map((line) => `${name}, run ${run + 1}: ${line}`));
     }
@@ -67,9 +68,9 @@ export async function benchThousand(options: ThousandOptions): Promise<Measured>
   return { rows: figures.medians(), faults, notes };
 }
 
-class Rush {
-  /** Ends all that is under way: at an interruption, at the first failure, and at the end. */
-  private readonly over = new AbortController();
+class LoadTest {
+  /** Cancels all work in progress on an interrupt, on the first failure, and when the case finishes. */
+  private readonly cancellation = new AbortController();
   private readonly users: User[] = [];
   private readonly notes: string[] = [];
   private accepted = 0;
@@ -82,49 +83,49 @@ class Rush {
     private readonly name: Case,
     private readonly options: ThousandOptions,
   ) {
-    setMaxListeners(0, this.over.signal);
+    setMaxListeners(0, this.cancellation.signal);
   }
 
-  async run(): Promise<Measured> {
+  async run(): Promise<LoadTestResult> {
     const { signal, say } = this.options;
     signal.throwIfAborted();
-    const interrupt = () => this.over.abort(signal.reason);
+    const interrupt = () => this.cancellation.abort(signal.reason);
     signal.addEventListener('abort', interrupt);
     try {
-      await this.makeUsers();
-      await this.rush();
-      await this.settle('after the last end');
+      await this.createUsers();
+      await this.submitAndWait();
+      await this.settle('after the last job finished');
       say('killing all nodes, starting them again, and reading every job');
       await Promise.all(NODES.map((name) => this.cluster.kill(name)));
       await Promise.all(NODES.map((name) => this.cluster.start(name)));
       await this.settle('after the restart');
-      const limit = new Semaphore(CHORES_MAX);
+      const limit = new Semaphore(SETUP_REQUESTS_MAX);
       await Promise.all(this.users.map((user) => limit.run(() => user.readAll())));
-      return this.measured();
+      return this.buildResult();
     } finally {
       signal.removeEventListener('abort', interrupt);
-      this.over.abort(new Error('the case is over'));
+      this.cancellation.abort(new Error('the case is over'));
       for (const user of this.users) user.leave();
     }
   }
 
-  private async makeUsers(): Promise<void> {
+  private async createUsers(): Promise<void> {
     const { cluster, options } = this;
-    const { signal } = this.over;
-    options.say(`making ${options.users} users`);
+    const { signal } = this.cancellation;
+    options.say(`creating ${options.users} users`);
     const admins = NODES.map((name) => new Client({ signal }, { url: cluster.urlOf(name), key: cluster.masterKey }));
-    const limit = new Semaphore(CHORES_MAX);
+    const limit = new Semaphore(SETUP_REQUESTS_MAX);
     const make = async (number: number) => {
       const admin = admins[number % admins.length] as Client;
       const count = this.users.push(await User.create({ admin, signal }, number, cluster.url));
-      if (count % 200 === 0) options.say(`${count} users are made`);
+      if (count % 200 === 0) options.say(`${count} users created`);
     };
     try {
       await Promise.all(Array.from({ length: options.users }, (_, number) => limit.run(() => make(number))));
     } finally {
       for (const admin of admins) admin.close();
     }
-    await this.settle('after the users were made');
+    await this.settle('after the users were created');
     if (this.name === 'killed') await cluster.untilHomesMayMove();
   }
 
@@ -133,10 +134,10 @@ class Rush {
     this.notes.push(`${SETTLE_MS / 1000} s ${when}, a node was not registered or had changes at risk.`);
   }
 
-  /** From the first submission to the last end. */
-  private async rush(): Promise<void> {
+  /** Submits all jobs and waits until the last one finishes. */
+  private async submitAndWait(): Promise<void> {
     const { users, jobs, say } = this.options;
-    const fail = (error: unknown) => this.over.abort(error);
+    const fail = (error: unknown) => this.cancellation.abort(error);
     const from = now();
     let killing: Promise<void> | undefined;
     const onAccepted = () => {
@@ -146,7 +147,7 @@ class Rush {
     };
     say(`${users} users submit ${jobs} jobs each`);
     const endProgress = systemClock.every(PROGRESS_MS, () =>
-      say(`${Math.round((now() - from) / 1000)} s: ${this.accepted} accepted, ${this.ends()} seen ended`),
+      say(`${Math.round((now() - from) / 1000)} s: ${this.accepted} accepted, ${this.countFinished()} finished`),
     );
     try {
       const submitting = this.users.map((user) => user.submit(jobs, onAccepted));
@@ -158,9 +159,9 @@ class Rush {
       if (killing !== undefined) {
         await this.untilAll(({ book }) => book.open.length === 0);
         this.stranded = sum(this.users.map(({ book }) => book.missing.length));
-        say(`starting ${DIES} again; ${this.stranded} accepted jobs are missing without it`);
-        await this.cluster.start(DIES);
-        await this.settle(`after ${DIES} came back`);
+        say(`starting ${KILLED_NODE} again; ${this.stranded} accepted jobs are missing without it`);
+        await this.cluster.start(KILLED_NODE);
+        await this.settle(`after ${KILLED_NODE} came back`);
       }
       await this.untilAll(({ book }) => book.open.length + book.missing.length === 0);
       this.isWatching = false;
@@ -171,52 +172,54 @@ class Rush {
   }
 
   private async kill(): Promise<void> {
-    this.options.say(`half is accepted: killing the handler of ${LOSES_HANDLER}, and the node ${DIES}`);
-    this.cluster.killHandler(LOSES_HANDLER);
-    await this.cluster.kill(DIES);
+    this.options.say(
+      `half of the jobs accepted: killing the handler of ${KILLED_HANDLER_NODE} and the node ${KILLED_NODE}`,
+    );
+    this.cluster.killHandler(KILLED_HANDLER_NODE);
+    await this.cluster.kill(KILLED_NODE);
   }
 
-  /** She goes on looking when her own jobs have ended: an end may still change. */
+  /** Polls a user's job list, even after those jobs have finished, to detect a final state that changes. */
   private async watch(user: User, number: number, from: number): Promise<void> {
-    const roundMs = Math.max(1, this.users.length / LOOKS_PER_SECOND) * 1000;
+    const roundMs = Math.max(1, this.users.length / POLLS_PER_SECOND) * 1000;
     let turn = from + (roundMs * number) / this.users.length;
     while (this.isWatching) {
       while (turn <= now()) turn += roundMs;
-      await sleep(systemClock, turn - now(), this.over.signal);
+      await sleep(systemClock, turn - now(), this.cancellation.signal);
       if (this.isWatching) await user.look();
     }
   }
 
-  /** Until it holds of every user by a list that she asked for from this moment on, or nothing ends any more. */
+  /** Waits until a fresh job list satisfies the predicate for every user, or until jobs stop finishing. */
   private async untilAll(holds: (user: User) => boolean): Promise<void> {
     const from = now();
-    let last = { ends: this.ends(), at: from };
+    let last = { ends: this.countFinished(), at: from };
     while (!this.users.every((user) => user.lookedAt >= from && holds(user))) {
-      await sleep(systemClock, CHECK_MS, this.over.signal);
-      const ends = this.ends();
+      await sleep(systemClock, CHECK_MS, this.cancellation.signal);
+      const ends = this.countFinished();
       if (ends > last.ends) last = { ends, at: now() };
       if (now() - last.at < STALL_MS) continue;
-      this.notes.push(`No job ended for ${STALL_MS / 1000} s, and the rest was not waited for.`);
+      this.notes.push(`No job finished for ${STALL_MS / 1000} s; stopped waiting for the rest.`);
       return;
     }
   }
 
-  private ends(): number {
+  private countFinished(): number {
     return sum(this.users.map(({ book }) => book.ends));
   }
 
-  private measured(): Measured {
+  private buildResult(): LoadTestResult {
     const { users, notes } = this;
     const all = tally(users.map(({ book }) => book));
     const row = (metric: string, value: number, unit = 'jobs'): Row => ({ case: this.name, metric, value, unit });
-    // Rounded down, so that a miss never prints as the aim.
+    // Round down, so that a value just below the target never prints as the target.
     const jain = Math.floor(all.jain * 100) / 100;
-    if (jain < JAIN_AIM) notes.push(`The Jain index is ${jain}; the aim is ${JAIN_AIM}.`);
+    if (jain < JAIN_TARGET) notes.push(`The Jain index is ${jain}; the target is ${JAIN_TARGET}.`);
     const faults = Object.entries({
       'not accepted': users.flatMap(({ givenUp }) => givenUp),
       lost: all.lost,
       failed: all.failed,
-      'with an end that changed': all.doubleEnds,
+      'with a changed final state': all.doubleEnds,
     })
       .filter(([, lines]) => lines.length > 0)
       .map(([what, lines]) => `${lines.length} ${what}, such as: ${lines.slice(0, EXAMPLES_MAX).join('; ')}`);
@@ -235,9 +238,10 @@ class Rush {
       sum(users.map(({ setbacks }) => setbacks[kind])),
     );
     notes.push(
-      `Submissions sent again: ${refused} after a refusal, ${unanswered} without an answer. Surplus jobs: ${all.surplus}.`,
+      `Submissions retried: ${refused} after a rejection, ${unanswered} without a response. Surplus jobs: ${all.surplus}.`,
     );
-    if (this.name === 'killed') notes.push(`Accepted jobs that were missing while ${DIES} was dead: ${this.stranded}.`);
+    if (this.name === 'killed')
+      notes.push(`Accepted jobs that were missing while ${KILLED_NODE} was dead: ${this.stranded}.`);
     return { rows, faults, notes };
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Tool wrappers: how fast thousands are loaded, how long a node with them takes to start, and how many templates are
- * rendered a second, beside Cheetah itself. The wrappers are made by a seeded generator that follows what was counted in
- * real ones (tools/counts.ts). Each loading and each start is a process of its own, as in life.
+ * Measures tool wrappers: loading thousands of them, node startup with them, and template rendering compared with
+ * Python's Cheetah. A seeded generator creates the wrappers from statistics of real ones (tools/counts.ts). Each load
+ * and each start runs in a fresh process.
  */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,16 +24,16 @@ import { type Mix, type MixedJob, renderMix } from './tools/render-mix.js';
 
 export interface ToolsOptions {
   runs: number;
-  /** Wrappers that are loaded. */
+  /** Number of wrappers to generate and load. */
   wrappers: number;
   seed: number;
   say: (line: string) => void;
   signal: AbortSignal;
 }
 
-/** So many of them are rendered, beside the bundled ones: no more than the toolbox keeps ready at a time. */
+/** Maximum number of generated wrappers to render, in addition to the bundled ones. Fits in the toolbox's cache. */
 const RENDERED_MAX = 150;
-/** Each measurement of rendering goes on for at least this long. */
+/** Minimum duration of each rendering measurement. */
 const RENDER_MS = 2000;
 const CHEETAH_PASSES = 2;
 const BUNDLED = join(packageRoot(), 'node', 'toolbox', 'tools');
@@ -59,8 +59,8 @@ export async function benchTools(options: ToolsOptions): Promise<{ rows: Row[]; 
       notes.push(...rendering.notes);
       for (let run = 1; run <= runs; run++) {
         const rows = [
-          ...(await loads(folder, join(scratch, `cache-${run}`), wrappers, signal)),
-          ...(await starts(folder, scratch, run, signal)),
+          ...(await measureLoads(folder, join(scratch, `cache-${run}`), wrappers, signal)),
+          ...(await measureStarts(folder, scratch, run, signal)),
           ...(await rendering.measure(signal)),
         ];
         for (const row of rows) figures.add(row);
@@ -79,16 +79,16 @@ export async function benchTools(options: ToolsOptions): Promise<{ rows: Row[]; 
 
 const loadedSchema = z.object({ seconds: z.number(), tools: z.number(), problems: z.number(), rssBytes: z.number() });
 
-/** Without a cache that knows them, then with the one that this made. */
-async function loads(folder: string, cache: string, wrappers: number, signal: AbortSignal): Promise<Row[]> {
+/** Measures wrapper loading with a cold cache, then with a warm one. */
+async function measureLoads(folder: string, cache: string, wrappers: number, signal: AbortSignal): Promise<Row[]> {
   const load = async () => {
     const { line, program } = await firstLine(compiled('test', 'bench', 'tools', 'load.js'), [folder, cache], signal);
     await program.done();
-    const said = loadedSchema.parse(JSON.parse(line));
-    if (said.problems > 0 || said.tools !== wrappers) {
-      throw new Error(`of ${wrappers} wrappers ${said.tools} were loaded, with ${said.problems} problems`);
+    const report = loadedSchema.parse(JSON.parse(line));
+    if (report.problems > 0 || report.tools !== wrappers) {
+      throw new Error(`loaded ${report.tools} of ${wrappers} wrappers, with ${report.problems} problems`);
     }
-    return said;
+    return report;
   };
   const cold = await load();
   const warm = await load();
@@ -102,13 +102,13 @@ async function loads(folder: string, cache: string, wrappers: number, signal: Ab
   ];
 }
 
-/** A whole node, from the command to its ready line: with the wrappers and a warm cache, and without them. */
-async function starts(folder: string, scratch: string, run: number, signal: AbortSignal): Promise<Row[]> {
+/** Measures node startup until the ready line: with the wrappers and a warm cache, and without the wrappers. */
+async function measureStarts(folder: string, scratch: string, run: number, signal: AbortSignal): Promise<Row[]> {
   const rows: Row[] = [];
   for (const name of ['start-warm', 'start-without']) {
     const data = join(scratch, name);
     const folders = name === 'start-warm' ? [folder] : [];
-    // The first start makes key, store and cache, and is not measured.
+    // The first start creates the key, store and cache, and is not measured.
     if (run === 1) await start(data, folders, signal);
     const { seconds, rssBytes } = await start(data, folders, signal);
     rows.push({ case: name, metric: 'time', value: seconds, unit: 's' });
@@ -137,7 +137,7 @@ async function start(data: string, folders: readonly string[], signal: AbortSign
   }
 }
 
-/** Now, not at its largest. Where there is no /proc: 0. */
+/** Returns the current (not peak) resident memory of a process, or 0 without /proc. */
 async function residentBytes(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1024;
@@ -149,7 +149,7 @@ interface Case {
   template: Template;
 }
 
-/** The command templates of generated and bundled wrappers, with what they see when their form is filled. */
+/** Benchmarks the command templates of generated and bundled wrappers, with the variables of a filled-in tool form. */
 class Rendering {
   private constructor(
     private readonly cases: readonly Case[],
@@ -166,17 +166,19 @@ class Rendering {
       .filter(({ id, file, action }) => action === 'command' && (chosen.has(id) || file.startsWith(BUNDLED)));
     const { jobs, failed } = renderMix(toolbox, tools);
     const cases = await Promise.all(
-      jobs.map((job) => caseOf(job, job.tool.file.startsWith(BUNDLED) ? BUNDLED : folder)),
+      jobs.map((job) => createCase(job, job.tool.file.startsWith(BUNDLED) ? BUNDLED : folder)),
     );
-    const notes = [`render: ${cases.length} commands, of which ${cases.length - ids.length} bundled${leftOut(failed)}`];
+    const notes = [
+      `render: ${cases.length} commands, of which ${cases.length - ids.length} bundled${formatSkipped(failed)}`,
+    ];
     if (!cheetahIsInstalled())
       return new Rendering(cases, undefined, [], [...notes, 'cheetah: not measured, python3-cheetah is not installed']);
     const cheetah = new Cheetah();
-    const all = cases.map(({ source, job: { names } }) => ({ source, names: shared(names, wordsIn(source)) }));
+    const all = cases.map(({ source, job: { names } }) => ({ source, names: shared(names, findQuotedWords(source)) }));
     const { outputs } = await cheetah.render(all, 0, false);
     const same = cases.map(({ template, job: { names } }, index) => template.render(names) === outputs[index]);
     const equal = same.filter(Boolean).length;
-    notes.push(`cheetah: ${equal} of ${cases.length} commands come out the same and are compared`);
+    notes.push(`cheetah: ${equal} of ${cases.length} commands render identically and are compared`);
     return new Rendering(
       cases.filter((_, index) => same[index]),
       cheetah,
@@ -192,17 +194,17 @@ class Rendering {
       row(
         'render',
         'compiled',
-        rate(cases, ({ source, job }) => void compileTemplate(source, PLACE).render(job.names)),
+        measureRate(cases, ({ source, job }) => void compileTemplate(source, SOURCE_LOCATION).render(job.names)),
       ),
       row(
         'render',
         'again',
-        rate(cases, ({ template, job }) => void template.render(job.names)),
+        measureRate(cases, ({ template, job }) => void template.render(job.names)),
       ),
       row(
         'render',
         'jobs',
-        rate(cases, ({ job }) => job.prepare()),
+        measureRate(cases, ({ job }) => job.prepare()),
       ),
     ];
     if (!cheetah) return rows;
@@ -223,24 +225,24 @@ class Rendering {
   }
 }
 
-function leftOut(failed: Mix['failed']): string {
+function formatSkipped(failed: Mix['failed']): string {
   return failed.length === 0 ? '' : `; left out: ${failed.map(({ tool, reason }) => `${tool} (${reason})`).join(', ')}`;
 }
 
-const PLACE = { file: 'command', line: 1 };
+const SOURCE_LOCATION = { file: 'command', line: 1 };
 
-async function caseOf(job: MixedJob, folder: string): Promise<Case> {
+async function createCase(job: MixedJob, folder: string): Promise<Case> {
   const { file } = job.tool;
   const wrapper = createHashedSourceFile(file, await readFile(file));
   const { root } = await expandWrapper(wrapper, getImportRootFolder(folder, 'folder'), new SourceFileCache());
   const command = childElement(root, 'command');
   if (!command) throw new Error(`${file} has no command`);
   const { text } = getTextWithLocation(command);
-  return { source: text, job, template: compileTemplate(text, PLACE) };
+  return { source: text, job, template: compileTemplate(text, SOURCE_LOCATION) };
 }
 
-/** Whole passes over all of them for at least some time, after one pass that is not counted. */
-function rate(cases: readonly Case[], work: (one: Case) => void): number {
+/** Returns the cases processed per second, over full passes lasting at least `RENDER_MS`, after one warm-up pass. */
+function measureRate(cases: readonly Case[], work: (one: Case) => void): number {
   for (const one of cases) work(one);
   const from = systemClock.monotonic();
   let done = 0;
@@ -253,7 +255,7 @@ function rate(cases: readonly Case[], work: (one: Case) => void): number {
   return done / ((now - from) / 1000);
 }
 
-/** What a template may name as a datatype. */
-function wordsIn(source: string): string[] {
+/** Returns the quoted words in a template, which may be datatype names. */
+function findQuotedWords(source: string): string[] {
   return [...new Set([...source.matchAll(/["']([a-z][\w.]*)["']/g)].map((found) => found[1] ?? ''))];
 }

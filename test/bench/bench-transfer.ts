@@ -1,8 +1,8 @@
 /**
- * One file of 1 GiB and 5000 of 2 KiB from one process to another over loopback, encrypted where the program does it,
- * verified, and fsynced before the clock stops. Ours beside others; the cases take turns, so that whatever else this
- * machine does meets them all. What arrived is compared with what was sent after each run, outside the clock.
- * The case `holders` is ours alone: a fetch from several.
+ * Measures the transfer of one 1 GiB file and 5000 files of 2 KiB between two processes over loopback, including
+ * encryption (where the program has it), verification and fsync. Our implementation and the others run interleaved, so
+ * that background load affects all equally. Received files are compared with the originals after the timing.
+ * The case `holders`, a fetch from several nodes, exists only for our implementation.
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -17,11 +17,11 @@ import { Syncthing } from './transfer/syncthing.js';
 
 export interface TransferOptions {
   runs: number;
-  /** Names of the cases; all of them by default. */
+  /** Cases to run. Defaults to all. */
   only?: readonly string[];
   largeMib: number;
   smallFiles: number;
-  /** On which disk; the one for temporary files by default. */
+  /** Parent of the scratch folder, which selects the disk. Defaults to the system's temporary folder. */
   folder?: string;
   say: (line: string) => void;
   signal: AbortSignal;
@@ -32,7 +32,7 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
   const notes: string[] = [];
   const scratch = await mkdtemp(join(options.folder ?? tmpdir(), 'galaxy-bench-transfer-'));
   try {
-    const contenders = await present([new Ours(), new Rsync(), new Syncthing()], only, notes);
+    const contenders = await selectAvailable([new Ours(), new Rsync(), new Syncthing()], only, notes);
     const materials = [
       await makeLarge(join(scratch, 'large'), largeMib),
       await makeSmall(join(scratch, 'small'), smallFiles),
@@ -51,9 +51,9 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
       for (const contender of contenders.filter(({ name }) => !notes.some((note) => note.startsWith(`${name}:`)))) {
         signal.throwIfAborted();
         try {
-          const rows = await oneRun(contender, materials, join(scratch, `run-${round}-${contender.name}`));
+          const rows = await runOnce(contender, materials, join(scratch, `run-${round}-${contender.name}`));
           for (const row of rows) figures.add(row);
-          say(`run ${round} of ${runs}, ${contender.name}: ${rows.map(textOf).join(', ')}`);
+          say(`run ${round} of ${runs}, ${contender.name}: ${rows.map(formatRow).join(', ')}`);
         } catch (error) {
           signal.throwIfAborted();
           if (contender.name === 'ours') throw error;
@@ -65,7 +65,7 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
       signal.throwIfAborted();
       const rows = await holders.run();
       for (const row of rows) figures.add(row);
-      say(`run ${round} of ${runs}, ${Holders.NAME}: ${rows.map(textOf).join(', ')}`);
+      say(`run ${round} of ${runs}, ${Holders.NAME}: ${rows.map(formatRow).join(', ')}`);
     }
     signal.throwIfAborted();
     return { rows: figures.medians(), notes };
@@ -74,13 +74,13 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
   }
 }
 
-async function present(
+async function selectAvailable(
   all: readonly Contender[],
   only: readonly string[] | undefined,
   notes: string[],
 ): Promise<Contender[]> {
   const unknown = only?.find((name) => name !== Holders.NAME && !all.some((contender) => contender.name === name));
-  if (unknown !== undefined) throw new Error(`there is no case ${unknown}`);
+  if (unknown !== undefined) throw new Error(`unknown case ${unknown}`);
   const found: Contender[] = [];
   for (const contender of all) {
     if (only !== undefined && !only.includes(contender.name)) continue;
@@ -91,7 +91,7 @@ async function present(
   return found;
 }
 
-async function oneRun(contender: Contender, materials: readonly Material[], folder: string): Promise<Row[]> {
+async function runOnce(contender: Contender, materials: readonly Material[], folder: string): Promise<Row[]> {
   const rows: Row[] = [];
   let peakBytes = 0;
   for (const material of materials) {
@@ -100,7 +100,7 @@ async function oneRun(contender: Contender, materials: readonly Material[], fold
     try {
       const measured = await contender.run(material, received);
       if ((await digestOf(measured.received)) !== material.digest) {
-        throw new Error(`the ${material.name} files that arrived are not those that were sent`);
+        throw new Error(`the received ${material.name} files differ from those sent`);
       }
       const seconds = measured.ms / 1000;
       peakBytes = Math.max(peakBytes, measured.peakBytes);
@@ -121,6 +121,6 @@ async function oneRun(contender: Contender, materials: readonly Material[], fold
   return [...rows, { case: contender.name, metric: 'rss', value: peakBytes / 1e6, unit: 'MB' }];
 }
 
-function textOf({ metric, value, unit }: Row): string {
+function formatRow({ metric, value, unit }: Row): string {
   return `${metric} ${value.toFixed(value < 10 ? 2 : 0)} ${unit}`;
 }

@@ -1,4 +1,4 @@
-/** How long each named report takes over years of usage records, as the command that an operator types. */
+/** Measures how long each `report` command takes over years of usage records. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runJsonCommand } from '../../bin/demo/network.js';
@@ -13,7 +13,7 @@ import { Figures, type Row } from './rows.js';
 import { recordOf } from './usage/records.js';
 
 const BATCH_ROWS = 10_000;
-/** So many of the newest records are written once more and left unmerged. */
+/** Number of the newest records that are written a second time and left unmerged. */
 const UNMERGED_ROWS = 2000;
 const TICKS_PER_SECOND = 100;
 
@@ -78,7 +78,7 @@ async function fill(folder: string, { records, days, say, signal }: UsageBenchOp
   await files.save({ isFilled: true });
 }
 
-/** The seconds that all ended children and their children have used: fields 16 and 17 in proc(5). Only Linux tells it. */
+/** Returns the CPU seconds of all exited descendant processes (fields 16 and 17 in proc(5)). Linux only. */
 function cpuOfChildren(): number | undefined {
   if (!existsSync('/proc/self/stat')) return undefined;
   const stat = readFileSync('/proc/self/stat', 'utf8');

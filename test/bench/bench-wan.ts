@@ -1,4 +1,7 @@
-/** Archives, downloads, uploads and replication over a long line, each beside its reference in the same run. */
+/**
+ * Measures archives, downloads, uploads and replication over a high-latency link, each against a baseline from the same
+ * run.
+ */
 import { hash, randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
@@ -64,13 +67,16 @@ class WanBench {
     await until('the start of the plain server', answers, 30_000);
   }
 
-  /** Several connections must carry much more than one. Otherwise the line itself limits the other figures. */
+  /**
+   * Measures the simulated link. Several connections must carry much more than one, or the link itself limits the other
+   * results.
+   */
   async line(): Promise<void> {
     await this.getPlain(0);
-    this.add('line', { 'round trip': await msOf(() => this.getPlain(0)) }, 'ms');
+    this.add('line', { 'round trip': await measureMs(() => this.getPlain(0)) }, 'ms');
     const download = () => this.getPlain(this.options.largeMib);
-    const one = await this.rateOf(download);
-    const each = await this.rateOf(() => Promise.all(Array.from({ length: LINE_CONNECTIONS }, download)));
+    const one = await this.measureRate(download);
+    const each = await this.measureRate(() => Promise.all(Array.from({ length: LINE_CONNECTIONS }, download)));
     this.add('line', { '1 connection': one, [`${LINE_CONNECTIONS} connections`]: each * LINE_CONNECTIONS }, 'MB/s');
   }
 
@@ -79,7 +85,7 @@ class WanBench {
     for (const when of ['prefetch finished', 'at once', 'prefetch off', 'during the move']) {
       await sites.setAtFar('replication.prefetchBytes', when === 'prefetch off' ? 0 : PREFETCH_BYTES);
       await sites.moveUser('near');
-      const { collection } = await this.makeCollection();
+      const { collection } = await this.createCollection();
       const read = async () => (await sites.proxied.fetch(`/api/dataset_collections/${collection}/download`)).body;
       const expected = await read();
       const download = async () => {
@@ -90,21 +96,21 @@ class WanBench {
       await sites.moveUser('far');
       if (when === 'prefetch finished')
         await until('the prefetch', async () => (await sites.fetchedAtFar()) >= complete, 60_000, 100);
-      // The command returns before the new home has the account's log. Any request waits for that.
+      // The move command returns before the new home has the account's log. Send one request to wait for the log.
       if (when !== 'during the move') await sites.proxied.whoAmI();
-      const first = await msOf(download);
-      const local = percentile([await msOf(download), await msOf(download), await msOf(download)], 0.5);
+      const first = await measureMs(download);
+      const local = percentile([await measureMs(download), await measureMs(download), await measureMs(download)], 0.5);
       this.compare(`archive, ${when}`, { first, local }, 'ms');
     }
   }
 
-  /** One job reads all files at a new home that has none of them. */
+  /** Times one job that reads all files at a new home node that has none of them. */
   async job(): Promise<void> {
     const { sites } = this;
     const user = sites.proxied;
     await sites.setAtFar('replication.prefetchBytes', 0);
     await sites.moveUser('near');
-    const { collection, texts } = await this.makeCollection();
+    const { collection, texts } = await this.createCollection();
     await sites.untilSafe('near');
     await sites.moveUser('far');
     const { elements, history_id } = await user.api<{ elements: { object: { id: string } }[]; history_id: string }>(
@@ -117,36 +123,40 @@ class WanBench {
       await user.waitForDataset(id, STEP_MS);
       if ((await user.download(id)).sha256 !== hash('sha256', texts.join(''))) throw new Error('the result is wrong');
     };
-    this.compare('job, prefetch off', { first: await msOf(concatenate), local: await msOf(concatenate) }, 'ms');
+    this.compare(
+      'job, prefetch off',
+      { first: await measureMs(concatenate), local: await measureMs(concatenate) },
+      'ms',
+    );
   }
 
   async tunnel(): Promise<void> {
     const { sites } = this;
     await sites.moveUser('far');
-    const sha256 = await this.makeLargeFile();
+    const sha256 = await this.createLargeFile();
     const direct = await this.upload(sites.direct);
     await sites.untilSafe('far');
     const proxied = await this.upload(sites.proxied);
     this.compare('upload', { proxied: proxied.rate, direct: direct.rate }, 'MB/s');
     const download = (user: SimulatedUser) =>
-      this.rateOf(async () => {
+      this.measureRate(async () => {
         if ((await user.download(direct.id)).sha256 !== sha256) throw new Error('the download differs from the upload');
       });
-    const ask = () => msOf(() => sites.proxied.whoAmI());
+    const ask = () => measureMs(() => sites.proxied.whoAmI());
     const idle = percentile([await ask(), await ask(), await ask()], 0.5);
     const directRate = await download(sites.direct);
-    const waits: number[] = [];
+    const latencies: number[] = [];
     let isDone = false;
     const keepAsking = async () => {
-      while (!isDone) waits.push(await ask());
+      while (!isDone) latencies.push(await ask());
     };
     const proxying = download(sites.proxied).finally(() => {
       isDone = true;
     });
     const [proxiedRate] = await Promise.all([proxying, keepAsking()]);
     this.compare('download', { proxied: proxiedRate, direct: directRate }, 'MB/s');
-    this.compare('small request', { busy: percentile(waits, 0.5), idle }, 'ms');
-    this.add('small request', { 'busy, longest': Math.max(...waits) }, 'ms');
+    this.compare('small request', { busy: percentile(latencies, 0.5), idle }, 'ms');
+    this.add('small request', { 'busy, longest': Math.max(...latencies) }, 'ms');
   }
 
   async replication(): Promise<void> {
@@ -162,35 +172,42 @@ class WanBench {
     await sites.untilSafe('far');
 
     await sites.setAtFar('replication.paused', true);
-    await this.makeLargeFile();
+    await this.createLargeFile();
     await this.upload(sites.direct);
-    this.compare('replication, large', { ours: await this.rateOf(replicate), rsync: await this.rateOf(rsync) }, 'MB/s');
+    this.compare(
+      'replication, large',
+      { ours: await this.measureRate(replicate), rsync: await this.measureRate(rsync) },
+      'MB/s',
+    );
 
     await sites.setAtFar('replication.paused', true);
-    await this.fillSent((await this.makeCollection()).texts);
-    this.compare('replication, tiny files', { ours: await msOf(replicate), rsync: await msOf(rsync) }, 'ms');
+    await this.fillSent((await this.createCollection()).texts);
+    this.compare('replication, tiny files', { ours: await measureMs(replicate), rsync: await measureMs(rsync) }, 'ms');
   }
 
-  private async makeCollection(): Promise<{ collection: string; texts: string[] }> {
+  private async createCollection(): Promise<{ collection: string; texts: string[] }> {
     const user = this.sites.proxied;
     const texts = Array.from({ length: this.options.files }, () => `${randomUUID()}\n`);
     const elements = texts.map((text, index) => ({ src: 'pasted', paste_content: text, name: `${index}`, ext: 'txt' }));
     const targets = [{ destination: { type: 'hdca' }, collection_type: 'list', name: 'tiny', elements }];
-    const made = await user.api<{ output_collections: [{ id: string }]; jobs: [{ id: string }] }>('/api/tools/fetch', {
-      method: 'POST',
-      json: { history_id: await this.newHistory(), targets },
-    });
-    const isMade = async () => (await user.api(`/api/jobs/${made.jobs[0].id}`)).state === 'ok';
-    await until('the upload of the collection', isMade, STEP_MS, 100);
-    return { collection: made.output_collections[0].id, texts };
+    const created = await user.api<{ output_collections: [{ id: string }]; jobs: [{ id: string }] }>(
+      '/api/tools/fetch',
+      {
+        method: 'POST',
+        json: { history_id: await this.newHistory(), targets },
+      },
+    );
+    const isCreated = async () => (await user.api(`/api/jobs/${created.jobs[0].id}`)).state === 'ok';
+    await until('the upload of the collection', isCreated, STEP_MS, 100);
+    return { collection: created.output_collections[0].id, texts };
   }
 
   private async newHistory(): Promise<string> {
     return (await this.sites.proxied.api<{ id: string }>('/api/histories', { method: 'POST', json: {} })).id;
   }
 
-  /** Returns the file's SHA-256. */
-  private async makeLargeFile(): Promise<string> {
+  /** Creates the large random file to send, and returns its SHA-256. */
+  private async createLargeFile(): Promise<string> {
     const bytes = randomBytes(this.options.largeMib * MiB);
     await this.fillSent([bytes]);
     return hash('sha256', bytes);
@@ -205,11 +222,11 @@ class WanBench {
   private async upload(user: SimulatedUser): Promise<{ id: string; rate: number }> {
     const history = await this.newHistory();
     let id = '';
-    const rate = await this.rateOf(async () => {
+    const rate = await this.measureRate(async () => {
       ({ id } = await user.uploadFile(history, join(this.sent, '0'), 'random.bin', { ext: 'binary' }));
     });
     const { state, misc_info } = await user.waitForDataset(id, STEP_MS);
-    if (state !== 'ok') throw new Error(`the upload ended as ${state}: ${misc_info}`);
+    if (state !== 'ok') throw new Error(`the upload finished in state ${state}: ${misc_info}`);
     return { id, rate };
   }
 
@@ -220,12 +237,12 @@ class WanBench {
     await finished(response.resume());
   }
 
-  /** The MB/s of work that moves one large file. */
-  private async rateOf(work: () => Promise<unknown>): Promise<number> {
-    return (this.options.largeMib * MiB) / 1000 / (await msOf(work));
+  /** Returns the throughput in MB/s of `work`, which transfers the large file once. */
+  private async measureRate(work: () => Promise<unknown>): Promise<number> {
+    return (this.options.largeMib * MiB) / 1000 / (await measureMs(work));
   }
 
-  /** Adds a figure, its reference and their ratio. */
+  /** Records a measurement, its baseline and their ratio. */
   private compare(name: string, pair: Record<string, number>, unit: string): void {
     const [value, reference] = Object.values(pair) as [number, number];
     this.add(name, pair, unit);
@@ -237,7 +254,7 @@ class WanBench {
   }
 }
 
-async function msOf(work: () => Promise<unknown>): Promise<number> {
+async function measureMs(work: () => Promise<unknown>): Promise<number> {
   const since = systemClock.monotonic();
   await work();
   return systemClock.monotonic() - since;

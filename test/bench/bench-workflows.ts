@@ -1,7 +1,6 @@
 /**
- * A large workflow beside the node's other users: every step runs over every element of a list, and meanwhile somebody
- * else opens her history. Jobs are accepted and not run (the node's job lock is on), so that scheduling alone is
- * measured.
+ * Measures how a large workflow affects other users: every step maps over a list while a second user requests a
+ * history. The job lock is on, so jobs are queued but not run, and only scheduling is measured.
  */
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { scratchFolder } from '../support/processes.js';
@@ -11,7 +10,7 @@ import { Figures, percentile, type Row } from './rows.js';
 export interface WorkflowsOptions {
   steps: number;
   elements: number;
-  /** What is not scheduled by then is not waited for. */
+  /** Maximum time to wait for all jobs to be scheduled. */
   seconds: number;
   runs: number;
 }
@@ -19,7 +18,7 @@ export interface WorkflowsOptions {
 const ADDRESS = '127.0.1.95';
 const KEY = 'a-key-for-this-measurement-only';
 const IDLE_MS = 5_000;
-/** Between two requests of the other user. */
+/** Pause between the second user's requests. */
 const PAUSE_MS = 20;
 
 type Visitor = Awaited<ReturnType<typeof newVisitor>>['visitor'];
@@ -52,7 +51,7 @@ async function measure(
       history,
       Array.from({ length: elements }, (_, at) => ({ name: `e${at}`, id: dataset })),
     );
-    const workflow = await anna.importWorkflow(chain(steps));
+    const workflow = await anna.importWorkflow(buildChainWorkflow(steps));
     const note = (name: string, latencies: readonly number[]) => {
       figures.add({ case: name, metric: 'p50', value: percentile(latencies, 0.5), unit: 'ms' });
       figures.add({ case: name, metric: 'p99', value: percentile(latencies, 0.99), unit: 'ms' });
@@ -94,8 +93,8 @@ async function latencies(user: Visitor, history: string, forMs: number, signal: 
   return found;
 }
 
-/** Each step reads what the one before it makes. */
-function chain(steps: number): object {
+/** Builds a linear workflow in which each step reads the previous step's output. */
+function buildChainWorkflow(steps: number): object {
   const state = JSON.stringify({ input: { __class__: 'ConnectedValue' }, lineNum: 1 });
   const list = { id: 0, type: 'data_collection_input', label: 'all', tool_state: '{"collection_type": "list"}' };
   const tools = Array.from({ length: steps }, (_, at) => ({

@@ -1,4 +1,4 @@
-/** The handler of floor.ts: gives each script to one shell that waits, and says when it got the message. */
+/** Minimal job handler for floor.ts: passes each script to a waiting shell, and reports when it received the job. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, rmdirSync, unlinkSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ export interface FloorRun {
   script: string;
 }
 
-// As the product's supervisor does, it forks before the job comes.
+// Like the real supervisor, the shell forks before the job arrives.
 const shell = spawn('/bin/sh', ['-c', 'while (IFS= read -r file && exec /bin/sh "$file"); do echo; done'], {
   stdio: ['pipe', 'pipe', 'inherit'],
 });

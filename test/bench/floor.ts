@@ -1,6 +1,6 @@
 /**
- * What a job costs on this machine with nothing of ours around it: a synced commit, a message to a handler, a script in a folder
- * of its own, and a commit of its end. It has no log, no output and no supervisor, and nobody could find it again after a crash.
+ * Measures the lower bound for the cost of a job: a synced commit, a message to a handler, a script in its own folder,
+ * and a final commit. There is no log, output, supervisor or crash recovery.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ import { machineMs } from './receipts.js';
 import { percentile } from './rows.js';
 
 const HANDLER = fileURLToPath(new URL('./floor-handler.js', import.meta.url));
-/** About what the entries and the note of one job take. */
+/** Approximate size of one job's log entries and queue record. */
 const COMMIT_BYTES = 2048;
 const WAIT_MS = 60_000;
 
@@ -26,7 +26,7 @@ export const WARM_UP = 10;
 
 export type Measured = [metric: string, ms: number][];
 
-/** How long one synced commit takes. */
+/** Returns the duration of one synced store commit, in ms. */
 export async function bareCommit(store: Store, key: string): Promise<number> {
   const from = systemClock.monotonic();
   await store.commit([{ ns: 'bench', key, value: 'x'.repeat(COMMIT_BYTES) }]);
@@ -37,7 +37,7 @@ export async function measureFloor({ samples, gapMs }: { samples: number; gapMs:
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-floor-'));
   const store = await openStore(join(folder, 'store'));
   const pipe = join(folder, 'words');
-  const spoke = new Moments('spoke');
+  const spoke = new Moments('produced output');
   const stopListening = listenAt(pipe, (job) => spoke.note(job));
   const handler = fork(HANDLER, { execArgv: [] });
   const runOne = async (job: string) => {
@@ -53,7 +53,7 @@ export async function measureFloor({ samples, gapMs }: { samples: number; gapMs:
     for (let count = 0; count < WARM_UP; count++) await runOne(`warm-${count}`);
     const times: Awaited<ReturnType<typeof runOne>>[] = [];
     for (let count = 0; count < samples; count++) times.push(await runOne(`job-${count}`));
-    // A second round, as for the product, so that both are equally warm.
+    // Measure CPU in a second round, as the product's benchmark does, so that both are equally warmed up.
     const cpuMs = () => cpuMsWith([handler.pid as number]);
     const before = cpuMs();
     for (let count = 0; count < samples; count++) await runOne(`again-${count}`);

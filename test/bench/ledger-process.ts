@@ -1,6 +1,7 @@
 /**
- * The measured process of `bench -- ledger`: `fill FOLDER COUNT` makes a store with so many blobs, each confirmed by the
- * repository and one of 50 nodes; `measure FOLDER COUNT` starts ledger and replicator on it and prints their figures.
+ * Child process of `bench -- ledger`. `fill FOLDER COUNT` creates a store with COUNT blobs, each confirmed by the
+ * repository and one of 50 nodes. `measure FOLDER COUNT` starts the ledger and replicator on it and prints the
+ * measurements.
  */
 import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
@@ -26,7 +27,7 @@ if (command === 'fill') {
   await ledger.start();
   for (let from = 0; from < Number(count); from += TRACKED_AT_ONCE) {
     const length = Math.min(TRACKED_AT_ONCE, Number(count) - from);
-    // As long as real ones.
+    // These ids have the length of real blob ids.
     const ids = Array.from({ length }, (_, at) => `b${String(from + at).padStart(58, '0')}`);
     await ledger.track(ids.map((blob) => ({ blob, size: 1000 })));
     await ledger.confirmBlobs('repository', 'store', ids);
@@ -42,9 +43,9 @@ await store.close();
 
 async function measure(): Promise<LedgerFigures> {
   const before = heap();
-  const begun = clock.monotonic();
+  const started = clock.monotonic();
   await ledger.start();
-  const start = clock.monotonic() - begun;
+  const start = clock.monotonic() - started;
   const all: Holder[] = ['repository', ...Array.from({ length: NODES }, (_, at) => `node ${at}`)].map((peer) => ({
     peer,
     domain: peer,
@@ -54,15 +55,15 @@ async function measure(): Promise<LedgerFigures> {
     serving: true,
     connected: true,
   }));
-  let tell = () => {};
+  let notify = () => {};
   const holders: HolderList = {
     list: () => all,
     onChange: (listener) => {
-      tell = listener;
+      notify = listener;
       return () => {};
     },
   };
-  const never = () => Promise.reject(new Error('nothing is to be sent'));
+  const never = () => Promise.reject(new Error('no transfer is expected'));
   const replicator = new BlobReplicator(
     {
       blobs: { has: () => true },
@@ -77,13 +78,13 @@ async function measure(): Promise<LedgerFigures> {
   );
   await replicator.start();
   await settle();
-  const report = await cpuOf(REPORTS, async () => {
+  const report = await measureCpu(REPORTS, async () => {
     const { safe } = ledger.count(2, createServingDomainLookup(holders));
     if (safe.blobs !== Number(count)) throw new Error(`${safe.blobs} of ${count} blobs are safe`);
   });
-  const connect = await cpuOf(CONNECTS, async (turn) => {
+  const connect = await measureCpu(CONNECTS, async (turn) => {
     all.push({ ...(all[1] as Holder), peer: `new ${turn}`, domain: `new ${turn}` });
-    tell();
+    notify();
     await settle();
   });
   const memory = (heap() - before) / 1e6;
@@ -91,15 +92,15 @@ async function measure(): Promise<LedgerFigures> {
   return { report, connect, memory, start };
 }
 
-/** Mean µs of CPU. */
-async function cpuOf(times: number, work: (turn: number) => Promise<void>): Promise<number> {
-  const begun = process.cpuUsage();
+/** Returns the mean CPU time of one call of `work`, in µs. */
+async function measureCpu(times: number, work: (turn: number) => Promise<void>): Promise<number> {
+  const started = process.cpuUsage();
   for (let turn = 0; turn < times; turn++) await work(turn);
-  const { user, system } = process.cpuUsage(begun);
+  const { user, system } = process.cpuUsage(started);
   return (user + system) / times;
 }
 
-/** The replicator has looked at what there is to look at. */
+/** Yields to the event loop until the replicator has processed its pending work. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await yieldToEventLoop();
 }

@@ -1,4 +1,4 @@
-/** On what a benchmark ran: figures without it say nothing. */
+/** Describes the machine that a benchmark ran on. */
 import { availableParallelism, cpus, loadavg, totalmem } from 'node:os';
 
 export interface Machine {
@@ -6,7 +6,7 @@ export interface Machine {
   model: string;
   memoryGb: number;
   node: string;
-  /** Mean of the last minute when the benchmark began: what else the machine had to do. */
+  /** One-minute load average at the start of the benchmark. */
   load: number;
 }
 

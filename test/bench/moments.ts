@@ -1,4 +1,4 @@
-/** When something happened to each job, for those who ask before it and after it. */
+/** Records when an event occurred for each job. A caller can request the time before or after the event. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, openSync } from 'node:fs';
@@ -13,10 +13,10 @@ export class Moments {
   private readonly past = new Map<string, number>();
   private readonly waiting = new Map<string, (at: number) => void>();
 
-  /** `what` goes on after "a job". */
+  /** @param what Past-tense verb that completes the timeout message "a job never …". */
   constructor(private readonly what: string) {}
 
-  /** Only the first time counts. */
+  /** Records the current time for a job. Later calls for the same job are ignored. */
   note(job: string): void {
     if (this.past.has(job)) return;
     const at = systemClock.monotonic();
@@ -35,11 +35,11 @@ export class Moments {
   }
 }
 
-/** Makes a named pipe and tells each line that is written to it, until the function that it gives is called. */
-export function listenAt(pipe: string, heard: (line: string) => void): () => void {
+/** Creates a named pipe and calls the listener for each line written to it. Returns a function that stops listening. */
+export function listenAt(pipe: string, onLine: (line: string) => void): () => void {
   execFileSync('mkfifo', [pipe]);
-  // Being a writer too, it sees no end between two scripts.
+  // Open the pipe for writing too, so that the reader gets no EOF between two scripts.
   const input = new Socket({ fd: openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK), writable: false });
-  createInterface({ input }).on('line', heard);
+  createInterface({ input }).on('line', onLine);
   return () => input.destroy();
 }

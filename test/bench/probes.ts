@@ -1,7 +1,7 @@
-/** Single jobs, each with two probes: when it was submitted, and when a handler had picked it up. */
+/** Timings of single jobs at two probe points: submission, and pickup by a handler. */
 import { aligned } from './rows.js';
 
-/** Seconds since the first submission of its case. */
+/** A job's submission (`probe1`) and pickup (`probe2`) times, in seconds since the first submission of its case. */
 export interface Probe {
   case: string;
   job: number;
@@ -10,7 +10,7 @@ export interface Probe {
   difference: number;
 }
 
-/** From times in ms. They are rounded to 0.1 ms first, so that the printed difference is that of the printed probes. */
+/** Converts times in ms to probes. Rounds to 0.1 ms first, so that the printed difference matches the printed times. */
 export function probesOf(name: string, times: readonly { submitted: number; pickedUp: number }[]): Probe[] {
   const ticks = (ms: number) => Math.round((ms - (times[0]?.submitted ?? 0)) * 10);
   return times.map(({ submitted, pickedUp }, index) => ({

@@ -1,20 +1,20 @@
-/** When a handler has got each run. Only the handler knows that, so it is started behind a script that notes it. */
+/** Records when a handler receives each job, by starting the handler through a wrapper script that logs the times. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 
-/** Notes are written now and then, so that no job waits for it. */
+/** Interval at which the pickup times are flushed, so that no job waits for a write. */
 const WRITE_MS = 250;
-const TRIES_MAX = 240;
+const ATTEMPTS_MAX = 240;
 
-/** The machine's own clock, which all processes share. */
+/** Returns the system-wide monotonic time in ms, which is comparable between processes. */
 export function machineMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
 export class Receipts {
-  /** What to start in place of the handler. */
+  /** Path of the wrapper script to start instead of the handler. */
   readonly entry: string;
   private readonly file: string;
 
@@ -35,9 +35,9 @@ setInterval(() => notes.length > 0 && appendFileSync(${JSON.stringify(this.file)
     );
   }
 
-  /** In `machineMs`, in the order of the jobs. */
+  /** Returns the pickup time of each job, on the `machineMs` clock. */
   async of(jobs: readonly string[]): Promise<number[]> {
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+    for (let tries = 0; tries < ATTEMPTS_MAX; tries++) {
       const lines = readFileSync(this.file, 'utf8').split('\n').slice(0, -1);
       const noted = new Map(lines.map((line) => line.split(' ') as [string, string]));
       if (jobs.every((job) => noted.has(job))) return jobs.map((job) => Number(noted.get(job)));

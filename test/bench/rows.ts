@@ -1,4 +1,4 @@
-/** Figures as they are printed: one row per case and metric, the median of all runs. */
+/** Benchmark results and their formatting: one row per case and metric, holding the median of all runs. */
 export interface Row {
   case: string;
   metric: string;
@@ -6,7 +6,7 @@ export interface Row {
   unit: string;
 }
 
-/** Collects what each run measured. */
+/** Collects the measurements of all runs of a benchmark. */
 export class Figures {
   private readonly found = new Map<string, Omit<Row, 'value'> & { values: number[] }>();
 
@@ -17,7 +17,7 @@ export class Figures {
     this.found.set(key, figure);
   }
 
-  /** In the order in which they first came. */
+  /** Returns the median for each case and metric, in insertion order. */
   medians(): Row[] {
     return [...this.found.values()].map(({ values, unit, ...row }) => ({
       ...row,
@@ -36,7 +36,7 @@ function rounded(value: number): number {
   return value >= 100 ? Math.round(value) : Math.round(value * 100) / 100;
 }
 
-/** Cases down, metrics across. */
+/** Formats results as a table with one row per case and one column per metric. */
 export function table(rows: readonly Row[]): string[] {
   const metrics = [...new Map(rows.map(({ metric, unit }) => [metric, unit]))];
   const cases = [...new Set(rows.map((row) => row.case))];
@@ -46,7 +46,7 @@ export function table(rows: readonly Row[]): string[] {
   ]);
 }
 
-/** The first column to the left, the others to the right. */
+/** Pads cells into columns. The first column is left-aligned, the others right-aligned. */
 export function aligned(lines: readonly (readonly string[])[]): string[] {
   const widths = lines[0]?.map((_, column) => Math.max(...lines.map((line) => (line[column] as string).length))) ?? [];
   return lines.map((line) =>

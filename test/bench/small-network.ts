@@ -9,9 +9,9 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { until } from './transfer/programs.js';
 
 export const MiB = 2 ** 20;
-/** No step takes this long unless something is broken. */
+/** Timeout for one benchmark step, reached only if something is broken. */
 export const STEP_MS = 600_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 export class SmallNetwork {
   readonly user = new SimulatedUser('', { timeoutMs: STEP_MS });
@@ -25,7 +25,7 @@ export class SmallNetwork {
     this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false });
   }
 
-  /** Gives `work` a network whose only node is the user's home, and leaves no process and no file behind. */
+  /** Runs `work` on a network whose only node is the user's home, then removes all processes and files. */
   static async run<T>(
     {
       signal,
@@ -63,7 +63,7 @@ export class SmallNetwork {
     return node;
   }
 
-  /** A dataset of random bytes, which nobody else can have. */
+  /** Uploads a dataset of random content, so that no other node already has the blob. */
   async upload(mib: number): Promise<{ id: string; sha256: string }> {
     const file = join(this.folder, 'random.bin');
     const hash = createHash('sha256');
@@ -78,7 +78,7 @@ export class SmallNetwork {
     const { id } = await this.user.uploadFile(this.history, file, 'random.bin', { ext: 'binary' });
     await rm(file);
     const { state, misc_info } = await this.user.waitForDataset(id, STEP_MS);
-    if (state !== 'ok') throw new Error(`the upload ended as ${state}: ${misc_info}`);
+    if (state !== 'ok') throw new Error(`the upload finished in state ${state}: ${misc_info}`);
     return { id, sha256: hash.digest('hex') };
   }
 
@@ -87,6 +87,6 @@ export class SmallNetwork {
       const { atRisk, logEntriesAtRisk } = (await node.status()).copies;
       return atRisk.objects + logEntriesAtRisk === 0;
     };
-    return until('copying everything', isSafe, STEP_MS, LOOK_MS);
+    return until('replication of all data', isSafe, STEP_MS, POLL_MS);
   }
 }

@@ -1,10 +1,9 @@
 /**
- * `npm run conformance:bioblend [-- --update] [-- --only=TestGalaxyJobs]`: starts nodes of its own and runs BioBlend's
- * tests against them, a part at each: most of the time is BioBlend's waiting between two looks. Fails when a test that
- * passed according to bioblend.json no longer does. `--update` writes the file, and finds out which tests pass against a
- * server that does nothing.
- *
- * With `--count=FILE` the count goes to a file, for test/run.ts.
+ * `npm run conformance:bioblend [-- --update] [-- --only=TestGalaxyJobs]` runs BioBlend's test suite, split over
+ * several new nodes because BioBlend spends most of its time sleeping between polls. Fails if a test that bioblend.json
+ * lists as passing no longer passes.
+ * `--update` rewrites that file, and determines which tests also pass against a stub server. `--count=FILE` writes the
+ * counts to a file for test/run.ts.
  */
 import '../../protocol/runtime/polyfill.js';
 import { spawn } from 'node:child_process';
@@ -26,8 +25,8 @@ import {
 
 const PYTHON = '/usr/bin/python3';
 const KNOWN_FILE = join(packageRoot(), 'test/conformance/bioblend.json');
-/** They have the node fetch files of others: no test of ours asks a server that is not ours. */
-const REACHING_OUT = ['test_upload_file_from_url', 'test_dataset_from_url'];
+/** BioBlend tests that are excluded because they make the node download from external servers. */
+const EXTERNAL_NETWORK_TESTS = ['test_upload_file_from_url', 'test_dataset_from_url'];
 const TEST_SECONDS_MAX = 120;
 const JOB_SECONDS_MAX = 40;
 const STUB_TEST_SECONDS_MAX = 5;
@@ -50,7 +49,7 @@ process.exitCode = await main(readFlags(process.argv.slice(2)));
 async function main(flags: Flags): Promise<number> {
   const bioblend = await findBioBlend();
   if (bioblend === undefined) {
-    say(
+    print(
       `BioBlend's tests were not run: Debian's packages ${PACKAGES} are not installed (apt-get install ${PACKAGES}).`,
     );
     writeCount(flags, 0, 0, [`BioBlend conformance (needs ${PACKAGES})`]);
@@ -58,7 +57,7 @@ async function main(flags: Flags): Promise<number> {
   }
   const known = readKnown();
   if (known.bioblend !== '' && known.bioblend !== bioblend.version && !flags.update) {
-    say(`Note: ${KNOWN_FILE} is about BioBlend ${known.bioblend}; this is ${bioblend.version}.`);
+    print(`Note: ${KNOWN_FILE} is about BioBlend ${known.bioblend}; this is ${bioblend.version}.`);
   }
   const scratch = scratchFolder('galaxy-bioblend-');
   try {
@@ -66,42 +65,47 @@ async function main(flags: Flags): Promise<number> {
       const folder = join(scratch.path, `part-${index}`);
       return runTests(bioblend, await startNode(folder), folder, { modules, secondsMax: TEST_SECONDS_MAX });
     };
-    const parts = await Promise.all(partsOf(modulesOf(bioblend, flags.only)).map(runPart));
-    const verdicts: Verdicts = Object.assign({}, ...parts);
-    if (Object.keys(verdicts).length === 0) {
-      say('pytest reported no test at all.');
+    const parts = await Promise.all(splitModules(listModules(bioblend, flags.only)).map(runPart));
+    const results: Verdicts = Object.assign({}, ...parts);
+    if (Object.keys(results).length === 0) {
+      print('pytest reported no test at all.');
       writeCount(flags, 0, 1, []);
       return 1;
     }
     const vacuous = flags.update ? await vacuousTests(bioblend, scratch.path, flags.only) : known.vacuous;
-    report(verdicts, vacuous);
+    report(results, vacuous);
     if (flags.update) {
-      const steady = Object.fromEntries(Object.entries(verdicts).filter(([id]) => known.unsteady[id] === undefined));
+      const steady = Object.fromEntries(Object.entries(results).filter(([id]) => known.unsteady[id] === undefined));
       const kept = Object.entries(known.tests).filter(([id]) => flags.only !== undefined || known.unsteady[id]);
       const tests = { ...Object.fromEntries(kept), ...steady };
       const all = flags.only === undefined ? vacuous : [...new Set([...known.vacuous, ...vacuous])];
       writeFileSync(KNOWN_FILE, renderKnown({ ...known, bioblend: bioblend.version, tests, vacuous: all }));
-      say(`${KNOWN_FILE} was written.`);
+      print(`${KNOWN_FILE} was written.`);
       return 0;
     }
-    return judge(flags, known, verdicts, vacuous);
+    return checkForRegressions(flags, known, results, vacuous);
   } finally {
     await killAllPrograms();
     scratch.remove();
   }
 }
 
-function judge(flags: Flags, known: KnownVerdicts, verdicts: Verdicts, vacuous: readonly string[]): number {
+function checkForRegressions(
+  flags: Flags,
+  known: KnownVerdicts,
+  results: Verdicts,
+  vacuous: readonly string[],
+): number {
   const expected =
     flags.only === undefined
       ? known.tests
       : Object.fromEntries(Object.entries(known.tests).filter(([id]) => id.startsWith(flags.only ?? '')));
-  const { lost, gained, kept } = compareVerdicts(expected, verdicts, Object.keys(known.unsteady));
-  for (const id of gained) say(`new: ${id} passes now (run with --update to keep it)`);
-  for (const id of lost) say(`LOST: ${id} passed before and is ${verdicts[id] ?? 'not there'} now`);
+  const { lost, gained, kept } = compareVerdicts(expected, results, Object.keys(known.unsteady));
+  for (const id of gained) print(`new: ${id} passes now (run with --update to record it)`);
+  for (const id of lost) print(`REGRESSION: ${id} passed before; now: ${results[id] ?? 'missing'}`);
   writeCount(flags, kept.length, lost.length, []);
   const real = kept.filter((id) => !vacuous.includes(id)).length;
-  say(`BioBlend: ${kept.length} passed as before (${real} of them prove something), ${lost.length} lost`);
+  print(`BioBlend: ${kept.length} passed as before (${real} of them non-vacuous), ${lost.length} regressed`);
   return lost.length === 0 ? 0 : 1;
 }
 
@@ -124,7 +128,7 @@ interface Target {
   key: string;
 }
 
-/** A node with an administrator, whose key the tests use, and somebody who has published a workflow. */
+/** Starts a node with an administrator, whose key the tests use, and a second user with a published workflow. */
 async function startNode(scratch: string): Promise<Target> {
   const folder = join(scratch, 'node');
   const masterKey = 'conformance-master-key';
@@ -135,9 +139,11 @@ async function startNode(scratch: string): Promise<Target> {
       environment: {
         GALAXY_NODE_MASTER_API_KEY: masterKey,
         GALAXY_NODE_PASSWORD_HASHING: '{memoryKiB: 8, iterations: 1, parallelism: 1}',
-        // Stand-ins for tools of Galaxy's own that the tests ask about and never run.
+        // Stubs of Galaxy's built-in tools, which the tests query but never run.
         GALAXY_NODE_TOOLS_FOLDERS: JSON.stringify([join(packageRoot(), 'test/conformance/tools')]),
-        GALAXY_NODE_UPLOADS_FILE_SOURCES: JSON.stringify([{ id: 'tests', label: 'Tests', folder: filesOf(scratch) }]),
+        GALAXY_NODE_UPLOADS_FILE_SOURCES: JSON.stringify([
+          { id: 'tests', label: 'Tests', folder: createFilesFolder(scratch) },
+        ]),
       },
     },
   );
@@ -145,12 +151,12 @@ async function startNode(scratch: string): Promise<Target> {
   const keyOf = async (username: string, admin: boolean): Promise<string> => {
     const user = { email: `${username}@example.org`, username, admin, password: 'conformance' };
     const { id } = (await callControl(folder, 'user-create', user)) as { id: string };
-    const answer = await fetch(`${url}/api/users/${id}/api_key`, {
+    const response = await fetch(`${url}/api/users/${id}/api_key`, {
       method: 'POST',
       headers: { 'x-api-key': masterKey },
     });
-    const key: unknown = await answer.json();
-    if (typeof key !== 'string') throw new Error(`the node gave no API key: ${JSON.stringify(key)}`);
+    const key: unknown = await response.json();
+    if (typeof key !== 'string') throw new Error(`the node returned no API key: ${JSON.stringify(key)}`);
     return key;
   };
   const published = await fetch(`${url}/api/workflows`, {
@@ -158,26 +164,29 @@ async function startNode(scratch: string): Promise<Target> {
     headers: { 'x-api-key': await keyOf('author', false), 'content-type': 'application/json' },
     body: JSON.stringify({ workflow: { name: 'Published', steps: [{ type: 'data_input' }] }, publish: true }),
   });
-  if (!published.ok) throw new Error(`the node took no workflow: ${await published.text()}`);
+  if (!published.ok) throw new Error(`the node rejected the workflow: ${await published.text()}`);
   return { url, key: await keyOf('admin', true) };
 }
 
-/** Where the tests write files that the node is to read from its own disk. */
-function filesOf(scratch: string): string {
+/** Creates the folder in which tests write files for the node to read from its local disk. */
+function createFilesFolder(scratch: string): string {
   const folder = join(scratch, 'files');
   mkdirSync(folder, { recursive: true });
   return folder;
 }
 
-function modulesOf({ tests }: BioBlend, only: string | undefined): string[] {
+function listModules({ tests }: BioBlend, only: string | undefined): string[] {
   if (only !== undefined) return [`${only}.py`];
   return readdirSync(tests)
     .filter((file) => /^Test.*\.py$/.test(file))
     .sort();
 }
 
-/** In order: some tests count what is there, and so want to come before others. */
-function partsOf(modules: readonly string[]): string[][] {
+/**
+ * Splits the test modules over the nodes. Keeps their order, because tests that count existing objects must run before
+ * others.
+ */
+function splitModules(modules: readonly string[]): string[][] {
   const size = Math.ceil(modules.length / NODES);
   const parts = Array.from({ length: NODES }, (_, index) => modules.slice(index * size, (index + 1) * size));
   return parts.filter((part) => part.length > 0);
@@ -192,7 +201,7 @@ async function runTests(
   const report = join(scratch, 'report.xml');
   const args = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-o', 'python_files=Test*.py', '-o', 'addopts='];
   args.push(`--timeout=${options.secondsMax}`, '--tb=no', '--no-header', `--junitxml=${report}`);
-  args.push('-k', REACHING_OUT.map((name) => `not ${name}`).join(' and '));
+  args.push('-k', EXTERNAL_NETWORK_TESTS.map((name) => `not ${name}`).join(' and '));
   args.push(...options.modules.map((module) => join(bioblend.tests, module)));
   const { stderr } = await run(PYTHON, args, {
     cwd: scratch,
@@ -201,7 +210,7 @@ async function runTests(
       BIOBLEND_GALAXY_API_KEY: target.key,
       BIOBLEND_TEST_JOB_TIMEOUT: String(JOB_SECONDS_MAX),
       PYTHONDONTWRITEBYTECODE: '1',
-      TMPDIR: filesOf(scratch),
+      TMPDIR: createFilesFolder(scratch),
     },
   });
   let xml: string;
@@ -213,7 +222,7 @@ async function runTests(
   return parseReport(xml);
 }
 
-/** Which tests pass against a server that answers every request with an empty object. */
+/** Returns the tests that pass even against a stub server that responds with `{}` to every request. */
 async function vacuousTests(bioblend: BioBlend, scratch: string, only: string | undefined): Promise<string[]> {
   const server = createServer((request, response) => {
     request.resume();
@@ -224,26 +233,26 @@ async function vacuousTests(bioblend: BioBlend, scratch: string, only: string | 
   try {
     const { port } = server.address() as AddressInfo;
     const target = { url: `http://127.0.0.1:${port}`, key: 'nothing' };
-    const verdicts = await runTests(bioblend, target, scratch, {
+    const results = await runTests(bioblend, target, scratch, {
       secondsMax: STUB_TEST_SECONDS_MAX,
-      modules: modulesOf(bioblend, only),
+      modules: listModules(bioblend, only),
     });
-    return Object.keys(verdicts).filter((id) => verdicts[id] === 'passed');
+    return Object.keys(results).filter((id) => results[id] === 'passed');
   } finally {
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
   }
 }
 
-function report(verdicts: Verdicts, vacuous: readonly string[]): void {
-  const rows = countByModule(verdicts, vacuous);
+function report(results: Verdicts, vacuous: readonly string[]): void {
+  const rows = countByModule(results, vacuous);
   const cell = (value: string | number) => String(value).padStart(8);
-  say(`\n${'module'.padEnd(32)}${['passed', 'vacuous', 'failed', 'skipped'].map(cell).join('')}`);
+  print(`\n${'module'.padEnd(32)}${['passed', 'vacuous', 'failed', 'skipped'].map(cell).join('')}`);
   for (const row of rows) {
-    say(row.module.padEnd(32) + [row.passed, row.vacuous, row.failed, row.skipped].map(cell).join(''));
+    print(row.module.padEnd(32) + [row.passed, row.vacuous, row.failed, row.skipped].map(cell).join(''));
   }
   const sum = (pick: 'passed' | 'vacuous' | 'failed' | 'skipped') => rows.reduce((total, row) => total + row[pick], 0);
-  say('all'.padEnd(32) + [sum('passed'), sum('vacuous'), sum('failed'), sum('skipped')].map(cell).join(''));
+  print('all'.padEnd(32) + [sum('passed'), sum('vacuous'), sum('failed'), sum('skipped')].map(cell).join(''));
 }
 
 function readKnown(): KnownVerdicts {
@@ -254,7 +263,7 @@ function writeCount(flags: Flags, passed: number, failed: number, skipped: strin
   if (flags.count !== undefined) writeFileSync(flags.count, JSON.stringify({ passed, failed, skipped }));
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 

@@ -1,56 +1,56 @@
-/** The pure part of the conformance run: reading pytest's report, and comparing it with what passed before. */
+/** Parses pytest's report and compares it with the recorded baseline. */
 import { DOMParser } from '@xmldom/xmldom';
 
 export type Verdict = 'passed' | 'failed' | 'skipped';
 
-/** Test id (`TestGalaxyJobs.TestGalaxyJobs::test_cancel_job`) → verdict. */
+/** Test results by test id, such as `TestGalaxyJobs.TestGalaxyJobs::test_cancel_job`. */
 export type Verdicts = Record<string, Verdict>;
 
 export interface KnownVerdicts {
   /** Version of BioBlend whose tests these are. */
   bioblend: string;
   tests: Verdicts;
-  /** Tests that pass against a server that answers `{}` to everything, too: they prove nothing. */
+  /** Tests that prove nothing, because they also pass against a server that always responds with `{}`. */
   vacuous: string[];
-  /** Tests whose verdict says nothing of the node, and why: neither lost nor gained, and no `--update` touches them. */
+  /** Flaky tests, each with its reason. They are excluded from the comparison and from `--update`. */
   unsteady: Record<string, string>;
-  /** Why tests do not pass: by their ids, or by how these begin. */
+  /** Reasons why tests do not pass, by test id or id prefix. */
   reasons: Record<string, string>;
 }
 
 export interface Comparison {
-  /** Passed according to the file, and do not now. */
+  /** Tests that pass in the baseline but not in this run. */
   lost: string[];
-  /** Pass now, and not according to the file: time to run with --update. */
+  /** Tests that pass in this run but not in the baseline. Record them with `--update`. */
   gained: string[];
-  /** Passed according to the file and now. */
+  /** Tests that pass both in the baseline and in this run. */
   kept: string[];
 }
 
-/** Worst verdict wins: pytest reports a test again when its tear-down fails. */
+/** Severity of each result. The worst one wins, because pytest reports a test again when its teardown fails. */
 const RANK: Record<Verdict, number> = { passed: 0, skipped: 1, failed: 2 };
 
 export function parseReport(xml: string): Verdicts {
-  const verdicts: Verdicts = {};
-  const document = new DOMParser({ onError: refuse }).parseFromString(xml, 'text/xml');
+  const results: Verdicts = {};
+  const document = new DOMParser({ onError: throwOnXmlError }).parseFromString(xml, 'text/xml');
   const cases = document.getElementsByTagName('testcase');
   for (let index = 0; index < cases.length; index += 1) {
     const one = cases.item(index);
     if (one === null) continue;
     const has = (name: string) => one.getElementsByTagName(name).length > 0;
-    const verdict = has('failure') || has('error') ? 'failed' : has('skipped') ? 'skipped' : 'passed';
+    const result = has('failure') || has('error') ? 'failed' : has('skipped') ? 'skipped' : 'passed';
     const id = testId(one.getAttribute('classname') ?? '', one.getAttribute('name') ?? '');
-    const before = verdicts[id];
-    if (before === undefined || RANK[verdict] > RANK[before]) verdicts[id] = verdict;
+    const before = results[id];
+    if (before === undefined || RANK[result] > RANK[before]) results[id] = result;
   }
-  return verdicts;
+  return results;
 }
 
-function refuse(level: string, message: string): void {
+function throwOnXmlError(level: string, message: string): void {
   if (level !== 'warning') throw new Error(`the report is not XML: ${message}`);
 }
 
-/** pytest puts the folder before the module; where Python keeps its packages is not part of a test's name. */
+/** Builds a test id, without the installation path that pytest puts before the module name. */
 export function testId(classname: string, name: string): string {
   const parts = classname.split('.');
   const tests = parts.lastIndexOf('_tests');
@@ -81,27 +81,27 @@ export interface ModuleCount {
   skipped: number;
 }
 
-export function countByModule(verdicts: Verdicts, vacuous: readonly string[]): ModuleCount[] {
+export function countByModule(results: Verdicts, vacuous: readonly string[]): ModuleCount[] {
   const proveNothing = new Set(vacuous);
   const counts = new Map<string, ModuleCount>();
-  for (const [id, verdict] of Object.entries(verdicts)) {
+  for (const [id, result] of Object.entries(results)) {
     const module = moduleOf(id);
     const count = counts.get(module) ?? { module, passed: 0, vacuous: 0, failed: 0, skipped: 0 };
-    if (verdict === 'passed' && proveNothing.has(id)) count.vacuous += 1;
-    else count[verdict] += 1;
+    if (result === 'passed' && proveNothing.has(id)) count.vacuous += 1;
+    else count[result] += 1;
     counts.set(module, count);
   }
   return [...counts.values()].sort((a, b) => a.module.localeCompare(b.module));
 }
 
-/** The most exact reason that is given for a test. */
+/** Returns the recorded reason why a test does not pass, using the longest matching id prefix. */
 export function reasonOf({ reasons }: Pick<KnownVerdicts, 'reasons'>, id: string): string | undefined {
   const fitting = Object.keys(reasons).filter((begin) => id.startsWith(begin));
   const longest = fitting.sort((a, b) => b.length - a.length)[0];
   return longest === undefined ? undefined : reasons[longest];
 }
 
-/** Keys in order, so that a change of the file shows what changed. */
+/** Serialises the baseline as JSON, with sorted keys for readable diffs. */
 export function renderKnown(known: KnownVerdicts): string {
   const sorted = <T>(values: Record<string, T>) =>
     Object.fromEntries(Object.entries(values).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -1,4 +1,7 @@
-/** Seeded chance. Each user of it gets a stream of its own, so that one more draw here changes nothing there. */
+/**
+ * A seeded random number generator. Each component gets its own, so that an extra draw in one does not affect the
+ * others.
+ */
 import type { Random } from '../../protocol/runtime/random.js';
 
 export class Chance implements Random {
@@ -21,7 +24,7 @@ export class Chance implements Random {
     for (let round = 0; round < 12; round++) this.word();
   }
 
-  /** sfc32. */
+  /** Returns the next 32-bit value of the sfc32 generator. */
   private word(): number {
     const { state } = this;
     let [a, b, c, d] = state;
@@ -46,7 +49,7 @@ export class Chance implements Random {
     return Uint8Array.from({ length }, () => this.word() & 0xff);
   }
 
-  /** From `from` up to, not including, `to`. */
+  /** Returns a random integer from `from` (inclusive) to `to` (exclusive). */
   int(from: number, to: number): number {
     return from + Math.floor(this.float() * (to - from));
   }
@@ -59,7 +62,7 @@ export class Chance implements Random {
     return from[this.int(0, from.length)];
   }
 
-  /** Exponential: for waits between events that know nothing of each other. */
+  /** Returns an exponentially distributed delay, for the time between independent events. */
   wait(meanMs: number): number {
     return -Math.log(1 - this.float()) * meanMs;
   }

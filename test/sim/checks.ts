@@ -1,6 +1,6 @@
 /**
- * What must hold when all machines run, all lines work and the network has had time to settle; what must hold at any time is
- * in watch.ts. A broken promise names what, where, and what the nodes concerned said last.
+ * Invariants that must hold once all faults are repaired and the network has settled. `Watch` checks those that must
+ * always hold.
  */
 
 import type { JsonValue } from '../../protocol/account/entry.js';
@@ -15,6 +15,7 @@ import { digestOf } from './tools.js';
 import type { User } from './user.js';
 import type { World } from './world.js';
 
+/** Error for a violated invariant. `promise` is the invariant's name, and `what` describes the violation. */
 export class Broken extends Error {
   constructor(
     readonly promise: string,
@@ -27,7 +28,7 @@ export class Broken extends Error {
 
 export const USER_CHECKS = [nothingIsLost, jobsEndOnce, endsAreWrittenOnce, numbersAreUnique, viewsAreEqual];
 
-/** The network has healed itself: every node says that nothing of it is at risk. */
+/** Checks that no node reports any data as at risk. */
 export function everythingIsSafe(world: World): void {
   for (const node of world.nodes.filter(({ isAllSafe }) => !isAllSafe)) {
     const { atRisk, logAtRisk } = node.parts.replication.status();
@@ -36,47 +37,48 @@ export function everythingIsSafe(world: World): void {
   }
 }
 
-/** Every file was due to be read again at `scrubbedAt`. */
+/** Checks that every file corrupted before `scrubbedAt`, when a full scrub became due, has been repaired. */
 export function damageIsHealed({ watch }: World, scrubbedAt: number): void {
   for (const [blob, { machine, since }] of watch.damaged) {
     if (since >= scrubbedAt || machine.restoredAt >= since || !watch.isWrongAt(machine, blob)) continue;
-    throw new Broken('damage is found', `${machine.name} still serves wrong bytes as ${blob}`, [machine.name]);
+    throw new Broken('damage is found', `${machine.name} still has a corrupt copy of ${blob}`, [machine.name]);
   }
 }
 
-/** Everything that she was told is there, at her one home, with its bytes. */
+/** Checks that the user's home has every acknowledged change, including dataset content. */
 export async function nothingIsLost(world: World, user: User): Promise<void> {
   const { account, memory, name } = user;
   if (account === undefined) return;
   const home = await homeOf(world, user);
   const view = await home.ask(({ log }) => log.view(account));
-  const lost = (what: string) => new Broken('nothing acknowledged is lost', `${name} misses ${what}`, [home.name]);
-  for (const [id, { name: called }] of memory.histories) {
-    if (view.get('history', id)?.name !== called) throw lost(`the history ${called}`);
+  const lost = (what: string) => new Broken('nothing acknowledged is lost', `${name} has lost ${what}`, [home.name]);
+  for (const [id, { name: title }] of memory.histories) {
+    if (view.get('history', id)?.name !== title) throw lost(`the history ${title}`);
   }
-  for (const [id, called] of memory.purged) {
-    if (!view.get('dataset', id)?.purged) throw lost(`that ${called} is purged`);
+  for (const [id, title] of memory.purged) {
+    if (!view.get('dataset', id)?.purged) throw lost(`the purge of ${title}`);
   }
-  for (const [id, { name: called, text }] of memory.uploads) {
+  for (const [id, { name: title, text }] of memory.uploads) {
     const record = view.get('dataset', id);
-    if (record === undefined) throw lost(`the dataset ${called}`);
+    if (record === undefined) throw lost(`the dataset ${title}`);
     const content = getDatasetContent(view, record);
-    if (content === undefined) throw lost(`the content of ${called}: its job has no outcome`);
-    if (content.state !== 'ok') throw lost(`the content of ${called}: it is ${content.state} (${content.info})`);
-    // Until the next scrub its home takes a damaged file for whole. The watch knows that a whole one exists.
+    if (content === undefined) throw lost(`the content of ${title}: its job has no outcome`);
+    if (content.state !== 'ok') throw lost(`the content of ${title}: it is ${content.state} (${content.info})`);
+    // The home cannot detect a corrupt file before its next scrub. The monitor checks that an intact copy exists.
     if (world.watch.isWrongAt(home, blobOf(text))) continue;
     const found = await textAt(home, view, id);
-    if (found !== text) throw lost(`the bytes of ${called}`);
+    if (found !== text) throw lost(`the content of ${title}`);
   }
   for (const [id, tag] of memory.tags) {
     if (!view.get('dataset', id)?.tags?.includes(tag)) throw lost(tag);
   }
   for (const [id, { job, inputs }] of memory.made) {
     const outcome = view.get('job', job)?.outcome;
-    if (outcome === undefined) throw lost(`the end of job ${job}`);
-    if (outcome.state !== 'ok') throw lost(`what job ${job} was to make: it is ${outcome.state} (${outcome.message})`);
-    const made = digestOf(inputs);
-    if ((await textAt(home, view, id)) !== made) throw lost(`what job ${job} made`);
+    if (outcome === undefined) throw lost(`the outcome of job ${job}`);
+    if (outcome.state !== 'ok')
+      throw lost(`the output of job ${job}: its state is ${outcome.state} (${outcome.message})`);
+    const expected = digestOf(inputs);
+    if ((await textAt(home, view, id)) !== expected) throw lost(`the output of job ${job}`);
   }
 }
 
@@ -87,7 +89,7 @@ export async function textAt(home: NodeMachine, view: AccountView, id: string): 
   });
 }
 
-/** A job that was seen to end has that end, unless that was only that its bytes were not to be had. */
+/** Checks that no final job state seen by the user has changed, except as `mayFollow` allows. */
 export async function jobsEndOnce(world: World, user: User): Promise<void> {
   const { account, memory, name } = user;
   if (account === undefined) return;
@@ -96,18 +98,21 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
   for (const [job, state] of memory.ends) {
     const outcome = view.get('job', job)?.outcome;
     if (outcome !== undefined && mayFollow(state, endOf(outcome))) continue;
-    throw new Broken('a job ends once', `${name} saw job ${job} end as ${state}, and it is ${outcome?.state}`, [
+    throw new Broken('a job ends once', `${name} saw job ${job} finish as ${state}, but it is now ${outcome?.state}`, [
       home.name,
     ]);
   }
 }
 
-/** `unable`: the bytes were not to be had. */
+/** Returns a job's final state, or `unable` if it could not run because its data was unavailable. */
 export function endOf(outcome: Parameters<typeof wasUnableToRun>[0] & { state: string }): string {
   return wasUnableToRun(outcome) ? 'unable' : outcome.state;
 }
 
-/** A job that was cancelled at one node may have ended well at another, and the good result then stays. */
+/**
+ * Whether one final job state may replace another. Any state replaces `unable`, and success on one node overrides
+ * cancellation on another.
+ */
 export function mayFollow(before: string, end: string): boolean {
   return before === 'unable' || before === end || (before === 'deleted' && end === 'ok');
 }
@@ -117,13 +122,13 @@ export async function numbersAreUnique(world: World, user: User): Promise<void> 
   if (account === undefined) return;
   const home = await homeOf(world, user);
   const view = await home.ask(({ log }) => log.view(account));
-  for (const { id, name: called } of view.list('history')) {
+  for (const { id, name: title } of view.list('history')) {
     const { datasets, collections } = view.items(id);
     const taken = new Map<number, string>();
     for (const item of [...datasets, ...collections]) {
       const other = taken.get(getHistoryItemNumber(item));
       if (other !== undefined) {
-        const what = `${other} and ${item.name} of ${name} are both ${getHistoryItemNumber(item)} in ${called}`;
+        const what = `${other} and ${item.name} of ${name} both have the number ${getHistoryItemNumber(item)} in ${title}`;
         throw new Broken('no two items share a number', what, [home.name]);
       }
       taken.set(getHistoryItemNumber(item), item.name);
@@ -131,7 +136,7 @@ export async function numbersAreUnique(world: World, user: User): Promise<void> 
   }
 }
 
-/** However often the news of a run's end is delivered, a home writes it once. Two homes that are cut off may each write it. */
+/** Checks that no log segment has two outcomes for one job attempt. Two partitioned homes may each write one. */
 export async function endsAreWrittenOnce(world: World, user: User): Promise<void> {
   const { account, name } = user;
   if (account === undefined) return;
@@ -145,31 +150,34 @@ export async function endsAreWrittenOnce(world: World, user: User): Promise<void
         if (entry?.type !== 'job.outcome') continue;
         const { id, epoch, attempt } = entry.payload;
         const run = `job ${id} (epoch ${epoch}, attempt ${attempt})`;
-        if (runs.has(run)) throw new Broken('a job ends once', `the log of ${name} ends ${run} twice`, [home.name]);
+        if (runs.has(run))
+          throw new Broken('a job ends once', `the log of ${name} has two outcomes for ${run}`, [home.name]);
         runs.add(run);
       }
     }
   });
 }
 
-/** The repository has the same as the home. */
+/** Checks that the repository and the home node have identical views of the account. */
 export async function viewsAreEqual(world: World, user: User): Promise<void> {
   const { account, name } = user;
   if (account === undefined || user.isLocalOnly) return;
   const home = await homeOf(world, user);
-  const here = textOf(await home.ask(({ log }) => log.view(account)));
-  const there = textOf(await world.coordinator.ask(({ repository }) => repository.accounts.view(account)));
-  for (const [thing, said] of here) {
-    if (there.get(thing) === said) continue;
-    const what = `${thing} of ${name} is ${said} at ${home.name} and ${there.get(thing)} in the repository`;
+  const atHome = serializeRecords(await home.ask(({ log }) => log.view(account)));
+  const inRepository = serializeRecords(
+    await world.coordinator.ask(({ repository }) => repository.accounts.view(account)),
+  );
+  for (const [key, json] of atHome) {
+    if (inRepository.get(key) === json) continue;
+    const what = `${key} of ${name} is ${json} at ${home.name} and ${inRepository.get(key)} in the repository`;
     throw new Broken('views are equal', what, [home.name, 'coordinator']);
   }
-  const more = [...there.keys()].find((thing) => !here.has(thing));
+  const more = [...inRepository.keys()].find((key) => !atHome.has(key));
   if (more !== undefined)
     throw new Broken('views are equal', `only the repository has ${more} of ${name}`, [home.name]);
 }
 
-function textOf(view: AccountView): Map<string, string> {
+function serializeRecords(view: AccountView): Map<string, string> {
   const all = new Map<string, string>();
   for (const kind of Object.keys(RECORD_KIND_DEFINITIONS) as RecordKind[]) {
     for (const { applied: _local, ...record } of view.list(kind)) {
@@ -186,10 +194,13 @@ export async function homeOf(world: World, user: User): Promise<NodeMachine> {
     if (node.parts.homes.status(account).at === 'here') homes.push(node);
   }
   const [home, other] = homes;
-  if (home === undefined) throw new Broken('everybody has a home', `${user.name} has none`, ['coordinator']);
+  if (home === undefined) throw new Broken('everybody has a home', `${user.name} has no home node`, ['coordinator']);
   if (other !== undefined) {
     const names = homes.map(({ name }) => name);
-    throw new Broken('everybody has one home', `${user.name} has ${names.join(' and ')}`, ['coordinator', ...names]);
+    throw new Broken('everybody has one home', `${user.name} has the home nodes ${names.join(' and ')}`, [
+      'coordinator',
+      ...names,
+    ]);
   }
   return home;
 }

@@ -1,4 +1,4 @@
-/** The users of a random world, and the choice of what each of them does next. */
+/** The users of a random simulation, and the choice of each user's next action. */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Activity } from './activities/activity.js';
 import { Analyses } from './activities/analyses.js';
@@ -13,7 +13,7 @@ import { Researcher } from './researcher.js';
 import { Web } from './web.js';
 import type { World } from './world.js';
 
-/** The routes that the activities use. Building all routes would be most of a node's start. */
+/** The API routes that the activities use. Registering all routes would dominate a node's startup time. */
 const ROUTES = new RegExp(
   `^/api/(${[
     '(histories|datasets|jobs|users|groups|roles|quotas|workflows|invocations|libraries|libraries/datasets)(/:\\w+)?',
@@ -25,10 +25,10 @@ const ROUTES = new RegExp(
     'invocations/:\\w+/steps/:\\w+',
   ].join('|')})$`,
 );
-/** This share of the users signs up before the first fault. */
+/** Fraction of the users who sign up before the first fault. */
 const EARLY_SHARE = 0.8;
-/** The time that nodes get to meet, and to replicate the institutions' first entries. */
-const SPREAD_MS = 15_000;
+/** Time allowed for nodes to connect and to replicate the institutions' first entries. */
+const PROPAGATION_MS = 15_000;
 
 export class Community {
   readonly users: readonly Researcher[];
@@ -38,31 +38,31 @@ export class Community {
   private readonly rights: Rights;
   private readonly chance: Chance;
 
-  /** To be made before the world's machines start. */
+  /** Must be constructed before the simulated machines start. */
   constructor(
     private readonly world: World,
     institutions: Institutions,
     size: number,
   ) {
-    const chanceOf = (what: string) => new Chance(`${world.options.seed} ${what}`);
+    const createRandom = (what: string) => new Chance(`${world.options.seed} ${what}`);
     const web = new Web(world, { routes: ROUTES, hasGateway: false });
-    this.chance = chanceOf('community');
+    this.chance = createRandom('community');
     this.users = Array.from(
       { length: size },
-      (_, index) => new Researcher(`user${index + 1}`, world, web, chanceOf(`user ${index}`)),
+      (_, index) => new Researcher(`user${index + 1}`, world, web, createRandom(`user ${index}`)),
     );
-    this.analyses = new Analyses(world, chanceOf('analyses'));
+    this.analyses = new Analyses(world, createRandom('analyses'));
     this.placement = new Placement(world, this.users, institutions);
-    this.rights = new Rights(world, chanceOf('rights'));
-    this.sharing = new Sharing(world, this.users, this.placement, chanceOf('sharing'));
+    this.rights = new Rights(world, createRandom('rights'));
+    this.sharing = new Sharing(world, this.users, this.placement, createRandom('sharing'));
   }
 
   /** Signs up the first users and sets up their institutions. */
   async found(): Promise<void> {
     const { world, chance } = this;
     const early = this.users.slice(0, Math.ceil(this.users.length * EARLY_SHARE));
-    await world.pass(SPREAD_MS);
-    // Users sign up in pairs, so that not everybody is the administrator of her own institution.
+    await world.pass(PROPAGATION_MS);
+    // Sign users up in pairs, so that institutions also have users who are not administrators.
     const nodes = early.map(() => chance.pick(world.nodes));
     for (const [index, user] of early.entries()) await world.until(user.getReady(nodes[Math.floor(index / 2)]));
     for (const name of new Set(early.map(({ institution }) => institution))) {
@@ -70,7 +70,7 @@ export class Community {
     }
     await world.until(this.placement.restrictSome(chance));
     for (const user of early) await world.until(user.uploadAnywhere());
-    await world.pass(SPREAD_MS);
+    await world.pass(PROPAGATION_MS);
   }
 
   act(user: Researcher): Promise<void> {
@@ -81,7 +81,7 @@ export class Community {
     return user.act(() => activity.act(user));
   }
 
-  /** Checks all promises to users. The network must have settled. */
+  /** Checks all per-user invariants. The network must have settled. */
   async check(): Promise<void> {
     await this.world.until(Promise.all(this.users.map((user) => this.checkUser(user))));
     this.placement.check();
@@ -95,7 +95,7 @@ export class Community {
     for (const check of checks) {
       const served = check().catch((error: unknown) => {
         if (!(error instanceof Gone) && !isDomainError(error)) throw error;
-        throw new Broken('everybody is served', `${user.name} is told: ${error.message}`);
+        throw new Broken('everybody is served', `${user.name} got the error: ${error.message}`);
       });
       await world.watch.checking(served);
     }

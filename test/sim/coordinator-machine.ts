@@ -1,4 +1,7 @@
-/** A machine with the network's coordinator on it, repository included; users' requests come to its parts, not to a socket. */
+/**
+ * A simulated machine that runs the coordinator and its repository. Requests call its services directly, without a
+ * socket.
+ */
 import {
   type Coordinator,
   type CoordinatorDeps,
@@ -28,7 +31,7 @@ export class CoordinatorMachine extends Machine {
     world: Surroundings,
     chance: Chance,
     private readonly options: Partial<CoordinatorOptions> = {},
-    /** Makes it a standby. */
+    /** Enrolment data. If given, the machine starts as a standby. */
     enrolment?: string,
   ) {
     super(name, address, world, chance);
@@ -40,7 +43,7 @@ export class CoordinatorMachine extends Machine {
   }
 
   get running(): Coordinator {
-    if (this.coordinator === undefined) throw new Gone(`${this.name} does not run`);
+    if (this.coordinator === undefined) throw new Gone(`${this.name} is not running`);
     return this.coordinator;
   }
 
@@ -55,7 +58,7 @@ export class CoordinatorMachine extends Machine {
       'network.listen': [`/ip4/${this.address}/tcp/4070`],
       'repository.minFreeBytes': 0,
       'repository.capacityBytes': 2 ** 40,
-      // Nobody looks at it here, and its writes would make every seed another world.
+      // The dashboard is unused, and its writes would change the course of every seed.
       'dashboard.enabled': false,
       ...this.options,
     };
@@ -66,7 +69,7 @@ export class CoordinatorMachine extends Machine {
         folder: DataFolder.open(this.folder, 'coordinator').lock(new Date(process.clock.now()).toISOString()),
         key: this.key,
         log,
-        fetch: () => Promise.reject(new Error('nothing is fetched in a simulated world')),
+        fetch: () => Promise.reject(new Error('fetch is not available in the simulator')),
         createDoor: this.createDoor,
         leaderKey: this.etcd?.clientOf(this.name, process.clock, options['etcd.leaseSeconds'] * 1000),
       }),
@@ -75,7 +78,7 @@ export class CoordinatorMachine extends Machine {
     this.coordinator = coordinator;
   }
 
-  /** `galaxy-coordinator init` with the key that was kept in a safe. */
+  /** Recreates the data folder from the saved key, as `galaxy-coordinator init` does. */
   makeFromKey(): void {
     initialise(this.folder, 'coordinator', this.key, this.chance, { fromKey: true });
   }
@@ -84,16 +87,16 @@ export class CoordinatorMachine extends Machine {
     return this.command(({ parts }) => work(parts));
   }
 
-  /** Waits for a change of role to end, as the control socket does. */
+  /** Runs an operator command. Like the control socket, it first waits for any role change to finish. */
   command<T>(work: (coordinator: Coordinator) => Promise<T>): Promise<T> {
     const { process, coordinator } = this;
     if (process === undefined || coordinator === undefined)
-      return Promise.reject(new Gone(`${this.name} does not run`));
+      return Promise.reject(new Gone(`${this.name} is not running`));
     return process.answer(coordinator.settled().then(() => work(coordinator)));
   }
 
-  protected override end(isTold: boolean): void {
-    super.end(isTold);
+  protected override end(notifiesPeers: boolean): void {
+    super.end(notifiesPeers);
     this.coordinator = undefined;
   }
 }

@@ -13,7 +13,7 @@ export const DIFFERENT = { tools: [MAPPER, { id: 'caller', version: '2.0' }], ge
 export const OFFLOADS = { 'jobs.offload': true };
 export const LENDS = { 'jobs.lend': true };
 
-interface Answer {
+interface ResponseBody {
   id: string;
   state: string;
   outputs: { id: string }[];
@@ -26,13 +26,13 @@ async function annaAtUppsala(scene: Scene) {
   const anna = await scene.user('anna', uppsala);
   const account = anna.account ?? '';
   const input = await scene.dataset(anna, 'reads\n');
-  const key = await world.until(anna.ask('makes an API key', ({ accounts }) => accounts.keys.create(account)));
+  const key = await world.until(anna.ask('creates an API key', ({ accounts }) => accounts.keys.create(account)));
   const api = async (method: string, path: string, body?: object, status = 200) => {
-    const answer = web && (await world.until(web.call(method, path, { key, ...(body && { body }) })));
-    expect(answer?.status, JSON.stringify(answer?.body)).toBe(status);
-    return answer?.body as Answer;
+    const response = web && (await world.until(web.call(method, path, { key, ...(body && { body }) })));
+    expect(response?.status, JSON.stringify(response?.body)).toBe(status);
+    return response?.body as ResponseBody;
   };
-  const view = () => world.until(anna.ask('reads her log', ({ log }) => log.view(account)));
+  const view = () => world.until(anna.ask('reads the account log', ({ log }) => log.view(account)));
   return {
     scene,
     anna,
@@ -44,7 +44,7 @@ async function annaAtUppsala(scene: Scene) {
     hold: (isHeld = true) => uppsala.services.domain.jobs.lock(isHeld),
     run: (tool: string, ref?: string) => scene.run(anna, tool, input, ref ? { ref } : {}),
     output: async ({ output }: { output: string }) => parseOutput((await scene.result(anna, output)).text),
-    /** Invokes `steps` behind the step `pause`, and returns the function that ends the pause. */
+    /** Invokes a workflow with `steps` after a step named `pause`. Returns a function that resumes it. */
     async invokePaused(steps: object) {
       const pause = { type: 'pause', in: { input: 'reads' } };
       const workflow = await api('POST', '/api/workflows', {
@@ -62,7 +62,7 @@ async function annaAtUppsala(scene: Scene) {
     jobOf: async (tool: string) => [...(await view()).list('job')].find((job) => job.tool === tool),
     statesOf: async (tool: string) =>
       [...(await view()).list('job')].flatMap((job) => (job.tool === tool ? (job.outcome?.state ?? 'open') : [])),
-    /** Her own node is then off, so that she cannot return to it. */
+    /** Moves Anna to Freiburg and kills Uppsala, so that she cannot fail back. */
     async move() {
       await world.pass(3000);
       await scene.rehome(anna, freiburg);
@@ -74,12 +74,12 @@ async function annaAtUppsala(scene: Scene) {
 
 export function play(
   setups: NonNullable<Script['setups']>,
-  story: (at: Awaited<ReturnType<typeof annaAtUppsala>>) => Promise<void>,
+  scenario: (at: Awaited<ReturnType<typeof annaAtUppsala>>) => Promise<void>,
 ) {
-  return playScript({ nodes: 3, hasWeb: true, setups, play: async (scene) => story(await annaAtUppsala(scene)) });
+  return playScript({ nodes: 3, hasWeb: true, setups, play: async (scene) => scenario(await annaAtUppsala(scene)) });
 }
 
-/** The file is not hashed until the returned function is called. */
+/** Blocks the hashing of a reference file until the returned function is called. */
 export function delayHash(path: string): () => void {
   const { hash } = referenceDisk;
   let finish = () => {};

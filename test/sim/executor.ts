@@ -19,7 +19,7 @@ const datatypes = createDatatypes();
 /** The shell's exit code for a program that does not start. */
 export const BROKEN_PROGRAM = 127;
 
-type Made = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
+type PartialRunResult = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
 
 export class SimExecutor implements JobExecutor {
   private readonly running = new Map<string, { end: (state: 'stopped') => void }>();
@@ -40,7 +40,7 @@ export class SimExecutor implements JobExecutor {
 
   run(spec: RunSpec, events: RunEvents): boolean {
     if (this.free() <= 0) return false;
-    void this.carryOut(spec, events);
+    void this.simulateRun(spec, events);
     return true;
   }
 
@@ -53,7 +53,7 @@ export class SimExecutor implements JobExecutor {
     return () => this.listeners.delete(listener);
   }
 
-  private async carryOut(spec: RunSpec, events: RunEvents): Promise<void> {
+  private async simulateRun(spec: RunSpec, events: RunEvents): Promise<void> {
     const { clock, chance } = this.deps;
     const key = `${spec.job}/${spec.attempt}`;
     const startedAt = clock.now();
@@ -64,14 +64,14 @@ export class SimExecutor implements JobExecutor {
     });
     events.started(startedAt);
     const stopped = await ended;
-    const made = stopped ? { state: stopped, outputs: [] } : await this.make(spec);
+    const result = stopped ? { state: stopped, outputs: [] } : await this.produceOutputs(spec);
     this.running.delete(key);
     const log = { head: '' };
-    events.finished({ exitCode: 0, stdout: log, stderr: log, startedAt, endedAt: clock.now(), ...made });
+    events.finished({ exitCode: 0, stdout: log, stderr: log, startedAt, endedAt: clock.now(), ...result });
     for (const listener of [...this.listeners]) listener();
   }
 
-  private async make(spec: RunSpec): Promise<Made> {
+  private async produceOutputs(spec: RunSpec): Promise<PartialRunResult> {
     const { folder, work } = spec;
     mkdirSync(getRunFolderPaths(folder).outputs, { recursive: true });
     if (work.kind === 'fetch') {
@@ -82,8 +82,8 @@ export class SimExecutor implements JobExecutor {
     const state: 'ok' | 'error' = exitCode === 0 ? 'ok' : 'error';
     const outputs = work.outputs.map(({ name, file, extension }) => {
       writeFileSync(file, text);
-      const looks = { peek: text.trim(), blurb: '1 line', metadata: {}, info: message ?? '' };
-      return { name, file, state, extension: extension === 'auto' ? 'txt' : extension, ...looks };
+      const summary = { peek: text.trim(), blurb: '1 line', metadata: {}, info: message ?? '' };
+      return { name, file, state, extension: extension === 'auto' ? 'txt' : extension, ...summary };
     });
     return state === 'ok'
       ? { state, outputs }
@@ -102,7 +102,7 @@ export class SimExecutor implements JobExecutor {
   }
 }
 
-/** The id that a text of one chunk has as a blob. */
+/** Computes the blob id of a text that fits in one chunk. */
 export function blobOf(text: string): string {
   const bytes = Buffer.from(text);
   return computeBlobId(encodeManifest(bytes.length, blake3(bytes)));

@@ -1,6 +1,6 @@
 /**
- * What happens to machines and lines. Each fault is one step of the trace, and has an end. Those that cost data are in
- * losses.ts. A world leaves some kinds out, because faults that always come together hide each other.
+ * Injects temporary machine and network faults, each as one trace step. Faults that destroy data are in losses.ts. Each
+ * simulation omits some kinds at random, because faults that always occur together can mask each other.
  */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
@@ -14,21 +14,24 @@ import { Operator } from './operator.js';
 import type { Researcher } from './researcher.js';
 import type { World } from './world.js';
 
-const EVERY_MS = 20_000;
-/** A user uploads during this share of the merges of her account: this many files, in quick succession. */
+const MEAN_INTERVAL_MS = 20_000;
+/**
+ * Uploads that race with an account log merge: the fraction of merges affected, the number of files, and their
+ * interval.
+ */
 const DURING_MERGE = { share: 0.5, files: 3, everyMs: 1 };
 const RELOAD = { times: 4, everyMs: 8000 };
 const REPLICATION_MS = 2000;
-const LEFT_OUT = 0.2;
-/** What a supervisor is promised for SIGTERM. */
-const AWAY_MAX_MS = 2 * 60_000;
+const OMIT_PROBABILITY = 0.2;
+/** Maximum time that a node may take to exit after SIGTERM. */
+const SHUTDOWN_MS_MAX = 2 * 60_000;
 
-type Kind = [weight: number, happen: (node: NodeMachine) => void];
+type WeightedFault = [weight: number, inject: (node: NodeMachine) => void];
 
 export class Faults {
   private readonly operator: Operator;
   private readonly losses: Losses;
-  private readonly kinds: Kind[];
+  private readonly kinds: WeightedFault[];
   private end = 0;
   private readonly uploading = new Set<Researcher>();
 
@@ -41,12 +44,12 @@ export class Faults {
     this.losses = new Losses(world, this.operator, chance);
     const { losses } = this;
     const any = () => chance.pick(world.machines) as Machine;
-    const kinds: Kind[] = [
+    const kinds: WeightedFault[] = [
       [3, (node) => this.kill(node)],
       [2, () => this.cutPower(any())],
       [2, () => this.killAtWrite(any())],
       [1, (node) => this.stop(node)],
-      [2, (node) => this.goAway(node)],
+      [2, (node) => this.terminate(node)],
       [2, () => this.kill(world.coordinator)],
       [1, (node) => this.rehome(node)],
       [3, (node) => this.cut(node, this.other(node), true)],
@@ -65,7 +68,7 @@ export class Faults {
       [0.5, () => losses.burnCoordinator()],
       [2, () => losses.flipBit()],
     ];
-    this.kinds = kinds.filter(() => !chance.is(LEFT_OUT));
+    this.kinds = kinds.filter(() => !chance.is(OMIT_PROBABILITY));
     world.forEveryNode((node) => {
       node.onCommit = (ops) => {
         const [account, , writer] = ops.find(({ ns }) => ns === LOG_NAMESPACE.entry)?.key.split('/') ?? [];
@@ -82,14 +85,14 @@ export class Faults {
   begin(end: number): void {
     const { time } = this.world;
     this.end = end;
-    time.after(this.chance.wait(EVERY_MS), () => {
+    time.after(this.chance.wait(MEAN_INTERVAL_MS), () => {
       if (time.now >= end) return;
-      this.one();
+      this.injectRandomFault();
       this.begin(end);
     });
   }
 
-  /** Afterwards all machines run, all lines work, and who was to leave has left. */
+  /** Repairs all faults: restarts machines, heals partitions, and completes pending joins and drains. */
   async mendAll(): Promise<void> {
     const { operator, losses, world } = this;
     losses.spare();
@@ -100,10 +103,10 @@ export class Faults {
     await operator.mendAll();
     await operator.joinAll();
     await losses.revokeBurnt();
-    world.trace.step('everything is mended');
+    world.trace.step('all faults are repaired');
   }
 
-  /** All machines are off for so long, which costs no events: what happens once a day is due when they start. */
+  /** Powers all machines off for `ms`. This skips time cheaply, so that daily tasks are due when they restart. */
   async switchAllOff(ms: number): Promise<void> {
     const { world, operator } = this;
     for (const machine of world.machines) machine.cutPower();
@@ -112,17 +115,17 @@ export class Faults {
     for (const machine of world.machines) operator.startLater(machine, 'has power again');
   }
 
-  private one(): void {
+  private injectRandomFault(): void {
     const { chance, world, kinds } = this;
-    // Faults of a home matter most, and a large world has many nodes that are nobody's home.
+    // Favour home nodes: their faults matter most, and many nodes of a large network have no users.
     const homes = world.nodes.filter((one) => this.community.users.some((user) => isHomeOf(one, user)));
     const node = chance.pick([...world.nodes, ...homes, ...homes]);
     if (node === undefined) return;
     let at = chance.float() * kinds.reduce((sum, [weight]) => sum + weight, 0);
-    for (const [weight, happen] of kinds) {
+    for (const [weight, inject] of kinds) {
       at -= weight;
       if (at >= 0) continue;
-      happen(node);
+      inject(node);
       return;
     }
   }
@@ -140,7 +143,7 @@ export class Faults {
   private killAtWrite(machine: Machine): void {
     if (!machine.isRunning) return;
     machine.diesAtWrite = true;
-    machine.onDeath = () => this.operator.startLater(machine, 'has died in a write');
+    machine.onDeath = () => this.operator.startLater(machine, 'crashed during a write');
   }
 
   private stop(node: NodeMachine): void {
@@ -150,17 +153,18 @@ export class Faults {
     this.operator.watch(stopped.then(() => this.operator.startLater(node, 'has stopped')));
   }
 
-  private goAway(node: NodeMachine): void {
+  private terminate(node: NodeMachine): void {
     const { time, trace } = this.world;
     if (!node.isServing) return;
-    trace.step(`${node.name} goes away for a while`);
+    trace.step(`${node.name} receives SIGTERM`);
     const since = time.now;
     const gone = node.terminate().catch(() => {});
     this.operator.watch(
       gone.then(() => {
         const tookMs = Math.round(time.now - since);
-        if (tookMs > AWAY_MAX_MS) throw new Broken('limits hold', `${node.name} took ${tookMs} ms to go`, [node.name]);
-        this.operator.startLater(node, 'is away');
+        if (tookMs > SHUTDOWN_MS_MAX)
+          throw new Broken('limits hold', `${node.name} took ${tookMs} ms to shut down`, [node.name]);
+        this.operator.startLater(node, 'has shut down');
       }),
     );
   }
@@ -175,7 +179,7 @@ export class Faults {
     const { coordinator, trace } = this.world;
     const user = this.chance.pick(this.community.users);
     if (user?.account === undefined) return;
-    trace.step(`an operator sends ${user.name} to ${to.name}`);
+    trace.step(`an operator moves ${user.name} to ${to.name}`);
     const sent = coordinator.ask(() => coordinator.running.rehome({ login: user.name }, to.key.peerId));
     this.operator.watch(
       sent.catch((error: unknown) => {
@@ -186,20 +190,20 @@ export class Faults {
 
   private cut(from: Machine, to: Machine, isBoth: boolean): void {
     const { network, trace } = this.world;
-    trace.step(`nothing gets from ${from.name} to ${to.name}${isBoth ? ', nor back' : ''}`);
+    trace.step(`traffic from ${from.name} to ${to.name} is blocked${isBoth ? ' in both directions' : ''}`);
     network.cut(from.name, to.name);
     if (isBoth) network.cut(to.name, from.name);
     this.operator.later(() => {
       network.mend(from.name, to.name);
       if (isBoth) network.mend(to.name, from.name);
-      trace.step(`${from.name} and ${to.name} hear each other again`);
+      trace.step(`${from.name} and ${to.name} are reconnected`);
     });
   }
 
   private isolate(node: Machine): void {
     const { network, trace, machines } = this.world;
     const others = machines.filter((one) => one !== node);
-    trace.step(`${node.name} is cut off from everybody`);
+    trace.step(`${node.name} is partitioned from all machines`);
     for (const { name } of others) {
       network.cut(node.name, name);
       network.cut(name, node.name);
@@ -213,7 +217,10 @@ export class Faults {
     });
   }
 
-  /** A user's home is cut off while her jobs run. She watches them there, while her script asks the network's address. */
+  /**
+   * Partitions a user's home while jobs run. The user keeps reading results there, and also sends a request to the
+   * network address.
+   */
   private async cutUplinkDuringJobs(user: Researcher, home: NodeMachine): Promise<void> {
     const { analyses } = this.community;
     await analyses.runChain(user);
@@ -225,7 +232,10 @@ export class Faults {
     }
   }
 
-  /** A user changes what she shares. Then her home or the coordinator goes down, and her reader looks. */
+  /**
+   * Changes a history's sharing, kills the owner's home or the coordinator, and then lets the reader request the
+   * history.
+   */
   private async killAfterSharing(user: Researcher, home: NodeMachine): Promise<void> {
     const { sharing } = this.community;
     const readLater = await sharing.changeOne(user);
@@ -234,13 +244,13 @@ export class Faults {
     await readLater?.();
   }
 
-  /** Plays a fault that needs a user at work, with one who is at home at the node. */
+  /** Runs a fault that needs an active user, with a random user whose home is the node. */
   private withUserOf(node: NodeMachine, play: (user: Researcher) => Promise<void>): void {
     const user = this.chance.pick(this.community.users.filter((one) => one.isReady && isHomeOf(node, one)));
     if (user !== undefined) this.operator.watch(user.tolerating(play(user)));
   }
 
-  /** Entries of another node are reaching a home. Their owner uploads just then, and the home may end soon afterwards. */
+  /** Uploads files while the user's home is merging another node's entries, and then may kill or stop the home. */
   private uploadDuringMerge(node: NodeMachine, account: string): void {
     const { world, chance, uploading } = this;
     const user = this.community.users.find((one) => one.account === account);
@@ -278,7 +288,7 @@ export class Faults {
     node.isFull = true;
     this.operator.later(() => {
       node.isFull = false;
-      this.world.trace.step(`the disk of ${node.name} has room again`);
+      this.world.trace.step(`the disk of ${node.name} has free space again`);
     });
   }
 }

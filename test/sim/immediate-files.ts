@@ -1,7 +1,6 @@
 /**
- * While a simulated world runs, file operations of this process answer in the same turn instead of going through threads,
- * whose order nobody can repeat. The files are real and lie in memory (/dev/shm) where there is such a folder; their times are
- * the world's.
+ * Makes asynchronous file operations run synchronously during a simulation, because the thread pool's order is not
+ * reproducible. The files are real (in /dev/shm if it exists) and have simulated timestamps.
  */
 import fs, { type PathLike } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -9,8 +8,8 @@ import { syncBuiltinESMExports } from 'node:module';
 type Call = (...args: never[]) => unknown;
 type Functions = Record<string, Call>;
 
-/** Answers otherwise than with an error first. */
-const OTHER = new Set(['exists', 'watch', 'opendir']);
+/** `fs` functions that are left alone because they do not use a plain error-first callback. */
+const UNPATCHED = new Set(['exists', 'watch', 'opendir']);
 
 export function answerFilesAtOnce(): () => void {
   const functions = fs as unknown as Functions;
@@ -18,7 +17,7 @@ export function answerFilesAtOnce(): () => void {
   const before = { functions: { ...functions }, promises: { ...promises } };
   for (const name of Object.keys(functions)) {
     const sync = functions[`${name}Sync`] as ((...args: unknown[]) => unknown) | undefined;
-    if (typeof sync !== 'function' || OTHER.has(name)) continue;
+    if (typeof sync !== 'function' || UNPATCHED.has(name)) continue;
     const now = (...args: unknown[]) => (functions[`${name}Sync`] as (...args: unknown[]) => unknown)(...args);
     const called = (...args: unknown[]) => {
       const answer = args.pop() as (...answer: unknown[]) => void;
@@ -37,8 +36,8 @@ export function answerFilesAtOnce(): () => void {
       }) as Call;
     }
   }
-  // How full the disk of this machine is must not matter to those of the world.
-  const room = {
+  // Report constant free space, so that the real disk's usage cannot affect the simulation.
+  const diskStats = {
     type: 0,
     bsize: 4096,
     blocks: 2 ** 30,
@@ -47,8 +46,8 @@ export function answerFilesAtOnce(): () => void {
     files: 2 ** 30,
     ffree: 2 ** 29,
   };
-  functions.statfsSync = () => room;
-  promises.statfs = async () => room;
+  functions.statfsSync = () => diskStats;
+  promises.statfs = async () => diskStats;
   promises.open = (async (path: PathLike, flags?: string | number, mode?: number) =>
     new Handle(fs.openSync(path, flags ?? 'r', mode))) as unknown as Call;
   syncBuiltinESMExports();
@@ -63,7 +62,7 @@ export function answerFilesAtOnce(): () => void {
   };
 }
 
-/** What the project uses of node's FileHandle. */
+/** A synchronous implementation of the `FileHandle` methods that the project uses. */
 class Handle {
   private written = false;
 
@@ -107,7 +106,7 @@ class Handle {
     return fs.fstatSync(this.fd, options);
   }
 
-  /** Nothing is on a disk here; test/support/forgetful-disk.ts hears of it all the same. */
+  /** Does nothing itself, but test/support/forgetful-disk.ts intercepts the call to track synced files. */
   async sync() {}
 
   async datasync() {}

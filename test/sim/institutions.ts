@@ -1,4 +1,4 @@
-/** Draws the institutions of a random world: their nodes, software, lending and placement rules. */
+/** Generates the institutions of a random simulation: their nodes, software, lending and placement rules. */
 import type { NodeOptions } from '../../node/options.js';
 import type { Chance } from './chance.js';
 import type { NodeMachine, NodeSetup } from './node-machine.js';
@@ -19,13 +19,16 @@ const GENOMES = {
   hg38: ['>hg38\nACGT\n', '>hg38\nACGT\n', '>hg38\nACGA\n', undefined],
   mm10: ['>mm10\nTTGA\n', undefined],
 };
-/** The rules leave each institution this many others, so that its data can become safe while one of them drains. */
+/**
+ * Minimum number of other institutions that placement rules allow, so that data can become safe while one of them
+ * drains.
+ */
 const PARTNERS_MIN = 2;
 
 export class Institutions {
-  /** The first nodes, by name. */
+  /** Setups of the initial nodes, by node name. */
   readonly setups: Record<string, NodeSetup> = {};
-  /** Whether this world has placement rules and local-only accounts. */
+  /** Whether this simulation has placement rules and local-only accounts. */
   readonly hasRules: boolean;
   private readonly rules = new Map<string, Partial<NodeOptions>>();
 
@@ -34,7 +37,7 @@ export class Institutions {
     private readonly chance: Chance,
   ) {
     const owners: string[] = [];
-    // Most siblings belong to one institution, so that it often has enough nodes for local-only accounts.
+    // Give most additional nodes to one institution, so that it often has enough nodes for local-only accounts.
     const largest = nameOfNode(chance.int(0, PARTNERS_MIN + 1));
     for (let index = 0; index < nodes; index++) {
       const isSibling = index > PARTNERS_MIN && chance.is(0.45);
@@ -53,7 +56,10 @@ export class Institutions {
     return from === to || (sends && holds);
   }
 
-  /** The node that replaces a lost or drained one. Rules name institutions, so a world with rules keeps them all. */
+  /**
+   * Returns the setup of the node that replaces a lost or drained one. The institution is kept if placement rules may
+   * name it.
+   */
   successorOf(node: NodeMachine): NodeSetup {
     if (this.chance.is(0.3)) return { ...node.setup, institution: node.institution };
     return this.drawNode(this.hasRules ? node.institution : undefined);

@@ -1,7 +1,6 @@
 /**
- * The faults that cost a disk or part of one: drains, fires, backups that are put back, copied folders, flipped bits. No
- * more is taken than copies are meant for: a machine burns when it says that all is safe, and at most two between two looks
- * at everything.
+ * Injects faults that destroy data: drains, disk losses, restores from backup, cloned data folders and bit flips. Stays
+ * within what replication tolerates: a disk is lost only when all its data is reported safe, and at most two per round.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,38 +15,38 @@ import type { World } from './world.js';
 
 const DRAIN_MAX_MS = 20 * 60_000;
 const LOSSES_MAX = 2;
-const LOOK_MS = 200;
-const COPY_REFUSALS = ['register/restored', 'register/old-boot', 'register/second-boot'];
+const POLL_MS = 200;
+const STALE_FOLDER_ERROR_CODES = ['register/restored', 'register/old-boot', 'register/second-boot'];
 
 export class Losses {
   private draining: NodeMachine | undefined;
-  /** Ends the wait for the moment at which a machine burns. */
-  private cancelFire: (() => void) | undefined;
+  /** Cancels the pending disk loss, which is waiting for the machine's data to become safe. */
+  private cancelDiskLoss: (() => void) | undefined;
   private readonly backups = new Map<Machine, Backup>();
-  /** Nodes that may rightly be told that their folder is not the newest. */
-  private readonly doubted = new Set<NodeMachine>();
-  private readonly burnt: NodeMachine[] = [];
+  /** Restored or cloned nodes, which the coordinator may legitimately reject for an outdated data folder. */
+  private readonly possiblyStale = new Set<NodeMachine>();
+  private readonly destroyed: NodeMachine[] = [];
 
   constructor(
     private readonly world: World,
     private readonly operator: Operator,
     private readonly chance: Chance,
   ) {
-    world.onEnd = (node, problem) => this.ended(node, problem);
+    world.onEnd = (node, problem) => this.handleExit(node, problem);
   }
 
-  /** It leaves for good, and what was on it is thrown away. */
+  /** Starts draining the node. Its disk is wiped when the drain completes. */
   drain(node: NodeMachine): void {
     const { world } = this;
     if (!node.isServing || this.isBusy || !world.hasRoom) return;
     world.trace.step(`${node.name} is drained`);
     this.draining = node;
     node.command('drain').catch((error: unknown) => {
-      // A node that ends after it has recorded the drain must continue it by itself. Before that it has promised nothing.
+      // A node that exits after recording the drain must resume it by itself. An unrecorded drain may be dropped.
       const isInterrupted = !isDomainError(error) || error.code === 'drain/interrupted';
       if (isInterrupted && node.hasRow(NODE_NAMESPACE.drain, 'state')) return;
       if (this.draining === node) this.draining = undefined;
-      world.trace.step(`${node.name} stays: ${describeError(error)}`);
+      world.trace.step(`${node.name} is not drained: ${describeError(error)}`);
     });
   }
 
@@ -55,18 +54,18 @@ export class Losses {
     const { world, operator } = this;
     if (!world.hasRoom) return;
     this.whenSafe(node, [node], () => {
-      world.trace.step(`${node.name} burns down, and says that all is safe`);
+      world.trace.step(`${node.name} loses its disk after reporting all data safe`);
       const backup = this.backups.get(node);
       if (backup === undefined || this.chance.is(0.3) || !wasMember(backup)) {
-        this.burnt.push(node);
+        this.destroyed.push(node);
         operator.replace(node);
         return;
       }
-      // Somebody starts it as if nothing had happened, reads what it says, and runs `rejoin`.
+      // The operator starts the restored node normally, sees the error, and runs `rejoin`.
       node.burn();
       node.restore(backup);
-      this.doubted.add(node);
-      operator.startLater(node, 'is put back from its backup');
+      this.possiblyStale.add(node);
+      operator.startLater(node, 'is restored from its backup');
     });
   }
 
@@ -77,7 +76,7 @@ export class Losses {
       coordinator.burn();
       if (backup === undefined) coordinator.makeFromKey();
       else coordinator.restore(backup);
-      this.operator.startLater(coordinator, `burns down, and is made from its ${backup ? 'backup' : 'key'}`);
+      this.operator.startLater(coordinator, `loses its disk and is rebuilt from its ${backup ? 'backup' : 'key'}`);
     });
   }
 
@@ -87,15 +86,17 @@ export class Losses {
     this.world.trace.step(`a backup of ${machine.name} is made`);
   }
 
-  /** A copy of its folder is started on another machine, and thrown away when it has ended or after a while. */
+  /**
+   * Starts a copy of the node's data folder on another machine, and destroys the copy when it exits or after a delay.
+   */
   clone(node: NodeMachine): void {
     const { world, operator } = this;
     if (!node.isServing || this.isBusy || world.watch.lost.length >= LOSSES_MAX) return;
     const copy = world.copyOf(node);
     world.trace.step(`${copy.name} starts`);
-    // Others may confirm copies to it, or take it for the original.
+    // Count the clone as a lost disk, because peers may mistake it for the original.
     const at = world.watch.lost.push(copy) - 1;
-    this.doubted.add(node);
+    this.possiblyStale.add(node);
     const throwAway = (why: string) => {
       if (!copy.isRunning) return;
       copy.kill();
@@ -103,7 +104,7 @@ export class Losses {
       copy.burn();
       world.trace.step(`${copy.name} ${why}`);
     };
-    copy.onEnd = (problem) => throwAway(`ends: ${problem?.message}`);
+    copy.onEnd = (problem) => throwAway(`exits: ${problem?.message}`);
     copy.start().catch((error: Error) => throwAway(`does not start: ${error.message}`));
     operator.later(() => throwAway('is switched off'));
   }
@@ -117,10 +118,10 @@ export class Losses {
     world.trace.step(`a bit of ${blob} flips at ${machine.name}`);
   }
 
-  /** A machine that has not been safe for a moment until now does not burn. */
+  /** Cancels a pending disk loss whose machine has not become safe yet. */
   spare(): void {
-    this.cancelFire?.();
-    this.cancelFire = undefined;
+    this.cancelDiskLoss?.();
+    this.cancelDiskLoss = undefined;
   }
 
   async untilDrained(): Promise<void> {
@@ -128,21 +129,25 @@ export class Losses {
     const end = time.now + DRAIN_MAX_MS;
     while (this.draining !== undefined && this.operator.failures.length === 0) {
       const { name } = this.draining;
-      if (time.now > end) throw new Broken('a drain ends', `${name} cannot leave though all machines run`, [name]);
+      if (time.now > end)
+        throw new Broken('a drain ends', `${name} cannot finish its drain although all machines are running`, [name]);
       await time.sleep(1000);
       await this.operator.mendAll();
     }
   }
 
-  /** Most operators do it. A member that never reports holds all deletions up. */
+  /**
+   * Revokes most of the nodes that lost their disks, as operators would: a member that never reports blocks all
+   * deletions.
+   */
   async revokeBurnt(): Promise<void> {
     const { coordinator, trace } = this.world;
-    for (const { name, key } of this.burnt.splice(0).filter(() => this.chance.is(0.8))) {
+    for (const { name, key } of this.destroyed.splice(0).filter(() => this.chance.is(0.8))) {
       const revoked = coordinator.ask(() => coordinator.running.revoke(key.peerId, 'it has burnt down'));
       await revoked.then(
         () => trace.step(`${name} is revoked`),
         (error: unknown) => {
-          // A coordinator that was made anew may never have heard of it.
+          // A rebuilt coordinator may not know the node.
           if (!isDomainError(error)) throw error;
         },
       );
@@ -150,44 +155,48 @@ export class Losses {
   }
 
   private get isBusy(): boolean {
-    return this.draining !== undefined || this.cancelFire !== undefined;
+    return this.draining !== undefined || this.cancelDiskLoss !== undefined;
   }
 
-  private whenSafe(machine: Machine, asked: readonly NodeMachine[], burn: () => void): void {
+  private whenSafe(machine: Machine, nodes: readonly NodeMachine[], burn: () => void): void {
     const { time, watch } = this.world;
     if (this.isBusy || watch.lost.length >= LOSSES_MAX) return;
-    this.cancelFire = time.every(LOOK_MS, () => {
-      if (!machine.isRunning || !asked.every((node) => node.isServing && node.isAllSafe)) return;
+    this.cancelDiskLoss = time.every(POLL_MS, () => {
+      if (!machine.isRunning || !nodes.every((node) => node.isServing && node.isAllSafe)) return;
       this.spare();
-      // Nobody can know of a flipped bit before the file is read again.
+      // Spare the last intact copy of a corrupted blob: nodes cannot detect a bit flip before they reread the file.
       if (watch.hasLastWholeCopy(machine)) return;
       watch.lost.push(machine.inventory());
       burn();
     });
   }
 
-  private ended(node: NodeMachine, problem: Error | undefined): void {
+  private handleExit(node: NodeMachine, problem: Error | undefined): void {
     const { world, operator } = this;
-    // It was asked to stop in the middle of its drain, and goes on at the next start.
+    // The node was stopped during its drain, and resumes it at the next start.
     if (isDomainError(problem, 'drain/interrupted')) return;
     if (problem === undefined && node === this.draining) {
       world.watch.drained(node);
       world.trace.step(`${node.name} has its receipt, and its disk is wiped`);
       this.draining = undefined;
       operator.replace(node);
-    } else if (isDomainError(problem) && COPY_REFUSALS.includes(problem.code) && this.doubted.has(node)) {
-      world.trace.step(`${node.name} ends: ${problem.message}`);
+    } else if (
+      isDomainError(problem) &&
+      STALE_FOLDER_ERROR_CODES.includes(problem.code) &&
+      this.possiblyStale.has(node)
+    ) {
+      world.trace.step(`${node.name} exits: ${problem.message}`);
       node.kill();
       node.rejoin();
       operator.startLater(node, 'was told to rejoin');
     } else {
-      const promise = node === this.draining ? 'a drain ends well' : 'a node goes on';
-      operator.failures.push(new Broken(promise, `${node.name} ends: ${problem?.message}`, [node.name]));
+      const promise = node === this.draining ? 'a drain ends well' : 'a node keeps running';
+      operator.failures.push(new Broken(promise, `${node.name} exits: ${problem?.message}`, [node.name]));
     }
   }
 }
 
-/** A backup from before a node joined makes one that stands alone. */
+/** Whether the backup was taken after the node joined. An earlier backup restores a standalone node. */
 function wasMember({ folder }: Backup): boolean {
   return existsSync(join(folder, 'peers.json'));
 }

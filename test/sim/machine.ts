@@ -1,7 +1,7 @@
 /**
- * A machine that the world's faults happen to: a calendar, a disk, a place in the network, and at most one process at a time.
- * A process that is killed reaches nothing any more: its timers are gone, its connections closed, its disk does not answer.
- * What is on the disk gets another path at that moment, because a few of its promises may still run.
+ * A simulated machine: a wall clock, a disk, a network address, and at most one process. Killing the process cancels
+ * its timers, closes its connections and blocks its disk. The data folder is also renamed, because some of its promises
+ * may still run.
  */
 import { setMaxListeners } from 'node:events';
 import {
@@ -37,11 +37,11 @@ export interface Surroundings {
   time: VirtualTime;
   network: SimNetwork;
   trace: Trace;
-  /** Where the disks of all machines are. */
+  /** Parent folder of all machines' data folders. */
   folder: string;
 }
 
-/** A process that ended while somebody waited for it. */
+/** An expected request failure in a simulation, such as the process exiting while the caller waits. */
 export class Gone extends Error {}
 
 export class Process {
@@ -50,7 +50,7 @@ export class Process {
 
   constructor(time: VirtualTime, calendar: { offsetMs: number }) {
     this.clock = new MachineClock(time, calendar);
-    // Every request that is under way listens for the end of the process.
+    // Every request in progress listens for the process's exit.
     setMaxListeners(0, this.signal);
   }
 
@@ -64,10 +64,10 @@ export class Process {
 
   end(): void {
     this.clock.stop();
-    this.controller.abort(new Gone('the process is gone'));
+    this.controller.abort(new Gone('the process has exited'));
   }
 
-  /** What somebody elsewhere sees of its work: an answer, or a broken connection. */
+  /** Settles with `work`, or rejects if the process exits first, as a remote caller would observe. */
   answer<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.isGone) return reject(this.signal.reason);
@@ -85,15 +85,15 @@ export interface Backup {
 
 export abstract class Machine {
   readonly calendar = { offsetMs: 0 };
-  /** Milliseconds that a batch takes. */
+  /** Range for the duration of one store write. */
   diskMs = { min: 0, max: 3 };
   isFull = false;
-  /** Set: the process dies at its next write, which is then on the disk or not. */
+  /** Whether the process crashes at its next write, which may or may not reach the disk. */
   diesAtWrite = false;
   onDeath: () => void = () => {};
   /** Called when the process begins a write to its store. */
   onCommit: (ops: readonly StoreOp[]) => void = () => {};
-  /** When its folder was last put back from a backup. */
+  /** Time at which the data folder was last restored from a backup, or -1. */
   restoredAt = -1;
   protected process: Process | undefined;
   private rows = new Rows();
@@ -134,7 +134,7 @@ export abstract class Machine {
     return this.rows.range(ns, keyRangeUnder(parent)).length > 0;
   }
 
-  /** As a file, or as the row from which the next start makes one. */
+  /** Whether the disk has the blob, as a file or as a store row from which the next start recreates the file. */
   hasBlob(blob: string): boolean {
     return this.hasFile(blob) || this.hasRow(BLOB_CONTENT_NAMESPACE, blob);
   }
@@ -143,7 +143,7 @@ export abstract class Machine {
     return existsSync(this.pathOf(blob));
   }
 
-  /** What is on the disk at this moment, whatever becomes of it. */
+  /** Returns a snapshot of the rows and blobs that are currently on the disk. */
   inventory(): Pick<Machine, 'hasRow' | 'hasBlob'> {
     const rows = this.rows.copy();
     const folder = `${this.folder}/blobs`;
@@ -157,39 +157,39 @@ export abstract class Machine {
     return this.hasFile(blob) ? readFileSync(this.pathOf(blob)) : undefined;
   }
 
-  /** Returns what the file held before. */
+  /** Flips a random bit in a blob's file, and returns the original content. */
   flipBit(blob: string, chance: Chance): Buffer {
     const path = this.pathOf(blob);
-    const whole = readFileSync(path);
-    const bytes = Buffer.from(whole);
+    const original = readFileSync(path);
+    const bytes = Buffer.from(original);
     const at = chance.int(0, bytes.length);
     bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << chance.int(0, 8)), at);
     chmodSync(path, 0o644);
     writeFileSync(path, bytes);
     chmodSync(path, 0o444);
     this.disk?.synced(path);
-    return whole;
+    return original;
   }
 
-  /** SIGKILL: its machine closes its connections for it. */
+  /** Simulates SIGKILL: the process exits and the operating system closes its connections. */
   kill(): void {
     this.end(true);
   }
 
-  /** The power is cut: nobody is told, and what was not synced is gone. */
+  /** Simulates a power failure: peers are not notified, and unsynced writes are lost. */
   cutPower(): void {
     if (this.isRunning) this.disk?.cut();
     this.end(false);
   }
 
-  /** Everything on it is gone. */
+  /** Stops the machine and destroys all data on its disk. */
   burn(): void {
     this.end(false);
     this.rows = new Rows();
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  /** It replaces the last one of that name. */
+  /** Backs up the store and the data folder, replacing any earlier backup of the same name. */
   backUp(name = 'backup'): Backup {
     const folder = join(this.world.folder, `${name} of ${this.name}`);
     rmSync(folder, { recursive: true, force: true });
@@ -197,7 +197,7 @@ export abstract class Machine {
     return { rows: this.rows.copy(), folder };
   }
 
-  /** In place of what was there. */
+  /** Replaces the store and the data folder with a backup. */
   restore({ rows, folder }: Backup): void {
     this.rows = rows.copy();
     this.restoredAt = this.world.time.now;
@@ -205,7 +205,7 @@ export abstract class Machine {
     cpSync(folder, this.folder, { recursive: true, preserveTimestamps: true });
   }
 
-  protected end(isTold: boolean): void {
+  protected end(notifiesPeers: boolean): void {
     if (this.process === undefined) return;
     const gone = this.process;
     this.process = undefined;
@@ -213,18 +213,18 @@ export abstract class Machine {
     this.disk = undefined;
     this.rows = this.rows.copy();
     this.moveFolder();
-    this.deathIsTold = isTold;
+    this.exitNotifiesPeers = notifiesPeers;
     gone.end();
   }
 
-  private deathIsTold = true;
+  private exitNotifiesPeers = true;
   private disk: ForgetfulDisk | undefined;
 
   private pathOf(blob: string): string {
     return `${this.folder}/blobs/${blob.slice(-2)}/${blob}`;
   }
 
-  /** What is left of the process knows only the old path. */
+  /** Renames the data folder, so that leftover callbacks of the killed process cannot change it. */
   private moveFolder(): void {
     const before = this.folder;
     this.generation += 1;
@@ -233,14 +233,14 @@ export abstract class Machine {
   }
 
   protected async begin(): Promise<Process> {
-    if (this.process !== undefined) throw new Error(`${this.name} runs already`);
+    if (this.process !== undefined) throw new Error(`${this.name} is already running`);
     const process = new Process(this.world.time, this.calendar);
     this.process = process;
     this.disk = await ForgetfulDisk.watch(this.folder);
     return process;
   }
 
-  /** Everything that stands between a program and this machine. */
+  /** Returns the simulated runtime dependencies for a program on this machine. */
   protected surroundings(process: Process): {
     clock: Clock;
     random: Chance;
@@ -255,7 +255,7 @@ export abstract class Machine {
       clock: process.clock,
       random: this.chance,
       logger: trace.logger(this.name, process.signal),
-      createHost: network.hosts(this.name, process.signal, () => this.deathIsTold),
+      createHost: network.hosts(this.name, process.signal, () => this.exitNotifiesPeers),
       stores: this.stores(process),
       openBlobs: (deps, options) => openBlobStore({ ...deps, disk: this.blobDisk(process) }, options),
       hasher: {
@@ -271,7 +271,7 @@ export abstract class Machine {
       if (!this.diesAtWrite) return work();
       const isDone = this.chance.is(0.5);
       if (isDone) await work();
-      return this.die(process, `a write of a file that is ${isDone ? '' : 'not '}done`);
+      return this.die(process, `a file write that was ${isDone ? '' : 'not '}completed`);
     };
     const write = async (work: () => Promise<void>) => {
       if (this.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
@@ -285,11 +285,11 @@ export abstract class Machine {
     };
   }
 
-  /** Never settles: whoever waited for the write is gone. */
+  /** Crashes the process during a write. The returned promise never settles, so the caller never resumes. */
   private die(process: Process, at: string): Promise<void> {
     if (!process.isGone) {
       this.diesAtWrite = false;
-      this.world.trace.step(`${this.name} dies at ${at}`);
+      this.world.trace.step(`${this.name} crashes during ${at}`);
       this.kill();
       this.onDeath();
     }
@@ -323,7 +323,7 @@ export abstract class Machine {
     if (this.diesAtWrite) {
       const isSaved = chance.is(0.5);
       if (isSaved) save();
-      return this.die(process, `a write that is ${isSaved ? '' : 'not '}on its disk`);
+      return this.die(process, `a store write that was ${isSaved ? '' : 'not '}saved`);
     }
     save();
   }

@@ -1,7 +1,7 @@
 /**
- * The network between simulated machines, and the `Host` by which a node uses it. Every word takes its time, and lines can
- * be cut, in one direction or in both: what is on its way then waits, as TCP would let it, and a connection that is dumb for
- * longer is given up by each end for itself. Gossip gets lost, is late and comes out of order.
+ * The simulated network and its `Host` implementation. Every message is delayed, and links can be cut in one or both
+ * directions. Data sent over a cut link is buffered, as in TCP, until each end times out independently. Gossip can be
+ * lost, delayed and reordered.
  */
 
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -21,11 +21,11 @@ import { SimStream, type Word } from './stream.js';
 type Time = Pick<Clock, 'monotonic' | 'after'>;
 
 export interface NetworkOptions {
-  /** One way, ms. */
+  /** Range of the one-way latency. */
   delayMs: { min: number; max: number };
   /** Share of gossip messages that never arrive. */
   gossipLoss: number;
-  /** A connection over which nothing comes any more is given up after this. */
+  /** Range of the timeout after which a silent connection is closed. */
   deafMs: { min: number; max: number };
   bytesPerMs: number;
 }
@@ -37,17 +37,17 @@ export const NETWORK_DEFAULTS: NetworkOptions = {
   bytesPerMs: 50_000,
 };
 
-/** A process waits so long for the answer to a dial, as libp2p-host.ts does. */
+/** Dial timeout, the same as in libp2p-host.ts. */
 const DIAL_MS = 15_000;
 
 export class SimNetwork {
-  /** By `ADDRESS/tcp/PORT`. */
+  /** Listening hosts, by `ADDRESS/tcp/PORT`. */
   private readonly listening = new Map<string, SimHost>();
   private readonly cuts = new Set<string>();
   private readonly links = new Set<Link>();
-  /** DHT: who said to have what. */
+  /** DHT provider records: addresses by key and peer id. */
   readonly providers = new Map<string, Map<string, string[]>>();
-  /** The first time that somebody opened more streams than its protocol allows. */
+  /** Describes the first time that a host exceeded a protocol's stream limit. */
   excess: string | undefined;
   private readonly ports = new Map<string, number>();
   private streams = 0;
@@ -58,21 +58,25 @@ export class SimNetwork {
     readonly options: NetworkOptions = NETWORK_DEFAULTS,
   ) {}
 
-  /** For the runtime of a process on this machine. `alive` ends with the process, and its machine may say so for it. */
-  hosts(machine: string, alive: AbortSignal, isTold: () => boolean): P2pHostFactory {
+  /**
+   * Returns the host factory for a process. When `alive` aborts, the host dies, and peers see the disconnect if
+   * `notifiesPeers()`.
+   */
+  hosts(machine: string, alive: AbortSignal, notifiesPeers: () => boolean): P2pHostFactory {
     return async ({ key, gate, clock }, { announce, listen }) => {
       const host = new SimHost(this, machine, clock, key.peerId, gate, { announce, listen });
-      alive.addEventListener('abort', () => host.die(isTold()), { once: true });
+      alive.addEventListener('abort', () => host.die(notifiesPeers()), { once: true });
       return host;
     };
   }
 
-  /** From now on nothing gets from one machine to the other. */
+  /** Blocks all traffic from one machine to another, in that direction only. */
   cut(from: string, to: string): void {
     this.cuts.add(`${from}>${to}`);
     for (const link of this.links) link.watch();
   }
 
+  /** Unblocks traffic from one machine to another, and delivers the buffered data. */
   mend(from: string, to: string): void {
     if (!this.cuts.delete(`${from}>${to}`)) return;
     for (const link of [...this.links]) link.flush();
@@ -116,7 +120,7 @@ export class SimNetwork {
     link.open();
   }
 
-  /** Everybody whom a message from there can reach over connections that work. */
+  /** Returns all hosts that `from` can reach, directly or indirectly, over working connections. */
   reached(from: SimHost): SimHost[] {
     const seen = new Set([from]);
     for (const host of seen) {
@@ -127,9 +131,9 @@ export class SimNetwork {
   }
 }
 
-/** One connection. Each end may know of its end alone. */
+/** A connection between two hosts. One end can be closed without the other knowing. */
 class Link {
-  private readonly ends: [End, End];
+  private readonly ends: [LinkEnd, LinkEnd];
   private watching = false;
 
   constructor(
@@ -138,27 +142,27 @@ class Link {
     to: SimHost,
     private readonly onGone: () => void,
   ) {
-    this.ends = [new End(this, from), new End(this, to)];
+    this.ends = [new LinkEnd(this, from), new LinkEnd(this, to)];
   }
 
   open(): void {
     for (const end of this.ends) end.host.connected(end);
   }
 
-  other(end: End): End {
+  other(end: LinkEnd): LinkEnd {
     return end === this.ends[0] ? this.ends[1] : this.ends[0];
   }
 
-  send(from: End, arrive: () => void, bytes = 0): void {
-    // A process that is gone says nothing, and neither does one that has hung up.
+  send(from: LinkEnd, arrive: () => void, bytes = 0): void {
+    // A closed or dead end sends nothing.
     if (!from.isClosed) this.put(from, arrive, bytes);
   }
 
-  private put(from: End, arrive: () => void, bytes: number): void {
+  private put(from: LinkEnd, arrive: () => void, bytes: number): void {
     const { time, options } = this.network;
     const to = this.other(from);
     const deliver = () => {
-      // In whole milliseconds, or the length of this checkout's path, which commands name, would make another world.
+      // Round to whole milliseconds. Commands contain the checkout's path, whose length must not change the simulation.
       const sendingMs = Math.floor(bytes / options.bytesPerMs);
       const at = Math.max(time.monotonic() + this.network.delay() + sendingMs, from.lastArrival);
       from.lastArrival = at;
@@ -178,7 +182,7 @@ class Link {
     }
   }
 
-  /** Each end pings the other, and gives up when that takes too long. */
+  /** Simulates keep-alive pings: each end closes a broken connection after a timeout. */
   watch(): void {
     if (this.watching || this.works()) return;
     this.watching = true;
@@ -187,7 +191,7 @@ class Link {
       time.after(chance.int(options.deafMs.min, options.deafMs.max), () => {
         this.watching = false;
         if (end.isClosed) return;
-        if (!this.works()) end.close('the other side does not answer');
+        if (!this.works()) end.close('the peer is not responding');
       });
     }
   }
@@ -198,17 +202,17 @@ class Link {
     return !isAClosed && !isBClosed && network.passes(a.machine, b.machine) && network.passes(b.machine, a.machine);
   }
 
-  closed(end: End, isTold: boolean): void {
+  closed(end: LinkEnd, notifiesPeers: boolean): void {
     const other = this.other(end);
     if (other.isClosed) this.onGone();
-    else if (isTold) this.put(end, () => other.close('the other side hung up'), 0);
+    else if (notifiesPeers) this.put(end, () => other.close('the peer closed the connection'), 0);
     else this.watch();
   }
 }
 
-class End {
+class LinkEnd {
   readonly streams = new Map<number, SimStream>();
-  /** How many streams of each protocol this end has opened and still has. */
+  /** Number of open outbound streams, by protocol. */
   readonly opened = new Map<string, number>();
   readonly held: (() => void)[] = [];
   lastArrival = 0;
@@ -223,28 +227,28 @@ class End {
     return this.link.other(this).host;
   }
 
-  close(reason: string, isTold = true): void {
+  close(reason: string, notifiesPeers = true): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.link.closed(this, isTold);
+    this.link.closed(this, notifiesPeers);
     for (const stream of [...this.streams.values()]) stream.fail(new Error(reason));
     this.streams.clear();
     this.host.disconnected(this);
   }
 
-  /** The process is gone: it notices nothing any more. */
-  die(isTold: boolean): void {
+  /** Closes this end because its process exited, without running any local callbacks. */
+  die(notifiesPeers: boolean): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.link.closed(this, isTold);
+    this.link.closed(this, notifiesPeers);
   }
 
   stream(id: number, protocol: string, onClosed: () => void): SimStream {
-    const say = (word: Word) => {
-      const bytes = typeof word === 'object' && 'bytes' in word ? word.bytes.length : 0;
-      this.link.send(this, () => this.link.other(this).streams.get(id)?.hear(word), bytes);
+    const send = (frame: Word) => {
+      const bytes = typeof frame === 'object' && 'bytes' in frame ? frame.bytes.length : 0;
+      this.link.send(this, () => this.link.other(this).streams.get(id)?.hear(frame), bytes);
     };
-    const stream = new SimStream(this.remote.peerId, protocol, say, () => {
+    const stream = new SimStream(this.remote.peerId, protocol, send, () => {
       this.streams.delete(id);
       onClosed();
     });
@@ -253,15 +257,15 @@ class End {
   }
 }
 
-interface Served {
+interface ProtocolRegistration {
   limits: StreamLimits;
   handler: StreamHandler;
   open: Map<string, number>;
 }
 
-const STREAM_OVER = new Error('stream over');
+const STREAM_OVER = new Error('the stream was closed');
 
-/** Every host answers it. */
+/** The ping protocol, which every host serves. */
 const PING = '/ipfs/ping/1.0.0';
 
 const echo: StreamHandler = async (stream) => {
@@ -269,8 +273,8 @@ const echo: StreamHandler = async (stream) => {
 };
 
 export class SimHost implements Host {
-  private readonly connections = new Map<string, End[]>();
-  private readonly served = new Map<string, Served>();
+  private readonly connections = new Map<string, LinkEnd[]>();
+  private readonly served = new Map<string, ProtocolRegistration>();
   private readonly listeners = new Set<(event: { peer: string; connected: boolean }) => void>();
   private readonly topics = new Map<
     string,
@@ -279,7 +283,7 @@ export class SimHost implements Host {
       deliver: (from: string, bytes: Uint8Array) => void;
     }
   >();
-  /** As far as anybody has told: for a dial without addresses. */
+  /** Last known addresses of each peer, used when a dial gives none. */
   private readonly known = new Map<string, string[]>();
   private readonly dialling = new Map<string, Promise<void>>();
   private readonly own: string[];
@@ -314,21 +318,24 @@ export class SimHost implements Host {
     if (this.running) return;
     if (this.isDead) throw hostErrors('stopped');
     this.running = true;
-    for (const address of this.own) this.network.listen(this, placeOf(address));
+    for (const address of this.own) this.network.listen(this, stripPeerId(address));
   }
 
   async stop(): Promise<void> {
     this.running = false;
     this.network.unlisten(this);
-    for (const end of [...this.connections.values()].flat()) end.close('the host stops');
+    for (const end of [...this.connections.values()].flat()) end.close('the host is stopping');
   }
 
-  /** The process ended without a word of its own; its machine says so for it, if that still runs. */
-  die(isTold = true): void {
+  /**
+   * Stops the host abruptly. Peers see the connections close only if `notifiesPeers`, as after a crash but not a power
+   * failure.
+   */
+  die(notifiesPeers = true): void {
     this.running = false;
     this.isDead = true;
     this.network.unlisten(this);
-    for (const end of [...this.connections.values()].flat()) end.die(isTold);
+    for (const end of [...this.connections.values()].flat()) end.die(notifiesPeers);
     this.connections.clear();
   }
 
@@ -352,22 +359,22 @@ export class SimHost implements Host {
         throw hostErrors('bad-address', { address, peer });
       }
     }
-    const places = (addresses.length > 0 ? addresses : (this.known.get(peer) ?? [])).map(placeOf);
-    const begun = network.time.monotonic();
-    let reason = places.length === 0 ? 'no address of it is known' : 'nobody listens there';
-    for (const place of places) {
+    const endpoints = (addresses.length > 0 ? addresses : (this.known.get(peer) ?? [])).map(stripPeerId);
+    const startedAt = network.time.monotonic();
+    let reason = endpoints.length === 0 ? 'no address is known for the peer' : 'the connection was refused';
+    for (const endpoint of endpoints) {
       await this.wait(network.delay());
-      const remote = network.at(place);
-      const isSilent = remote !== undefined && !(this.hears(remote) && remote.hears(this));
+      const remote = network.at(endpoint);
+      const isSilent = remote !== undefined && !(this.canReceiveFrom(remote) && remote.canReceiveFrom(this));
       if (isSilent) {
-        // Whether somebody is there is not even known.
-        await this.wait(Math.max(0, DIAL_MS - (network.time.monotonic() - begun)));
-        throw hostErrors('unreachable', { peer, reason: 'no answer in time' });
+        // A dial across a partition gets no response and times out.
+        await this.wait(Math.max(0, DIAL_MS - (network.time.monotonic() - startedAt)));
+        throw hostErrors('unreachable', { peer, reason: 'the connection timed out' });
       }
       await this.wait(network.delay());
       if (remote === undefined || !remote.running) continue;
       if (remote.peerId !== peer) {
-        reason = 'somebody else is there';
+        reason = 'a different peer is listening at that address';
         continue;
       }
       if (!remote.gate.admits(this.peerId)) throw hostErrors('refused', { peer });
@@ -378,7 +385,7 @@ export class SimHost implements Host {
     throw hostErrors('unreachable', { peer, reason });
   }
 
-  private hears(remote: SimHost): boolean {
+  private canReceiveFrom(remote: SimHost): boolean {
     return this.network.passes(remote.machine, this.machine);
   }
 
@@ -406,24 +413,24 @@ export class SimHost implements Host {
     return [...this.connections.values()].flat().map(({ remote }) => remote);
   }
 
-  connected(end: End): void {
+  connected(end: LinkEnd): void {
     const { peerId, own } = end.remote;
     if (own.length > 0) this.known.set(peerId, own);
     const before = this.connections.get(peerId);
     if (before === undefined) this.connections.set(peerId, [end]);
     else before.push(end);
-    if (before === undefined) this.tell(peerId, true);
+    if (before === undefined) this.notify(peerId, true);
   }
 
-  disconnected(end: End): void {
+  disconnected(end: LinkEnd): void {
     const { peerId } = end.remote;
     const left = (this.connections.get(peerId) ?? []).filter((one) => one !== end);
     if (left.length > 0) {
       this.connections.set(peerId, left);
-    } else if (this.connections.delete(peerId)) this.tell(peerId, false);
+    } else if (this.connections.delete(peerId)) this.notify(peerId, false);
   }
 
-  private tell(peer: string, connected: boolean): void {
+  private notify(peer: string, connected: boolean): void {
     for (const listener of [...this.listeners]) listener({ peer, connected });
   }
 
@@ -433,12 +440,12 @@ export class SimHost implements Host {
     signal.throwIfAborted();
     const id = this.network.nextStream();
     let lost = () => {};
-    const answer = new Promise<'open' | 'not-supported' | 'too-many'>((resolve, reject) => {
+    const response = new Promise<'open' | 'not-supported' | 'too-many'>((resolve, reject) => {
       lost = () => reject(new Error('the connection was lost'));
-      const answering = end.link.other(end);
+      const remoteEnd = end.link.other(end);
       end.link.send(end, () => {
-        const said = answering.host.accept(answering, id, protocol);
-        answering.link.send(answering, () => resolve(said));
+        const result = remoteEnd.host.accept(remoteEnd, id, protocol);
+        remoteEnd.link.send(remoteEnd, () => resolve(result));
       });
     });
     const open = (end.opened.get(protocol) ?? 0) + 1;
@@ -451,20 +458,20 @@ export class SimHost implements Host {
       lost();
     });
     try {
-      const said = await raceWithAbortSignal(answer, signal);
+      const result = await raceWithAbortSignal(response, signal);
       lost = () => {};
-      if (said === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
-      if (said === 'too-many') throw new Error('too many streams');
+      if (result === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
+      if (result === 'too-many') throw new Error('too many streams');
       return stream;
     } catch (cause) {
-      stream.abort(new Error('it was not opened'));
+      stream.abort(new Error('the stream could not be opened'));
       if (signal.aborted && (signal.reason as Error)?.name !== 'TimeoutError') throw signal.reason;
       if ((cause as { code?: string }).code === 'host/not-supported') throw cause;
       throw hostErrors('stream-failed', { peer, protocol, reason: (cause as Error).message }, { cause });
     }
   }
 
-  private accept(end: End, id: number, protocol: string): 'open' | 'not-supported' | 'too-many' {
+  private accept(end: LinkEnd, id: number, protocol: string): 'open' | 'not-supported' | 'too-many' {
     const served = this.served.get(protocol);
     if (served === undefined) return 'not-supported';
     const peer = end.remote.peerId;
@@ -513,16 +520,16 @@ export class SimHost implements Host {
     const { chance, options, time } = this.network;
     for (const host of this.network.reached(this)) {
       if (!host.topics.has(topic) || chance.is(options.gossipLoss)) continue;
-      // One hop, or two.
+      // Gossip takes one or two hops.
       const delay = this.network.delay() + (chance.is(0.3) ? this.network.delay() : 0);
       time.after(delay, () => host.hearGossip(topic, this.peerId, bytes));
     }
   }
 
-  private hearGossip(topic: string, from: string, bytes: Uint8Array): void {
-    const ear = this.topics.get(topic);
-    if (!this.running || ear === undefined) return;
-    if (ear.validate(from, bytes) === 'accept') ear.deliver(from, bytes);
+  private receiveGossip(topic: string, from: string, bytes: Uint8Array): void {
+    const subscription = this.topics.get(topic);
+    if (!this.running || subscription === undefined) return;
+    if (subscription.validate(from, bytes) === 'accept') subscription.deliver(from, bytes);
   }
 
   async provide(key: string, signal: AbortSignal): Promise<void> {
@@ -539,11 +546,11 @@ export class SimHost implements Host {
   }
 }
 
-function placeOf(address: string): string {
+function stripPeerId(address: string): string {
   return address.replace(/\/p2p\/.*$/, '');
 }
 
 function unreachable(peer: string, signal: AbortSignal): unknown {
   if ((signal.reason as Error)?.name !== 'TimeoutError') return signal.reason;
-  return hostErrors('unreachable', { peer, reason: 'no answer in time' });
+  return hostErrors('unreachable', { peer, reason: 'the connection timed out' });
 }

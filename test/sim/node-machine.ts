@@ -1,4 +1,4 @@
-/** A machine with a node on it: the whole node of node/node.ts, but for its web server and its control socket. */
+/** A simulated machine that runs a complete node (node/node.ts), except for its web server and control socket. */
 
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,14 +40,14 @@ export function initialise(
 
 /** The set-up that distinguishes a node from the others. Every node also has the tool `cat1`. */
 export interface NodeSetup {
-  /** Nodes of one institution are siblings. The default is the node's own name. */
+  /** The node's institution. Defaults to the node's own name. */
   institution?: string;
   tools?: readonly SimTool[];
-  /** The lines of the table `all_fasta`: the content of the genome by its key. */
+  /** Rows of the data table `all_fasta`: genome content by key. */
   genomes?: Readonly<Record<string, string>>;
   /** The ids of the tools whose program does not start at this node. */
   failingTools?: readonly string[];
-  /** Some uploads and jobs take long enough for a fault to happen meanwhile. */
+  /** Whether some uploads and jobs run long enough to be interrupted by a fault. */
   hasLongRuns?: boolean;
   options?: Partial<NodeOptions>;
 }
@@ -55,21 +55,21 @@ export interface NodeSetup {
 export class NodeMachine extends Machine {
   readonly institution: string;
   readonly failingTools: Set<string>;
-  /** Changes apply at the next start. */
+  /** The node's options. Changes apply at the next start. */
   readonly options: Partial<NodeOptions>;
-  /** Wrappers and genomes are outside the data folder, whose path changes with each start. */
+  /** Folder for wrappers and genomes. It is outside the data folder, whose path changes with each start. */
   private readonly softwareFolder: string;
   place = { lat: 0, lon: 0 };
-  /** When set, every run that starts here takes so long. */
+  /** Fixed duration for jobs that start on this node. Random if undefined. */
   runMs: number | undefined;
-  /** When set, the node has these doors in place of none. */
+  /** Factory for the node's HTTP server. Without it, the node gets a stub. */
   createDoors: NodeAdapterFactories['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
   private built: NodeHttpServerDeps | undefined;
   private commands: Record<string, ControlHandler> = {};
-  /** The program ends by itself: drained, or with a problem that an operator has to see. */
+  /** Called when the node exits by itself, after a drain or with a fatal error. */
   onEnd: (problem: Error | undefined) => void = () => {};
-  /** The last start has got so far that users are served. */
+  /** Whether the node has finished starting and is serving users. */
   isServing = false;
 
   constructor(
@@ -91,7 +91,7 @@ export class NodeMachine extends Machine {
     for (const [genome, content] of Object.entries(setup.genomes ?? {})) this.addGenome(genome, content);
   }
 
-  /** A running node sees the tool after the command `reload-tools`. Returns the path of the wrapper. */
+  /** Writes a tool's wrapper and returns its path. A running node loads it after the command `reload-tools`. */
   addTool(tool: SimTool): string {
     const path = join(this.softwareFolder, 'tools', `${tool.id}-${tool.version ?? '1.0'}.xml`);
     writeFileSync(path, wrapperOf(tool));
@@ -107,27 +107,27 @@ export class NodeMachine extends Machine {
     return path;
   }
 
-  /** What the running node is made of. Throws when there is none. */
+  /** The running node's services. Throws if the node is not running. */
   get parts(): EmbeddedNodeServices {
-    if (this.node === undefined) throw new Gone(`${this.name} does not run`);
+    if (this.node === undefined) throw new Gone(`${this.name} is not running`);
     return this.node.parts;
   }
 
-  /** Everything that the running node gives to its API, which is more than `parts`. */
+  /** All dependencies of the running node's HTTP server, a superset of `parts`. */
   get services(): NodeHttpServerDeps {
-    if (this.built === undefined) throw new Gone(`${this.name} does not run`);
+    if (this.built === undefined) throw new Gone(`${this.name} is not running`);
     return this.built;
   }
 
-  /** By its own word. */
+  /** Whether the node reports no blobs or log entries at risk. */
   get isAllSafe(): boolean {
     const { atRisk, logAtRisk } = this.parts.replication.status();
     return atRisk.blobs + logAtRisk === 0;
   }
 
   /**
-   * Modules that a node loads when it joins. They are there already, but vitest asks another process for each, so that is
-   * awaited: by asking for them as well.
+   * Makes virtual time wait for the modules that a joining node imports dynamically. Vitest resolves each import
+   * through another process, so the same modules are imported and awaited.
    */
   private async loading<T>(work: Promise<T>): Promise<T> {
     const { outside } = this.world.time;
@@ -180,7 +180,7 @@ export class NodeMachine extends Machine {
       ...this.surroundings(process),
       bundledTools: false,
       visualizations: false,
-      fetch: () => Promise.reject(new Error('nothing is fetched in a simulated world')),
+      fetch: () => Promise.reject(new Error('fetch is not available in the simulator')),
       referenceDisk,
       createExecutor: () =>
         new SimExecutor(
@@ -208,13 +208,13 @@ export class NodeMachine extends Machine {
       : undefined;
   }
 
-  /** As an operator's command beside the running node. */
+  /** Runs an operator's control command on the running node. */
   command(name: string, args: Record<string, unknown> = {}): Promise<unknown> {
     const handler = this.commands[name];
     const { process } = this;
-    if (handler === undefined || process === undefined) throw new Gone(`${this.name} does not run`);
-    const answer = process.answer(handler(args, () => {}, process.signal));
-    return name === 'join' ? this.loading(answer) : answer;
+    if (handler === undefined || process === undefined) throw new Gone(`${this.name} is not running`);
+    const response = process.answer(handler(args, () => {}, process.signal));
+    return name === 'join' ? this.loading(response) : response;
   }
 
   /** Whether the disk records a completed drain. */
@@ -222,42 +222,42 @@ export class NodeMachine extends Machine {
     return JSON.parse(this.rowsOf(NODE_NAMESPACE.drain).state ?? '{}').phase === 'drained';
   }
 
-  /** `galaxy-node rejoin`, on a folder that was put back from a backup. */
+  /** Performs `galaxy-node rejoin` on a data folder that was restored from a backup. */
   rejoin(): void {
     const now = EPOCH_MS + this.world.time.now;
     DataFolder.open(this.folder, 'node').beginAnew(randomHex(this.chance, 16), now);
   }
 
-  /** What a user of this node sees of its work. */
+  /** Runs `work` as a user request. Rejects with `Gone` if the node is not serving or exits meanwhile. */
   ask<T>(work: (parts: EmbeddedNodeServices) => Promise<T>): Promise<T> {
     const { process } = this;
-    if (process === undefined || !this.isServing) return Promise.reject(new Gone(`${this.name} does not serve`));
+    if (process === undefined || !this.isServing) return Promise.reject(new Gone(`${this.name} is not serving`));
     return process.answer(work(this.parts)).catch((error: unknown) => {
-      // Its doors have closed the connection by then.
+      // A stopping node's HTTP server would have closed the connection instead of returning the error.
       throw this.isServing ? error : new Gone(`${this.name} has stopped serving`);
     });
   }
 
-  /** SIGINT: an orderly stop that hands nothing over for good. */
+  /** Simulates SIGINT: a graceful stop without a permanent handover. */
   stop(): Promise<void> {
     this.isServing = false;
-    return this.endBy((node) => node.stop());
+    return this.stopWith((node) => node.stop());
   }
 
-  /** SIGTERM: it goes away for a while, and serves as long as its doors are open. */
+  /** Simulates SIGTERM: the node leaves temporarily, and serves users until its HTTP server closes. */
   terminate(): Promise<void> {
-    return this.endBy((node) => node.terminate());
+    return this.stopWith((node) => node.terminate());
   }
 
-  private async endBy(signal: (node: GalaxyNode) => Promise<void>): Promise<void> {
+  private async stopWith(signal: (node: GalaxyNode) => Promise<void>): Promise<void> {
     const { node, process } = this;
     if (node === undefined || process === undefined) return;
-    // In the middle of a drain it says so by an error, and has ended all the same.
+    // Stopping during a drain throws an error, but the process still exits.
     await process.answer(signal(node)).finally(() => process.isGone || this.end(true));
   }
 
-  protected override end(isTold: boolean): void {
-    super.end(isTold);
+  protected override end(notifiesPeers: boolean): void {
+    super.end(notifiesPeers);
     this.isServing = false;
     this.node = undefined;
     this.built = undefined;

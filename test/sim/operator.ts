@@ -1,4 +1,7 @@
-/** Does what people do about a fault after a while: starts machines again, mends lines, lets new nodes join. */
+/**
+ * A simulated operator who repairs each fault after a random delay: restarts machines, heals partitions and adds
+ * replacement nodes.
+ */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
@@ -6,15 +9,15 @@ import { Gone, type Machine } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import type { World } from './world.js';
 
-const LASTS_MS = 45_000;
+const MEAN_FAULT_DURATION_MS = 45_000;
 
 export class Operator {
-  /** What went wrong where nobody waited for it. */
+  /** Errors from background work that no caller awaited. */
   readonly failures: unknown[] = [];
-  /** The ends of the faults that are on. */
-  private readonly mending = new Set<() => void>();
-  private readonly underWay = new Set<Promise<unknown>>();
-  /** Nodes that could not join at their first try. */
+  /** Repair callbacks of the currently active faults. */
+  private readonly pendingRepairs = new Set<() => void>();
+  private readonly inProgress = new Set<Promise<unknown>>();
+  /** Nodes whose first attempt to join failed. */
   private readonly joining = new Set<NodeMachine>();
 
   constructor(
@@ -22,20 +25,20 @@ export class Operator {
     private readonly chance: Chance,
   ) {}
 
-  later(mend: () => void): void {
+  later(repair: () => void): void {
     const once = () => {
-      if (this.mending.delete(once)) mend();
+      if (this.pendingRepairs.delete(once)) repair();
     };
-    this.mending.add(once);
-    this.world.time.after(this.chance.wait(LASTS_MS), once);
+    this.pendingRepairs.add(once);
+    this.world.time.after(this.chance.wait(MEAN_FAULT_DURATION_MS), once);
   }
 
-  /** `mendAll` waits for it. */
+  /** Tracks background work, so that `mendAll` waits for it and its error is recorded. */
   watch(work: Promise<unknown>): void {
     const watched: Promise<unknown> = work
       .catch((error: unknown) => this.failures.push(error))
-      .then(() => this.underWay.delete(watched));
-    this.underWay.add(watched);
+      .then(() => this.inProgress.delete(watched));
+    this.inProgress.add(watched);
   }
 
   startLater(machine: Machine, why: string): void {
@@ -51,7 +54,7 @@ export class Operator {
     });
   }
 
-  /** A new node takes the place of one that is gone for good. */
+  /** Replaces a permanently lost node with a new one. */
   replace(node: NodeMachine): void {
     const { world } = this;
     node.burn();
@@ -60,28 +63,31 @@ export class Operator {
     const next = world.addNode(world.options.successorOf?.(node));
     this.watch(
       world.join(next).catch((error: unknown) => {
-        // It was killed meanwhile, or the coordinator is away: it joins when it can.
+        // The new node was killed or the coordinator is down. `joinAll` retries later.
         if (!(error instanceof Gone) && !isDomainError(error)) throw error;
         this.joining.add(next);
       }),
     );
   }
 
-  /** Afterwards all machines run and all lines work. */
+  /** Runs all pending repairs now, and waits until all machines run and all partitions are healed. */
   async mendAll(): Promise<void> {
-    while (this.mending.size + this.underWay.size > 0) {
-      for (const mend of [...this.mending]) mend();
-      await Promise.all(this.underWay);
+    while (this.pendingRepairs.size + this.inProgress.size > 0) {
+      for (const repair of [...this.pendingRepairs]) repair();
+      await Promise.all(this.inProgress);
     }
   }
 
   async joinAll(): Promise<void> {
     for (const node of this.joining) {
-      // The node stored its credential before its first try failed.
+      // The node stored its credential before its first attempt failed.
       if (node.isServing && !node.parts.neighbours.isAlone) continue;
       await this.world.join(node).catch((error: unknown) => {
         if (!isDomainError(error)) throw error;
-        throw new Broken('a new node joins', `${node.name} is told: ${error.message}`, [node.name, 'coordinator']);
+        throw new Broken('a new node joins', `${node.name} got the error: ${error.message}`, [
+          node.name,
+          'coordinator',
+        ]);
       });
     }
     this.joining.clear();
@@ -94,7 +100,7 @@ export class Operator {
       if (!machine.isRunning) return;
       if (!isDomainError(error, 'store/full')) throw error;
       machine.kill();
-      this.startLater(machine, 'finds no room to start');
+      this.startLater(machine, 'cannot start because its disk is full');
     }
   }
 }

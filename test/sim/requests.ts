@@ -1,4 +1,7 @@
-/** Requests of simulated users. They call the same services as the API's routes, which would be most of a node's start. */
+/**
+ * Requests of simulated users. They call the services behind the API directly, because registering routes would
+ * dominate startup.
+ */
 import { submitToolRun } from '../../node/jobs/submit/run-tool.js';
 import { Gone } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
@@ -6,10 +9,10 @@ import type { NodeMachine } from './node-machine.js';
 export interface ToolRequest {
   history: string;
   tool: string;
-  /** The default is the node's newest version. */
+  /** Tool version. Defaults to the node's newest. */
   version?: string;
   input: string;
-  /** The key of a genome. */
+  /** Key of the reference genome in the data table `all_fasta`. */
   ref?: string;
 }
 

@@ -1,4 +1,7 @@
-/** A user of a random world. She also has an API key, and her requests wait for a second holder as the API's do. */
+/**
+ * A user in a random simulation. Adds an API key to `User`, and waits for a second holder after writes, as the API
+ * does.
+ */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import type { Chance } from './chance.js';
@@ -31,20 +34,20 @@ export class Researcher extends User {
     return this.key !== undefined;
   }
 
-  /** Undefined if she tried to sign up at several institutions, since any of the attempts may have counted. */
+  /** The user's institution. Undefined after sign-up attempts at several, since any of them may have succeeded. */
   get institution(): string | undefined {
     return this.account !== undefined && this.triedInstitutions.size === 1 ? [...this.triedInstitutions][0] : undefined;
   }
 
-  /** Gets an account, a history and a key. After a refusal, the next call continues. */
+  /** Creates the user's account, first history and API key. After a failure, the next call resumes. */
   async getReady(at?: NodeMachine): Promise<void> {
     if (this.account === undefined) await this.signUp(at);
     if (this.account === undefined) return;
     if (this.memory.histories.size === 0) await this.newHistory();
-    this.key = await this.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account));
+    this.key = await this.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account));
   }
 
-  /** Uploads a new file into one of her histories. */
+  /** Uploads a new file into a random history of the user. */
   async uploadAnywhere(at?: NodeMachine): Promise<void> {
     const history = this.chance.pick([...this.memory.histories.keys()]);
     if (history !== undefined) await this.upload(history, undefined, at);
@@ -56,7 +59,7 @@ export class Researcher extends User {
     await super.upload(history, text, at);
   }
 
-  /** One of her own uploads, which she will then never purge. */
+  /** Picks an upload with unique content as a job input, and protects it from purging. */
   pickInput(): { dataset: string; history: string } | undefined {
     const [dataset, upload] =
       this.chance.pick([...this.memory.uploads].filter(([, { text }]) => this.ownBlobs.has(blobOf(text)))) ?? [];
@@ -65,13 +68,13 @@ export class Researcher extends User {
     return { dataset, history: upload.history };
   }
 
-  /** Sends a request to the API of her home. */
+  /** Sends an API request to the user's home node. */
   call(method: string, path: string, body?: object): Promise<Response> {
     return this.ask('has a response', async (parts, account, node) => {
       const response = await this.callAt(node, method, path, body);
       // A node that proxies reports a move, or a missing gateway, with 503.
       const hasLeft = response.status === 503 && !parts.accounts.isHome(account);
-      // 410: the account moved during the request. 401: her new home does not have the entry of her key yet.
+      // 410: the account moved during the request. 401: the new home has not received the API key's entry yet.
       if (hasLeft || response.status === 410 || response.status === 401)
         throw new Gone(`${node.name} responds ${response.status}`);
       return response;
@@ -86,7 +89,7 @@ export class Researcher extends User {
     key = this.key ?? '',
   ): Promise<Response> {
     const request = `${method} ${path}`;
-    // A node proxies the request if her account has just left it.
+    // A node proxies the request if the account has just moved away.
     let answeredBy = node;
     const onNode = (header: string) => {
       answeredBy = this.world.nodes.find(({ key }) => header.includes(key.peerId)) ?? node;
@@ -100,18 +103,18 @@ export class Researcher extends User {
   }
 
   /**
-   * Whether a 503 hides an item as well as a 404 does. The node that made the item must be lost and not revoked, so that
-   * changes of hers may wait there, and an id of that node that does not exist must get the same answer.
+   * Whether a 503 hides an item's existence as well as a 404 does. The node that created the item must be lost but not
+   * revoked (so it may hold unreplicated changes), and a nonexistent id of that node must get the same response.
    */
   async isAnsweredAsUnknown({ request, status, body, node }: Response, id: string): Promise<boolean> {
     if (status !== 503) return false;
     const { coordinator, nodes } = this.world;
-    const maker = coordinator.parts.registry
+    const creator = coordinator.parts.registry
       .list()
       .find(({ record }) => record.nodeNumber === getNodeNumberFromId(id))?.record;
-    if (maker?.state === 'revoked' || maker?.state === 'drained') return false;
-    if (nodes.some(({ key }) => key.peerId === maker?.peerId)) return false;
-    // An id begins with its time, so this one is older than the world.
+    if (creator?.state === 'revoked' || creator?.state === 'drained') return false;
+    if (nodes.some(({ key }) => key.peerId === creator?.peerId)) return false;
+    // An id begins with a timestamp, so this one predates the simulation.
     const unknown = `04${id.slice(2)}`;
     const [method = '', path = ''] = request.replace(id, unknown).split(' ');
     const other = JSON.stringify((await this.callAt(node, method, path)).body);
@@ -132,7 +135,7 @@ export class Researcher extends User {
     return super.ask(what, confirmed, at);
   }
 
-  /** In a settled network the API must not respond before a second disk has the entry. */
+  /** Checks that, in a settled network, the API responds to a write only after a second disk has the entry. */
   async checkWrite(): Promise<void> {
     const home = await homeOf(this.world, this);
     const name = this.called('history');

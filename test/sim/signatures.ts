@@ -1,6 +1,7 @@
 /**
- * While a simulated world runs, a signature is a hash of the public key and the message. It still fails for another key or
- * other bytes. Anybody could forge it, but no simulated machine tries, and Ed25519 would take a tenth of a run.
+ * Replaces signatures with a hash of the public key and message during a simulation, where Ed25519 would cost a tenth
+ * of the run time. Verification still fails for a wrong key or message. The hash is forgeable, but no simulated machine
+ * forges it.
  */
 import crypto, { type KeyObject } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
@@ -13,7 +14,7 @@ function signature(_algorithm: null, bytes: Uint8Array, key: KeyObject): Buffer 
   return crypto.createHash('sha512').update(publicKey).update(bytes).digest();
 }
 
-/** Holds until the returned function is called. */
+/** Installs the fake signature scheme. Returns a function that restores the real one. */
 export function signCheaply(): () => void {
   const { sign, verify } = crypto;
   Object.assign(crypto, {

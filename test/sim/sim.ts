@@ -1,6 +1,6 @@
 /**
- * `npm run sim -- --seed 7`: plays one simulated world again. `--seeds 1-200`, or as many as fit into `--for 8m`: finds out
- * which seeds break a promise. A seed runs in a process of its own, one for each core.
+ * The simulator's command line. `npm run sim -- --seed 7` replays one simulation. `--seeds 1-200` or `--for 8m`
+ * searches for seeds that violate an invariant, with one worker process per core.
  */
 import '../../protocol/runtime/polyfill.js';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -30,23 +30,23 @@ interface Options {
   without?: Mend;
 }
 
-interface Ended {
+interface SeedResult {
   seed: number;
   report?: Report;
-  /** A fault of the simulator's, or of the product's that no check names. */
+  /** An unexpected error in the simulator or the product, other than an invariant violation. */
   error?: string;
   cpuMs: number;
 }
 
-/** A seed hangs when it has used so much processor time for each simulated minute of each node: some five times the usual. */
+/** CPU time per node and simulated minute after which a seed counts as hung: about five times the usual cost. */
 const HANG_MS_PER_NODE_MINUTE = 1500;
 const HANG_MIN_MS = 60_000;
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 /** Killed nodes leave garbage that cannot be collected, so a worker is replaced before that slows it down. */
 const SEEDS_PER_WORKER = 25;
 
-/** Workers have a core each and none for helper threads. A failure gets its stack when its seed is played alone. */
+/** Node flags for workers, which have no spare core for helper threads. Replay a seed alone to get stack traces. */
 const WORKER_FLAGS = [
   '--stack-trace-limit=0',
   '--single-threaded-gc',
@@ -56,47 +56,48 @@ const WORKER_FLAGS = [
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 
-function whole(text: string): number {
+function parseCount(text: string): number {
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1) throw new InvalidArgumentError('It must be a whole number above 0.');
   return value;
 }
 
-function range(text: string): { from: number; to: number } {
+function parseRange(text: string): { from: number; to: number } {
   const [, from, to = ''] = /^(\d+)(?:-(\d+)?)?$/.exec(text) ?? [];
-  if (from === undefined) throw new InvalidArgumentError('It looks like 1-200.');
+  if (from === undefined) throw new InvalidArgumentError('Expected a range such as 1-200.');
   return { from: Number(from), to: text.endsWith('-') ? Number.POSITIVE_INFINITY : Number(to || from) };
 }
 
-function duration(text: string): number {
+function parseDuration(text: string): number {
   const [, amount, unit] = /^(\d+)(s|m|h)$/.exec(text) ?? [];
-  if (amount === undefined) throw new InvalidArgumentError('It looks like 30s, 8m or 2h.');
+  if (amount === undefined) throw new InvalidArgumentError('Expected a duration such as 30s, 8m or 2h.');
   return Number(amount) * { s: 1000, m: 60_000, h: 3_600_000 }[unit as 's' | 'm' | 'h'];
 }
 
-function mendNamed(text: string): Mend {
-  const mend = MENDS.find(({ name }) => name === text);
-  if (mend === undefined) throw new InvalidArgumentError(`It is one of ${MENDS.map(({ name }) => name).join(', ')}.`);
-  return mend;
+function parseMutation(text: string): Mend {
+  const mutation = MENDS.find(({ name }) => name === text);
+  if (mutation === undefined)
+    throw new InvalidArgumentError(`Expected one of ${MENDS.map(({ name }) => name).join(', ')}.`);
+  return mutation;
 }
 
-/** Whether everything held. */
-async function playMend(mend: Mend, { without, trace, logs = false, json }: Options): Promise<boolean> {
+/** Runs one mutation's scenario or test and prints the result. Returns true if nothing failed. */
+async function runMutation(mutation: Mend, { without, trace, logs = false, json }: Options): Promise<boolean> {
   const lines: string[] = [];
   try {
-    const finding = await prove(mend, without !== undefined, { withLogs: logs, write: (line) => lines.push(line) });
-    print(json ? JSON.stringify(finding) : `${mend.name}: ${describeFinding(finding)}`);
+    const finding = await prove(mutation, without !== undefined, { withLogs: logs, write: (line) => lines.push(line) });
+    print(json ? JSON.stringify(finding) : `${mutation.name}: ${describeFinding(finding)}`);
     return finding.broken === undefined;
   } finally {
     if (trace !== undefined) writeFileSync(trace, `${lines.join('\n')}\n`);
   }
 }
 
-async function play(
+async function runSeed(
   seed: number,
   { minutes, nodes, keepGoing, standby, trace, logs = false }: Options,
-): Promise<Ended> {
-  // Loaded here: the process that only hands out seeds needs none of it.
+): Promise<SeedResult> {
+  // Import lazily: the parent process only distributes seeds and does not need the simulator.
   const simulate = standby
     ? (await import('./standby/takeovers.js')).simulateTakeovers
     : (await import('./simulation.js')).simulate;
@@ -120,35 +121,35 @@ async function play(
   }
 }
 
-function tell({ seed, report, error, cpuMs }: Ended, { json, minutes, nodes, standby }: Options): void {
+function printResult({ seed, report, error, cpuMs }: SeedResult, { json, minutes, nodes, standby }: Options): void {
   if (json) {
     print(JSON.stringify({ seed, ...report, ...(error === undefined ? {} : { error }), cpuMs: Math.round(cpuMs) }));
     return;
   }
   const cpu = `${(cpuMs / 1000).toFixed(1)} s of CPU`;
   const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''}${standby ? ' --standby' : ''} --logs --trace sim-${seed}.txt`;
-  if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  see it again: ${again}`);
+  if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  to reproduce: ${again}`);
   else if (report !== undefined) {
     const { broken, digest, simulatedMs, steps } = report;
-    const facts = `${report.nodes} nodes, ${Math.round(simulatedMs / 60_000)} min, ${steps} steps, trace ${digest}, ${cpu}`;
+    const stats = `${report.nodes} nodes, ${Math.round(simulatedMs / 60_000)} min, ${steps} steps, trace ${digest}, ${cpu}`;
     if (broken === undefined) {
-      print(`seed ${seed}: everything held (${facts})`);
+      print(`seed ${seed}: all invariants held (${stats})`);
       return;
     }
-    print(`seed ${seed}: BROKEN at step ${broken.at} (${facts})\n  ${broken.promise}: ${broken.what}`);
+    print(`seed ${seed}: BROKEN at step ${broken.at} (${stats})\n  ${broken.promise}: ${broken.what}`);
     for (const [promise, what] of Object.entries(report.findings ?? {})) {
       if (what !== broken.what) print(`  ${promise}: ${what}`);
     }
-    for (const [machine, words] of Object.entries(broken.lastWords)) {
-      print(`  the last words of ${machine}:`);
-      for (const line of words) print(`    ${line}`);
+    for (const [machine, lines] of Object.entries(broken.lastWords)) {
+      print(`  last log lines of ${machine}:`);
+      for (const line of lines) print(`    ${line}`);
     }
-    print(`  see it again: ${again}`);
+    print(`  to reproduce: ${again}`);
   }
 }
 
-/** Whether all held. */
-async function playMany({ from, to }: { from: number; to: number }, options: Options): Promise<boolean> {
+/** Runs a range of seeds in worker processes. Returns true if at least one ran and all passed. */
+async function runSeeds({ from, to }: { from: number; to: number }, options: Options): Promise<boolean> {
   const endsAt = performance.now() + (options.for ?? Number.POSITIVE_INFINITY);
   let next = from;
   let count = 0;
@@ -161,14 +162,14 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
       worker ??= fork(fileURLToPath(import.meta.url), [...process.argv.slice(2), '--worker'], {
         execArgv: WORKER_FLAGS,
       });
-      const ended = await playAt(worker, seed, endsAt, options);
-      if (ended === undefined) {
-        if (!options.json) print(`seed ${seed}: the time was over before its end`);
+      const result = await runInWorker(worker, seed, endsAt, options);
+      if (result === undefined) {
+        if (!options.json) print(`seed ${seed}: stopped at the time limit`);
         break;
       }
       count += 1;
-      tell(ended, options);
-      if (ended.error !== undefined || ended.report?.broken !== undefined) failed.push(seed);
+      printResult(result, options);
+      if (result.error !== undefined || result.report?.broken !== undefined) failed.push(seed);
       played += 1;
       if (played % SEEDS_PER_WORKER === 0) worker.kill('SIGKILL');
       if (worker.killed || !worker.connected) worker = undefined;
@@ -176,39 +177,41 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
     worker?.kill('SIGKILL');
   };
   await Promise.all(Array.from({ length: options.workers }, work));
-  const sentence = failed.length === 0 ? 'everything held' : `${failed.length} broke a promise: ${failed.join(', ')}`;
+  const sentence = failed.length === 0 ? 'all invariants held' : `${failed.length} failed: ${failed.join(', ')}`;
   if (!options.json) print(`${count} seeds of ${options.minutes} minutes: ${sentence}`);
   return failed.length === 0 && count > 0;
 }
 
-/** Undefined: the time for all was over before it had ended. */
-function playAt(
+/** Runs one seed in a worker. Resolves with undefined if the overall time limit expires first. */
+function runInWorker(
   worker: ChildProcess,
   seed: number,
   endsAt: number,
   { minutes, nodes = 8 }: Options,
-): Promise<Ended | undefined> {
+): Promise<SeedResult | undefined> {
   return new Promise((resolve) => {
-    const end = (ended: Ended | undefined) => {
-      clearInterval(looking);
+    const end = (result: SeedResult | undefined) => {
+      clearInterval(pollTimer);
       worker.removeAllListeners();
-      resolve(ended);
+      resolve(result);
     };
     const before = usedMs(worker);
-    const looking = setInterval(() => {
+    const pollTimer = setInterval(() => {
       const cpuMs = usedMs(worker) - before;
       const hangs = cpuMs > Math.max(HANG_MIN_MS, HANG_MS_PER_NODE_MINUTE * minutes * nodes);
       if (!hangs && performance.now() < endsAt) return;
       worker.kill('SIGKILL');
-      end(hangs ? { seed, error: 'it does not end', cpuMs } : undefined);
-    }, LOOK_MS);
-    worker.once('message', (ended) => end(ended as Ended));
-    worker.once('exit', (code, signal) => end({ seed, error: `its process ended (${signal ?? code})`, cpuMs: 0 }));
+      end(hangs ? { seed, error: 'the simulation hangs', cpuMs } : undefined);
+    }, POLL_MS);
+    worker.once('message', (result) => end(result as SeedResult));
+    worker.once('exit', (code, signal) =>
+      end({ seed, error: `the worker process exited (${signal ?? code})`, cpuMs: 0 }),
+    );
     worker.send(seed);
   });
 }
 
-/** Processor time, which does not pass while others have the machine. Where it cannot be read, time itself. */
+/** Returns a worker's CPU time, which is independent of other load. Falls back to wall time without /proc. */
 function usedMs({ pid }: ChildProcess): number {
   try {
     return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6;
@@ -219,50 +222,54 @@ function usedMs({ pid }: ChildProcess): number {
 
 const SEEDED = ['seed', 'seeds', 'for'] as const;
 const program = new Command('sim')
-  .description('Plays worlds of nodes, users and faults, and looks whether all promises hold.')
-  .option('--seed <number>', 'one world; equal seeds give equal worlds', whole)
-  .option('--seeds <range>', 'several: 1-200, or 1- for as many as there is time for', range)
-  .option('--for <time>', 'how long, for example 8m', duration)
-  .option('--minutes <number>', 'simulated minutes of each', whole, 10)
-  .option('--nodes <number>', 'nodes of each; by default each seed draws four to eight', whole)
-  .option('--standby', 'plays two coordinators under partitions, crashes and mistaken promotions')
-  .option('--keep-going', 'continues after a broken promise where possible, and lists all of them')
-  .option('--workers <number>', 'processes', whole, availableParallelism())
-  .option('--trace <file>', 'where every step is written')
-  .option('--logs', "the nodes' own logs go into the trace too")
-  .option('--json', 'one object for each seed')
+  .description('Simulate networks of nodes, users and faults, and check all invariants.')
+  .option('--seed <number>', 'run one simulation; the same seed always gives the same run', parseCount)
+  .option('--seeds <range>', 'run several seeds: 1-200, or 1- for as many as time allows', parseRange)
+  .option('--for <time>', 'time limit, for example 8m', parseDuration)
+  .option('--minutes <number>', 'simulated minutes per seed', parseCount, 10)
+  .option('--nodes <number>', 'nodes per simulation; by default four to eight, depending on the seed', parseCount)
+  .option('--standby', 'simulate two coordinators under partitions, crashes and mistaken promotions')
+  .option('--keep-going', 'continue after a violation where possible, and list all violated invariants')
+  .option('--workers <number>', 'processes', parseCount, availableParallelism())
+  .option('--trace <file>', 'write every step to this file')
+  .option('--logs', "include the nodes' logs in the trace")
+  .option('--json', 'print one JSON object per seed')
   .option(
-    '--without <mend>',
-    'takes a mend out, and plays the seeds, or else the world that finds its fault',
-    mendNamed,
+    '--without <fix>',
+    'revert a bug fix, and run the given seeds or else the scenario that detects the bug',
+    parseMutation,
   )
   .addOption(
-    new Option('--with <mend>', 'plays that world with the mend')
-      .argParser(mendNamed)
+    new Option('--with <fix>', "run a bug fix's scenario with the fix in place")
+      .argParser(parseMutation)
       .conflicts([...SEEDED, 'without']),
   )
   .addOption(
-    new Option('--mends', 'shows of every mend that its fault is found').conflicts([...SEEDED, 'with', 'without']),
+    new Option('--mends', 'run all mutation tests: check that reverting each fix is detected').conflicts([
+      ...SEEDED,
+      'with',
+      'without',
+    ]),
   )
-  .option('--worker', 'plays the seeds that its parent sends');
+  .option('--worker', 'internal: run the seeds sent by the parent process');
 program.parse();
 const options = program.opts<Options & { worker?: boolean }>();
 const isSeeded = SEEDED.some((name) => options[name] !== undefined);
-const mend = options.with ?? options.without;
-if (mend !== undefined && isSeeded) await takeOut(mend);
+const mutation = options.with ?? options.without;
+if (mutation !== undefined && isSeeded) await takeOut(mutation);
 if (options.mends) {
   process.exitCode = (await proveAll(fileURLToPath(import.meta.url), options.workers, print)) ? 0 : 1;
-} else if (mend !== undefined && !isSeeded) {
-  process.exitCode = (await playMend(mend, options)) ? 0 : 1;
+} else if (mutation !== undefined && !isSeeded) {
+  process.exitCode = (await runMutation(mutation, options)) ? 0 : 1;
 } else if (options.worker) {
   process.on('message', async (seed) => {
-    process.send?.(await play(seed as number, options));
+    process.send?.(await runSeed(seed as number, options));
   });
 } else if (options.seed !== undefined) {
-  const ended = await play(options.seed, options);
-  tell(ended, options);
-  process.exitCode = ended.error === undefined && ended.report?.broken === undefined ? 0 : 1;
+  const result = await runSeed(options.seed, options);
+  printResult(result, options);
+  process.exitCode = result.error === undefined && result.report?.broken === undefined ? 0 : 1;
 } else {
   const seeds = options.seeds ?? { from: 1, to: options.for === undefined ? 10 : Number.POSITIVE_INFINITY };
-  process.exitCode = (await playMany(seeds, options)) ? 0 : 1;
+  process.exitCode = (await runSeeds(seeds, options)) ? 0 : 1;
 }

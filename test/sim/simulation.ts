@@ -1,6 +1,6 @@
 /**
- * A run: people work, faults happen, then everything is mended, the network gets time to settle, and all promises are looked
- * at; and again. Everything that happens is drawn from the seed.
+ * Runs a random simulation, determined entirely by its seed. In each round users work while faults occur; then all
+ * faults are repaired, the network settles, and all invariants are checked.
  */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { MASTER_KEY } from './activities/rights.js';
@@ -15,14 +15,14 @@ import { World, type WorldOptions } from './world.js';
 
 export interface SimulationOptions extends Omit<WorldOptions, 'seed' | 'nodes'> {
   seed: number;
-  /** How long its machines run. */
+  /** Simulated running time, excluding periods in which all machines are off. */
   minutes: number;
-  /** By default the seed draws the number. */
+  /** Number of nodes. By default it is derived from the seed. */
   nodes?: number;
-  /** Continues after a broken promise where that is possible. */
+  /** Whether to continue after an invariant violation where possible. */
   keepGoing?: boolean;
   users?: number;
-  /** How long faults and work go on between two looks at everything. */
+  /** Duration of the work and fault phase between two full invariant checks. */
   roundMs?: number;
 }
 
@@ -33,7 +33,7 @@ export interface Report {
   steps: number;
   events: number;
   simulatedMs: number;
-  /** With `keepGoing`, the first violation of each promise. */
+  /** With `keepGoing`, the first violation of each invariant. */
   findings?: Record<string, string>;
   broken?: { promise: string; what: string; at: number; lastWords: Record<string, readonly string[]> };
 }
@@ -42,16 +42,19 @@ const NODES = { min: 4, max: 8 };
 const ROUND_MS = 4 * 60_000;
 const SETTLE_MS = 45_000;
 const PLACEMENT_EVERY_MS = 10_000;
-/** A move that has just begun is over by then. */
+/** Time allowed for an account move to complete. */
 const MOVED_MS = 15_000;
-/** Jobs that still wait then never end, and what is still at risk stays so. */
+/** Maximum time to wait for jobs to finish and data to become safe. */
 const QUIET_MAX_MS = 15 * 60_000;
-const MEND_MAX_MS = 60 * 60_000;
-/** Each user has one of these paces for a round. Some things happen only to those who are idle. */
+const REPAIR_MS_MAX = 60 * 60_000;
+/**
+ * Mean intervals between a user's actions; each user gets one per round. The longest exercises behaviour for idle
+ * users.
+ */
 const PACES_MS = [6000, 12_000, 30_000, 300_000];
 const OFF_MS = 2 * DAY_MS;
 const OFF_SHARE = 0.4;
-/** Repairs, deletions and the reading of all files happen within a run. */
+/** Options with short periods, so that repairs, deletions and scrubs occur within a simulation. */
 const COMMON_OPTIONS = {
   nodeOptions: {
     masterApiKey: MASTER_KEY,
@@ -102,13 +105,13 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
         offMs += OFF_MS;
         offUntil = time.now;
       }
-      await work(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
+      await runRound(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
       await settle(world, community, faults);
       everythingIsSafe(world);
       await community.check();
       damageIsHealed(world, offUntil);
       watch.lost = [];
-      trace.step('all promises were checked');
+      trace.step('all invariants were checked');
     }
     const [first] = watch.findings;
     if (first !== undefined) throw watch.broken ?? new Broken(...first);
@@ -123,7 +126,7 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
   }
 }
 
-async function work(world: World, community: Community, faults: Faults, end: number): Promise<void> {
+async function runRound(world: World, community: Community, faults: Faults, end: number): Promise<void> {
   const failures: unknown[] = [];
   const keepActing = (user: Researcher, chance: Chance, everyMs: number) =>
     world.time.after(chance.wait(everyMs), () => {
@@ -149,18 +152,18 @@ async function settle(world: World, community: Community, faults: Faults): Promi
     while (world.time.now < end && !world.nodes.every((node) => node.isServing && isCalm(node))) await world.pass(1000);
   };
   const calm = async (isCalm: (node: NodeMachine) => boolean) => {
-    await world.until(faults.mendAll(), MEND_MAX_MS);
+    await world.until(faults.mendAll(), REPAIR_MS_MAX);
     await world.pass(SETTLE_MS);
     await until(isCalm);
     for (const failure of faults.failures) throw failure;
   };
-  const comeBack = () => world.until(Promise.all(users.map((user) => user.comeBack())), MEND_MAX_MS);
+  const comeBack = () => world.until(Promise.all(users.map((user) => user.comeBack())), REPAIR_MS_MAX);
   await calm(isIdle);
-  // Whose home is gone gets another one at once only when she asks.
+  // A user whose home is lost gets a new one immediately only by sending a request.
   await comeBack();
   await world.until(Promise.all(users.map((user) => user.tolerating(analyses.resumeAll(user)))));
   await calm(isSettled);
-  // Who has just asked is not sent to her preferred node while she is looked at.
+  // Send another request: recently active users are not failed back, so they stay in place during the checks.
   await comeBack();
   await world.pass(MOVED_MS);
   await until(isSettled);
@@ -170,7 +173,10 @@ function isSettled(node: NodeMachine): boolean {
   return isIdle(node) && node.isAllSafe;
 }
 
-/** A job may rightly wait for ever, behind a failed job or for a tool. activities/results.ts judges those. */
+/**
+ * Whether the node has no queued or running jobs. Waiting and paused jobs may stay so indefinitely;
+ * activities/results.ts checks those.
+ */
 function isIdle(node: NodeMachine): boolean {
   return [...node.parts.jobs.watched.keeper.all()].every(({ phase }) => phase === 'waiting' || phase === 'paused');
 }

@@ -1,16 +1,16 @@
-/** One end of a stream of the simulated network: ordered, with backpressure, and with an honest end. */
+/** One end of a simulated stream, with ordered delivery, backpressure, half-close and reset. */
 import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from '../../protocol/runtime/p2p/host.js';
 import { streamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
 
-/** What one end says to the other, in order. */
+/** A frame between the two ends of a stream: data, window update, end of stream or reset. */
 export type Word = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };
 
 export class SimStream implements ByteStream {
   private queue: Uint8Array[] = [];
-  /** Bytes that the reader took, and the other side has not been told of. */
-  private taken = 0;
-  /** Sent, and not taken by the other side's reader. */
-  private ahead = 0;
+  /** Number of bytes consumed by the reader but not yet acknowledged to the sender. */
+  private consumedBytes = 0;
+  /** Number of bytes sent but not yet acknowledged by the remote reader. */
+  private unacknowledgedBytes = 0;
   private remoteEnded = false;
   private ended = false;
   private failure: Error | undefined;
@@ -22,7 +22,7 @@ export class SimStream implements ByteStream {
   constructor(
     readonly remotePeer: string,
     readonly protocol: string,
-    private readonly say: (word: Word) => void,
+    private readonly send: (frame: Word) => void,
     private readonly onClosed: () => void,
   ) {}
 
@@ -30,26 +30,26 @@ export class SimStream implements ByteStream {
     return this.isOver;
   }
 
-  hear(word: Word): void {
+  hear(frame: Word): void {
     if (this.isOver) return;
-    if (word === 'end') this.remoteEnded = true;
-    else if ('reset' in word) this.fail(new Error(word.reset));
-    else if ('taken' in word) this.ahead -= word.taken;
-    else if (this.discarding) this.take(word.bytes);
-    else this.queue.push(word.bytes);
+    if (frame === 'end') this.remoteEnded = true;
+    else if ('reset' in frame) this.fail(new Error(frame.reset));
+    else if ('taken' in frame) this.unacknowledgedBytes -= frame.taken;
+    else if (this.discarding) this.consume(frame.bytes);
+    else this.queue.push(frame.bytes);
     this.closeWhenDone();
     this.wake();
   }
 
   async *source(): AsyncGenerator<Uint8Array> {
-    if (this.reading) throw new Error('a stream has one reader at a time');
+    if (this.reading) throw new Error('a stream can have only one reader at a time');
     this.reading = true;
     let finished = false;
     try {
       for (;;) {
         const next = this.queue.shift();
         if (next !== undefined) {
-          this.take(next);
+          this.consume(next);
           yield next;
           continue;
         }
@@ -71,9 +71,9 @@ export class SimStream implements ByteStream {
 
   async write(bytes: Uint8Array): Promise<void> {
     this.assertWritable();
-    this.ahead += bytes.length;
-    this.say({ bytes });
-    while (this.ahead > STREAM_BUFFER_BYTES_MAX) {
+    this.unacknowledgedBytes += bytes.length;
+    this.send({ bytes });
+    while (this.unacknowledgedBytes > STREAM_BUFFER_BYTES_MAX) {
       await this.change();
       this.assertWritable();
     }
@@ -83,17 +83,17 @@ export class SimStream implements ByteStream {
     if (this.failure !== undefined) throw this.error(this.failure.message, this.failure);
     if (this.ended || this.isOver) return;
     this.ended = true;
-    this.say('end');
+    this.send('end');
     this.closeWhenDone();
   }
 
   abort(error: Error): void {
     if (this.isOver) return;
-    this.say({ reset: 'the stream was reset' });
+    this.send({ reset: 'the stream was reset' });
     this.fail(error);
   }
 
-  /** The connection is gone, or the other end. */
+  /** Fails the stream locally, after a lost connection or a reset. */
   fail(error: Error): void {
     if (this.isOver) return;
     this.failure = error;
@@ -101,22 +101,22 @@ export class SimStream implements ByteStream {
     this.close();
   }
 
-  /** For a handler that is done: the remote may finish. */
+  /** Discards incoming data after the handler has returned, so that the remote end can finish writing. */
   async discardRest(): Promise<void> {
     this.discarding = true;
-    for (const bytes of this.queue.splice(0)) this.take(bytes);
+    for (const bytes of this.queue.splice(0)) this.consume(bytes);
     while (!this.isOver && !this.remoteEnded) await this.change();
   }
 
-  /** As yamux does, the window is opened again when half of it is used. */
-  private take(bytes: Uint8Array): void {
-    this.taken += bytes.length;
-    if (this.isOver || this.taken < STREAM_BUFFER_BYTES_MAX / 2) return;
-    this.say({ taken: this.taken });
-    this.taken = 0;
+  /** Counts consumed bytes and, like yamux, sends a window update when half of the window is used. */
+  private consume(bytes: Uint8Array): void {
+    this.consumedBytes += bytes.length;
+    if (this.isOver || this.consumedBytes < STREAM_BUFFER_BYTES_MAX / 2) return;
+    this.send({ taken: this.consumedBytes });
+    this.consumedBytes = 0;
   }
 
-  /** As with libp2p, what came before a proper end can still be read after it. */
+  /** Closes the stream once both ends have finished writing. As in libp2p, buffered data remains readable. */
   private closeWhenDone(): void {
     if (this.ended && this.remoteEnded && !this.isOver) this.close();
   }

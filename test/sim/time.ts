@@ -1,45 +1,46 @@
 /**
- * The time of a simulated world. Nothing happens by itself: what is due is run in order, each time everything that follows
- * from it is waited for, and only then time goes on. Equal seeds so give equal runs.
- *
- * What follows from an event runs in promises and in `setImmediate`; both are this process's own, so the world owns its
- * globals while it runs: immediates wait in its queue, and whatever still asks the system for time (a library, a wait
- * without an injected clock) gets the world's.
+ * Deterministic virtual time. Due events run in order, and time advances only after all promises and immediates that an
+ * event caused have run.
+ * During a simulation the global timers, `setImmediate` and clocks are replaced, so that libraries and code without an
+ * injected clock also use virtual time.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 
-/** 2025-06-15: what the first machine's calendar says at the beginning. */
+/** Wall-clock time at the start of every simulation: 2025-06-15. */
 export const EPOCH_MS = 1_750_000_000_000;
 
-interface Due {
+interface ScheduledEvent {
   at: number;
   order: number;
   run: (() => void) | undefined;
 }
 
 const realImmediate = globalThis.setImmediate;
-/** Node runs all promises between two immediates of one batch, and asks the kernel for news only between batches. */
-const TURNS_AT_ONCE_MAX = 256;
+/**
+ * Maximum number of immediates per batch. Batching is faster: Node drains promises after each one, but polls the kernel
+ * only between batches.
+ */
+const BATCH_SIZE_MAX = 256;
 
-/** Calls `step` until it returns false. Before each call every promise that can go on has done so. */
-function inTurns(step: () => boolean): Promise<void> {
+/** Calls `step` until it returns false, draining the microtask queue before each call. */
+function runSteps(step: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     let left = 0;
-    let atOnce = 1;
-    let goesOn = true;
+    let batchSize = 1;
+    let shouldContinue = true;
     const order = () => {
-      for (; left < atOnce; left++) realImmediate(turn);
-      atOnce = Math.min(TURNS_AT_ONCE_MAX, 2 * atOnce);
+      for (; left < batchSize; left++) realImmediate(turn);
+      batchSize = Math.min(BATCH_SIZE_MAX, 2 * batchSize);
     };
     const turn = () => {
-      if (!goesOn) return;
+      if (!shouldContinue) return;
       try {
-        goesOn = step();
+        shouldContinue = step();
       } catch (error) {
-        goesOn = false;
+        shouldContinue = false;
         reject(error);
       }
-      if (!goesOn) resolve();
+      if (!shouldContinue) resolve();
       else if (--left === 0) order();
     };
     order();
@@ -47,22 +48,22 @@ function inTurns(step: () => boolean): Promise<void> {
 }
 
 export class VirtualTime {
-  private readonly heap: Due[] = [];
+  private readonly heap: ScheduledEvent[] = [];
   private order = 0;
   private time = 0;
   private readonly immediates: (() => void)[] = [];
-  /** Waits for what is under way and neither promises nor immediates tell of. */
+  /** Callbacks that await real asynchronous work, which must finish before virtual time advances. */
   readonly outside = new Set<() => Promise<unknown>>();
-  /** How many events ran: what a run costs follows from it. */
+  /** Number of events run so far, a measure of the simulation's cost. */
   events = 0;
 
-  /** Milliseconds since the world began. */
+  /** Milliseconds since the start of the simulation. */
   get now(): number {
     return this.time;
   }
 
   at(time: number, run: () => void): Cancel {
-    const due: Due = { at: Math.max(this.time, time), order: this.order++, run };
+    const due: ScheduledEvent = { at: Math.max(this.time, time), order: this.order++, run };
     this.push(due);
     return () => {
       due.run = undefined;
@@ -81,27 +82,27 @@ export class VirtualTime {
     return every(this, intervalMs, run);
   }
 
-  /** Runs what is due until then, or until `done` says so. */
+  /** Runs events until the time `end`, or until `done` returns true. */
   async runUntil(end: number, done: () => boolean = () => false): Promise<void> {
     const next = () => !done() && this.runNext(end);
     do {
-      await inTurns(() => this.runImmediate() || (this.outside.size === 0 && next()));
+      await runSteps(() => this.runImmediate() || (this.outside.size === 0 && next()));
       await this.settle();
     } while (next());
     if (!done()) this.time = Math.max(this.time, end);
   }
 
-  /** Until nothing is left that could go on without time. */
+  /** Runs all pending work that does not need time to advance. */
   async settle(): Promise<void> {
-    await this.quiet();
+    await this.drainImmediates();
     for (const wait of this.outside) {
       await wait();
-      await this.quiet();
+      await this.drainImmediates();
     }
   }
 
-  private quiet(): Promise<void> {
-    return inTurns(() => this.runImmediate());
+  private drainImmediates(): Promise<void> {
+    return runSteps(() => this.runImmediate());
   }
 
   private runImmediate(): boolean {
@@ -110,7 +111,7 @@ export class VirtualTime {
     return run !== undefined;
   }
 
-  /** False when nothing is due until `end`. */
+  /** Runs the next event. Returns false if none is due by `end`. */
   private runNext(end: number): boolean {
     for (let next = this.heap[0]; next !== undefined && next.at <= end; next = this.heap[0]) {
       this.pop();
@@ -123,7 +124,7 @@ export class VirtualTime {
     return false;
   }
 
-  /** The process's time is this world's until the returned function is called. */
+  /** Replaces the global timers and clocks with virtual ones. Returns a function that restores them. */
   takeOver(): () => void {
     const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate, AbortSignal } =
       globalThis;
@@ -167,13 +168,13 @@ export class VirtualTime {
     };
   }
 
-  private push(due: Due): void {
+  private push(due: ScheduledEvent): void {
     const { heap } = this;
     let at = heap.push(due) - 1;
     while (at > 0) {
       const above = (at - 1) >> 1;
-      if (!isBefore(due, heap[above] as Due)) break;
-      heap[at] = heap[above] as Due;
+      if (!isBefore(due, heap[above] as ScheduledEvent)) break;
+      heap[at] = heap[above] as ScheduledEvent;
       at = above;
     }
     heap[at] = due;
@@ -181,22 +182,23 @@ export class VirtualTime {
 
   private pop(): void {
     const { heap } = this;
-    const last = heap.pop() as Due;
+    const last = heap.pop() as ScheduledEvent;
     if (heap.length === 0) return;
     let at = 0;
     for (;;) {
       let below = 2 * at + 1;
       if (below >= heap.length) break;
-      if (below + 1 < heap.length && isBefore(heap[below + 1] as Due, heap[below] as Due)) below += 1;
-      if (!isBefore(heap[below] as Due, last)) break;
-      heap[at] = heap[below] as Due;
+      if (below + 1 < heap.length && isBefore(heap[below + 1] as ScheduledEvent, heap[below] as ScheduledEvent))
+        below += 1;
+      if (!isBefore(heap[below] as ScheduledEvent, last)) break;
+      heap[at] = heap[below] as ScheduledEvent;
       at = below;
     }
     heap[at] = last;
   }
 }
 
-function isBefore(a: Due, b: Due): boolean {
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.at < b.at || (a.at === b.at && a.order < b.order);
 }
 
@@ -210,12 +212,9 @@ function every(time: Pick<VirtualTime, 'after'>, intervalMs: number, run: () => 
   return () => cancel();
 }
 
-/**
- * The clock of one start of one machine: its calendar may be wrong and may be set, its timers end with the machine, and all
- * of it stands still while the machine does.
- */
+/** The clock of one simulated process. Its wall time can be offset, and its timers stop when the process exits. */
 export class MachineClock implements Clock {
-  /** How many of its timers wait. */
+  /** Number of pending timers. */
   timers = 0;
   private stopped = false;
 
@@ -254,7 +253,7 @@ export class MachineClock implements Clock {
     return every(this, intervalMs, run);
   }
 
-  /** The process is gone: none of its timers runs. */
+  /** Disables all timers, because the process has exited. */
   stop(): void {
     this.stopped = true;
   }

@@ -7,14 +7,14 @@ import { readFileSync } from 'node:fs';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { Chance } from './chance.js';
 
-/** Like `cat1`, each tool reads the dataset `input1` and writes `out_file1`. */
+/** Definition of a simulated tool. Like `cat1`, it reads the dataset `input1` and writes `out_file1`. */
 export interface SimTool {
   id: string;
-  /** The default is 1.0. */
+  /** Tool version. Defaults to 1.0. */
   version?: string;
-  /** The tool has the parameter `ref`, which selects a line of the table `all_fasta`. */
+  /** Whether the tool has the parameter `ref`, which selects a row of the data table `all_fasta`. */
   readsGenome?: boolean;
-  /** Each run writes different bytes. */
+  /** Whether each run produces different output. */
   varies?: boolean;
 }
 
@@ -22,16 +22,16 @@ export interface SimTool {
 export interface ToolOutput {
   tool: string;
   version: string;
-  /** `digestOf` the input. */
+  /** SHA-256 digest of the input's content. */
   input: string;
   /** The content of the genome. It is empty if the command had no path, which many real tools also accept. */
   genome?: string;
-  /** A random value, if the tool varies. */
+  /** A random value, present if the tool's output varies between runs. */
   run?: string;
 }
 
 const COMMAND = /echo simulated (\S+) (\S+) (varies|constant) '([^']*)'(?: '([^']*)')?/;
-/** How the command of any other tool names its inputs. */
+/** Matches the paths of input blobs in the command of a tool that is not a `SimTool`. */
 const BLOB = /\/[^\s'"]*\/blobs\/\w+\/\w+/g;
 
 export function wrapperOf({ id, version = '1.0', readsGenome, varies }: SimTool): string {

@@ -1,18 +1,18 @@
 /**
- * What happened, for a person to read: one line for each step of the world, and beside it the last words of each node's own
- * log. Equal runs give equal traces, which is how a test knows that they are equal.
+ * A readable record of a simulation: one line per step, plus each node's latest log lines. Tests compare trace digests
+ * to check determinism.
  */
 import { createHash, type Hash } from 'node:crypto';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 
-/** So many are kept for each machine. */
-const WORDS_MAX = 40;
+/** Number of recent log lines retained per machine. */
+const LOG_LINES_MAX = 40;
 
 export class Trace {
   readonly lines: string[] = [];
   steps = 0;
   onStep: () => void = () => {};
-  private readonly words = new Map<string, string[]>();
+  private readonly recentLogs = new Map<string, string[]>();
   private readonly hash: Hash = createHash('sha256');
 
   constructor(
@@ -26,28 +26,28 @@ export class Trace {
     this.onStep();
   }
 
-  /** A hash over everything so far. */
+  /** Returns a hash of all steps and log lines so far. */
   digest(): string {
     return this.hash.copy().digest('hex').slice(0, 16);
   }
 
   lastWords(machine: string): readonly string[] {
-    return this.words.get(machine) ?? [];
+    return this.recentLogs.get(machine) ?? [];
   }
 
   logger(machine: string, alive: AbortSignal): Logger {
-    const say = (level: string) => (data: object, message?: string) => {
+    const logAt = (level: string) => (data: object, message?: string) => {
       if (alive.aborted) return;
-      const line = `${timeOf(this.now())} ${machine} ${level}: ${message ?? ''} ${JSON.stringify(data, plain)}`;
-      const words = this.words.get(machine) ?? [];
-      this.words.set(machine, words);
+      const line = `${timeOf(this.now())} ${machine} ${level}: ${message ?? ''} ${JSON.stringify(data, serializeErrors)}`;
+      const words = this.recentLogs.get(machine) ?? [];
+      this.recentLogs.set(machine, words);
       words.push(line);
-      if (words.length > WORDS_MAX) words.shift();
+      if (words.length > LOG_LINES_MAX) words.shift();
       if (this.options.withLogs) this.add(line, true);
       else this.add(line, false);
     };
     const silent = () => {};
-    return { debug: silent, info: say('info'), warn: say('warn'), error: say('error') } as unknown as Logger;
+    return { debug: silent, info: logAt('info'), warn: logAt('warn'), error: logAt('error') } as unknown as Logger;
   }
 
   private add(text: string, isShown: boolean): void {
@@ -59,7 +59,7 @@ export class Trace {
   }
 }
 
-function plain(_key: string, value: unknown): unknown {
+function serializeErrors(_key: string, value: unknown): unknown {
   if (value instanceof Error) return `${value.name}: ${value.message}`;
   return value;
 }

@@ -13,9 +13,9 @@ export async function sendFile(uploads: Uploads, account: string, text: string):
     'upload-length': length,
     'content-type': 'application/offset+octet-stream',
   };
-  const server = createServer((asked, answer) => void uploads.handle(account, asked, answer));
-  const answer = await requestAt(server, { method: 'POST', path: UPLOAD_PATH, headers }, text);
-  const id = answer.resume().headers.location?.split('/').at(-1);
-  if (id !== undefined && answer.headers['upload-offset'] === length) return id;
-  throw new Gone(`the upload is refused with status ${answer.statusCode}`);
+  const server = createServer((request, response) => void uploads.handle(account, request, response));
+  const response = await requestAt(server, { method: 'POST', path: UPLOAD_PATH, headers }, text);
+  const id = response.resume().headers.location?.split('/').at(-1);
+  if (id !== undefined && response.headers['upload-offset'] === length) return id;
+  throw new Gone(`the upload was rejected with status ${response.statusCode}`);
 }

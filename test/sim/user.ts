@@ -1,7 +1,6 @@
 /**
- * Somebody who works in the network and remembers everything that she was told: what was answered as done must be there
- * again, whatever happened to machines and lines. She goes where the network's address sends her, as the gateway would; with
- * a page still open she goes on where she was.
+ * A simulated user who records every acknowledged change, so that checks can verify that it survives all faults.
+ * Requests go to the node that the gateway would choose, or to a node where the user still has a page open.
  */
 
 import { createToolContext } from '../../node/jobs/submit/tool-context.js';
@@ -22,40 +21,40 @@ export interface Upload {
   history: string;
   name: string;
   text: string;
-  /** Its job, and how far her log was written when that was accepted. */
-  accepted?: { job: string; at: Written } | undefined;
+  /** The upload's job, and the account log position when it was accepted. */
+  accepted?: { job: string; at: LogPosition } | undefined;
 }
 
-interface Written {
+interface LogPosition {
   segment: string;
   seq: number;
 }
 
-/** What she was told. */
+/** The changes that were acknowledged to a user. */
 export interface Memory {
   histories: Map<string, { name: string }>;
   uploads: Map<string, Upload>;
-  /** Names by dataset. */
+  /** Names of purged datasets, by id. */
   purged: Map<string, string>;
-  /** Outputs of tools by their dataset, with the texts that went in. */
+  /** Tool outputs by dataset id, with the content of their inputs. */
   made: Map<string, { history: string; job: string; inputs: string[] }>;
-  /** One each: of two lists of tags that are written at the same time, the later counts. */
+  /** The tag added to each dataset. Only one is added, because concurrent tag lists overwrite each other. */
   tags: Map<string, string>;
-  /** How she saw a job end. */
+  /** The final state that the user saw for each job. */
   ends: Map<string, string>;
 }
 
 export type Work<T> = (parts: EmbeddedNodeServices, account: string, node: NodeMachine) => Promise<T>;
 
 export const PASSWORD = 'correct horse';
-/** She gives up a thing that does not come about in this time. */
-const PATIENCE_MS = 120_000;
+/** Time after which a user stops retrying a request. */
+const RETRY_MS_MAX = 120_000;
 const HISTORIES_MAX = 3;
 const WINDOWS_MAX = 2;
-/** Files that everybody uploads and purges again and again, so that the same bytes are needed, deleted and needed anew. */
+/** Number of files that all users repeatedly upload and purge, so that deleted blobs become needed again. */
 const COMMON_FILES = 6;
-/** So many of her newest datasets she asks whether they are safe. */
-const ASKED_SAFE = 3;
+/** Number of newest datasets whose durability the user queries. */
+const DURABILITY_QUERY_COUNT = 3;
 
 export class User {
   account: string | undefined;
@@ -68,22 +67,22 @@ export class User {
     ends: new Map(),
   };
   place: { lat: number; lon: number };
-  /** When set, she uses the page that is open at this node and no other. */
+  /** If set, all of the user's requests go to this node. */
   staysAt: NodeMachine | undefined;
   isLocalOnly = false;
-  /** The institutions at which she has tried to sign up. */
+  /** The institutions at which the user has tried to sign up. */
   protected readonly triedInstitutions = new Set<string>();
-  /** Her open pages: where she was served, the last first. One may still show a home that was cut off from the others. */
+  /** Nodes where the user has a page open, most recent first. One may be a partitioned former home. */
   private windows: NodeMachine[] = [];
   private isBusy = false;
   private count = 0;
   private readonly tried = new Set<string>();
-  /** Datasets that she has seen with their content. */
+  /** Datasets whose content the user has seen. */
   private readonly known = new Set<string>();
-  /** Datasets that a tool was to read. */
+  /** Datasets used as tool inputs, which are never purged. */
   protected readonly inputs = new Set<string>();
-  /** How far her log was written when she was last answered. */
-  private written: Written | undefined;
+  /** The account log position at the user's last acknowledged request. */
+  private written: LogPosition | undefined;
   private readonly clock: Pick<Clock, 'after' | 'monotonic'>;
 
   constructor(
@@ -99,14 +98,14 @@ export class User {
     return `${this.name}@example.org`;
   }
 
-  /** By the network's address, whatever pages are still open. */
+  /** Closes all open pages and sends a request through the network address. */
   async comeBack(): Promise<void> {
     if (this.account === undefined) return;
     this.windows = [];
     await this.ask('comes back', async () => {});
   }
 
-  /** One thing, if she is not still at the last one. */
+  /** Performs one action, unless the previous one is still in progress. */
   async act(step = () => this.actNow()): Promise<void> {
     if (this.isBusy) return;
     this.isBusy = true;
@@ -117,13 +116,13 @@ export class User {
     }
   }
 
-  /** Waits for a request that a fault may make fail. */
+  /** Awaits a request, and traces instead of throwing the errors that a fault can cause. */
   async tolerating(request: Promise<void>): Promise<void> {
     try {
       await request;
     } catch (error) {
       if (!(error instanceof Gone) && !isDomainError(error)) throw error;
-      this.world.trace.step(`${this.name} is refused: ${error.message}`);
+      this.world.trace.step(`${this.name} gets the error: ${error.message}`);
     }
   }
 
@@ -147,16 +146,16 @@ export class User {
     const node = at ?? world.nodes.find(({ key }) => key.peerId === peer);
     if (node === undefined) return;
     this.triedInstitutions.add(node.institution);
-    const wish = { email: this.email, username: name, password: PASSWORD };
+    const request = { email: this.email, username: name, password: PASSWORD };
     const { account } = await node
-      .ask(({ accounts }) => accounts.signUp(wish))
+      .ask(({ accounts }) => accounts.signUp(request))
       .catch(async (error: unknown) => {
-        // The answer to a try may have been lost. Then she signs in, which makes what is missing of her account.
+        // The response to an earlier attempt may have been lost. Signing in completes a partly created account.
         const home = await world.coordinator.ask(async ({ directory, homes }) => {
           const known = await directory.find(name);
           return known && (await homes.resolve(known, this.place)).home?.record.peerId;
         });
-        const attempt = { login: name, password: wish.password, from: name };
+        const attempt = { login: name, password: request.password, from: name };
         const signedIn = await world.nodes
           .find(({ key }) => key.peerId === home)
           ?.ask(({ accounts }) => accounts.signIn(attempt));
@@ -170,7 +169,7 @@ export class User {
 
   async newHistory(): Promise<void> {
     const name = this.called('history');
-    const { id } = await this.ask(`makes ${name}`, (parts, account) => parts.histories.create(account, { name }));
+    const { id } = await this.ask(`creates ${name}`, (parts, account) => parts.histories.create(account, { name }));
     this.memory.histories.set(id, { name });
   }
 
@@ -207,7 +206,7 @@ export class User {
     for (const dataset of Object.values(outputs)) this.memory.uploads.set(dataset, { history, name, text, accepted });
   }
 
-  /** From her first try on she does not count on it, whatever the answer is. */
+  /** Purges a random upload. The checks stop expecting its content even if the request fails. */
   private async purge(): Promise<void> {
     const { chance, memory, world } = this;
     const [dataset, upload] =
@@ -242,10 +241,10 @@ export class User {
     const job = await this.ask('runs a tool', async ({ log, toolbox, jobs, blobs, tables }, account) => {
       const view = await log.view(account);
       const tool = toolbox.tool('cat1');
-      if (tool === undefined) throw new Error('the tool cat1 is not there');
+      if (tool === undefined) throw new Error('the tool cat1 is not installed');
       const state = { input1: { src: 'hda', id: input } };
       const plan = planToolRun(toolbox, tool, state, createToolContext(view, history, { blobs, tables }));
-      if ('errors' in plan) throw new Gone(`it cannot run: ${JSON.stringify(plan.errors)}`);
+      if ('errors' in plan) throw new Gone(`cat1 cannot run: ${JSON.stringify(plan.errors)}`);
       const [submitted] = await jobs.submit(account, plan.submissions);
       return submitted;
     });
@@ -254,12 +253,12 @@ export class User {
     }
   }
 
-  /** Opens her histories, and notices how jobs ended, which datasets have their content, and which are called safe. */
+  /** Reads the account, and records final job states, which datasets have content, and which are reported safe. */
   async look(): Promise<void> {
     const { memory, name, world } = this;
-    const ends = await this.ask('looks at her jobs', async ({ log, replication }, account, node) => {
+    const ends = await this.ask('checks the jobs', async ({ log, replication }, account, node) => {
       const view = await log.view(account);
-      const newest = [...memory.uploads.keys()].slice(-ASKED_SAFE);
+      const newest = [...memory.uploads.keys()].slice(-DURABILITY_QUERY_COUNT);
       for (const [id, upload] of memory.uploads) {
         const record = view.get('dataset', id);
         if (record === undefined || getDatasetContent(view, record)?.state !== 'ok') continue;
@@ -272,27 +271,27 @@ export class User {
         if ((await replication.durability(view, record)).state !== 'safe') continue;
         world.watch.calledSafe(node, upload.name, blobOf(upload.text), rows);
       }
-      // The other tools fail at some nodes, so activities/results.ts judges their jobs.
+      // Other tools fail on some nodes by design, so activities/results.ts checks their jobs.
       const reliable = [...view.list('job')].filter(({ tool }) => tool === 'cat1' || tool === 'upload1');
       return reliable.flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
     });
     for (const [job, end] of ends) {
       const before = memory.ends.get(job) ?? 'unable';
       if (mayFollow(before, end)) memory.ends.set(job, end);
-      // A page that is open at a node which is cut off may still show an end that yields. The final check sees the merged log.
+      // A partitioned node may still show a superseded final state. The final check uses the merged log.
       else if (!mayFollow(end, before)) {
-        throw new Broken('a job ends once', `${name} saw job ${job} end as ${before}, and then as ${end}`);
+        throw new Broken('a job ends once', `${name} saw job ${job} finish as ${before}, and then as ${end}`);
       }
     }
   }
 
-  /** The key of the last entry that the node's process has written for her. */
+  /** Returns the store key of the last entry that the node's process wrote for this user. */
   async lastRowAt(node: NodeMachine): Promise<string | undefined> {
     const written = await lastWritten(node.parts.log, this.account as string);
     return written && getEntryStoreKey(written.segment, written.seq);
   }
 
-  /** The watch is told how far the node has written her log. */
+  /** Reports the account log's current position to the invariant monitor as acknowledged. */
   private async noteWritten({ log }: EmbeddedNodeServices, account: string): Promise<void> {
     this.written = await lastWritten(log, account);
     if (this.written)
@@ -308,10 +307,10 @@ export class User {
     return `${what} ${this.count} of ${this.name}`;
   }
 
-  /** At her home, wherever that is by then, or in a page that is open `at` a node. Told as done when it is answered. */
+  /** Runs a request at the user's current home, or at the node `at`. On success, its writes count as acknowledged. */
   async ask<T>(what: string, work: Work<T>, at?: NodeMachine): Promise<T> {
     const account = this.account as string;
-    const end = this.clock.monotonic() + PATIENCE_MS;
+    const end = this.clock.monotonic() + RETRY_MS_MAX;
     for (;;) {
       const node = at ?? (await this.home(account, end));
       try {
@@ -331,7 +330,7 @@ export class User {
         return result;
       } catch (error) {
         this.windows = this.windows.filter((one) => one !== node);
-        // Not begun: nothing of hers was touched.
+        // A `homes/` error means that the request had no effect, so it is safe to retry.
         const mayRepeat = at === undefined && isDomainError(error) && error.code.startsWith('homes/');
         if (!mayRepeat || this.clock.monotonic() > end) throw error;
         await sleep(this.clock as Clock, 1000);
@@ -339,10 +338,13 @@ export class User {
     }
   }
 
-  /** The network's address is gone: she asks any node, which passes her on at most once (node/api/site/failover.ts). */
-  private async detour(account: string): Promise<NodeMachine | undefined> {
+  /**
+   * Finds the serving node without the coordinator: queries a random node, which forwards at most once
+   * (node/api/site/failover.ts).
+   */
+  private async findFallbackNode(account: string): Promise<NodeMachine | undefined> {
     const { nodes } = this.world;
-    const wayFrom = async (node: NodeMachine | undefined) => {
+    const routeFrom = async (node: NodeMachine | undefined) => {
       const peer = await node?.ask(async ({ neighbours }) => {
         const guide = neighbours.now.detour?.guide;
         if (guide === undefined) throw new Gone(`${node.name} has not joined yet`);
@@ -352,8 +354,8 @@ export class User {
       return peer === undefined ? node : nodes.find(({ key }) => key.peerId === peer);
     };
     try {
-      const next = await wayFrom(this.chance.pick(nodes));
-      return (await wayFrom(next)) === next ? next : undefined;
+      const next = await routeFrom(this.chance.pick(nodes));
+      return (await routeFrom(next)) === next ? next : undefined;
     } catch (error) {
       if (error instanceof Gone || isDomainError(error)) return undefined;
       throw error;
@@ -376,16 +378,16 @@ export class User {
           throw error;
         });
       const node = world.nodes.find(({ key }) => key.peerId === resolved?.home?.record.peerId);
-      const found = node ?? (resolved === undefined ? await this.detour(account) : undefined);
+      const found = node ?? (resolved === undefined ? await this.findFallbackNode(account) : undefined);
       if (found !== undefined) return found;
-      if (this.clock.monotonic() > end) throw new Gone('her home cannot be reached');
+      if (this.clock.monotonic() > end) throw new Gone('the home node is unreachable');
       await sleep(this.clock as Clock, Math.min(5000, Math.max(500, resolved?.retryAfterMs ?? 2000)));
     }
   }
 }
 
 /** The last entry that the running process has written for the account. */
-async function lastWritten(log: EmbeddedNodeServices['log'], account: string): Promise<Written | undefined> {
+async function lastWritten(log: EmbeddedNodeServices['log'], account: string): Promise<LogPosition | undefined> {
   const { writer } = log.writtenBy(Number.POSITIVE_INFINITY);
   const [segment, position] =
     Object.entries(await log.vector(account))
@@ -395,7 +397,10 @@ async function lastWritten(log: EmbeddedNodeServices['log'], account: string): P
   return segment === undefined || position === undefined ? undefined : { segment, seq: position.seq };
 }
 
-/** The entry with which an upload was accepted, and its outcome where the same process wrote that. */
+/**
+ * Returns the store key of an upload's outcome entry if the accepting process wrote it, or else of its submission
+ * entry.
+ */
 async function rowsOf(log: EmbeddedNodeServices['log'], { accepted }: Upload): Promise<string[]> {
   const key = accepted && parseSegmentKey(accepted.at.segment);
   if (accepted === undefined || key === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * What must hold after each step, also while machines are down and lines are cut. It looks at the disks themselves, so
- * nothing that a node says can mislead it. It remembers where it found each thing, and looks there first.
+ * Checks the invariants that must hold after every step, even during crashes and partitions. Inspects the disks
+ * directly instead of trusting the nodes, and caches where each item was last found.
  */
 import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
@@ -9,11 +9,11 @@ import { Broken } from './checks.js';
 import type { Machine } from './machine.js';
 import type { World } from './world.js';
 
-/** A process of these worlds needs some dozens. More are a leak. */
+/** Number of pending timers above which a process counts as leaking. A few dozen are normal. */
 const TIMERS_MAX = 500;
 const COPIES = 2;
 
-interface Kept {
+interface TrackedItem {
   what: string;
   at?: Machine | undefined;
 }
@@ -25,20 +25,20 @@ interface Damage {
 }
 
 export class Watch {
-  /** The first promise that was found broken. */
+  /** The first invariant violation found. */
   broken: Broken | undefined;
-  /** If set, a reported violation does not end the world, so that one run shows several. */
+  /** Whether the simulation continues after a reported violation, so that one run can show several. */
   keepsGoing = false;
-  /** The first reported violation of each promise. */
+  /** The first reported violation of each invariant. */
   readonly findings = new Map<string, string>();
-  /** What was on the disks that were lost since everything was last safe. Nodes may still count on them. */
+  /** Snapshots of the disks lost since all data was last safe. Nodes may still count these as holders. */
   lost: Pick<Machine, 'hasRow' | 'hasBlob'>[] = [];
-  /** Each blob is damaged once at most. */
+  /** Deliberately corrupted blobs, by id. Each blob is corrupted at most once. */
   readonly damaged = new Map<string, Damage>();
-  /** For each segment the row of its last entry that a user was told of. */
-  private readonly entries = new Map<string, Kept & { row: string }>();
+  /** Store key of the last acknowledged entry of each segment. */
+  private readonly entries = new Map<string, TrackedItem & { row: string }>();
   /** Blobs that users have seen, with the datasets that need them. */
-  private readonly blobs = new Map<string, Kept & { datasets: Set<string> }>();
+  private readonly blobs = new Map<string, TrackedItem & { datasets: Set<string> }>();
   private isDue = false;
 
   constructor(private readonly world: Pick<World, 'machines' | 'time' | 'network'>) {}
@@ -47,21 +47,21 @@ export class Watch {
     this.entries.set(segment, { what: `the entry ${row} of ${user}`, row });
   }
 
-  /** The account's entries may disappear. Its bytes are still watched. */
+  /** Stops monitoring an erased account's log entries. Its blobs are still monitored. */
   erased(account: string): void {
     for (const [segment, { row }] of this.entries) if (row.startsWith(account)) this.entries.delete(segment);
   }
 
   seen(what: string, dataset: string, blob: string): void {
-    const kept = this.blobs.get(blob) ?? { what: `the bytes of ${what}`, datasets: new Set() };
-    this.blobs.set(blob, kept);
-    kept.datasets.add(dataset);
+    const item = this.blobs.get(blob) ?? { what: `the content of ${what}`, datasets: new Set() };
+    this.blobs.set(blob, item);
+    item.datasets.add(dataset);
   }
 
   purged(dataset: string, blob: string): void {
-    const kept = this.blobs.get(blob);
-    kept?.datasets.delete(dataset);
-    if (kept?.datasets.size === 0) this.blobs.delete(blob);
+    const item = this.blobs.get(blob);
+    item?.datasets.delete(dataset);
+    if (item?.datasets.size === 0) this.blobs.delete(blob);
   }
 
   report(broken: Broken): void {
@@ -69,7 +69,7 @@ export class Watch {
     if (!this.keepsGoing) this.broken ??= broken;
   }
 
-  /** Waits for a check, and reports the promise that it finds broken. */
+  /** Awaits a check, and reports any invariant violation that it throws. */
   async checking(check: Promise<void>): Promise<void> {
     try {
       await check;
@@ -87,23 +87,23 @@ export class Watch {
     ];
     const least = Math.min(...having.map(({ length }) => length));
     if (least >= COPIES) return;
-    const said = `${node.name} calls ${what} safe, and ${least} others have all of it`;
-    this.broken ??= new Broken('nothing called safe is lost with a machine', said, [node.name]);
+    const message = `${node.name} reports ${what} as safe, but only ${least} other machines have a full copy`;
+    this.broken ??= new Broken('nothing called safe is lost with a machine', message, [node.name]);
   }
 
-  /** The node has its receipt, and its disk is still there. */
+  /** Checks that a node with a drain receipt holds no data that others lack. Call it before the disk is wiped. */
   drained(node: Machine): void {
-    const sole = this.missing(this.world.machines.filter((one) => one !== node));
+    const sole = this.findMissing(this.world.machines.filter((one) => one !== node));
     if (sole === undefined) return;
-    this.broken ??= new Broken('a drained node holds nothing sole', `only ${node.name} has ${sole.what}`, [node.name]);
+    this.broken ??= new Broken('a drained node holds no last copy', `only ${node.name} has ${sole.what}`, [node.name]);
   }
 
-  /** Blobs that the machine and two others have. */
+  /** Returns the blobs that may be corrupted on the machine, because at least two other machines have them. */
   damageable(machine: Machine): string[] {
     const { machines } = this.world;
     return [...this.blobs.keys()].filter((blob) => {
       if (this.damaged.has(blob) || !machine.hasFile(blob)) return false;
-      // After a power cut its file may be empty until the next start.
+      // After a power failure, a small blob's file may be empty until the next start.
       if (!machine.isRunning && machine.hasRow(BLOB_CONTENT_NAMESPACE, blob)) return false;
       return machines.filter((one) => one.hasBlob(blob)).length > COPIES;
     });
@@ -113,7 +113,7 @@ export class Watch {
     this.damaged.set(blob, { machine, whole: machine.flipBit(blob, chance), since: this.world.time.now });
   }
 
-  /** Whether its file of the blob is there and wrong. */
+  /** Whether the machine has a corrupt copy of the blob. */
   isWrongAt(machine: Machine, blob: string): boolean {
     const whole = this.damaged.get(blob)?.whole;
     return whole !== undefined && machine.readBlob(blob)?.equals(whole) === false;
@@ -121,22 +121,22 @@ export class Watch {
 
   hasLastWholeCopy(machine: Machine): boolean {
     const others = this.world.machines.filter((one) => one !== machine);
-    return [...this.damaged.keys()].some((blob) => !others.some((one) => this.isWholeAt(one, blob)));
+    return [...this.damaged.keys()].some((blob) => !others.some((one) => this.isIntactAt(one, blob)));
   }
 
-  /** A step is told while it happens, so the look waits for its end. */
+  /** Schedules a check. It is deferred because a step is traced while still in progress. */
   afterStep(): void {
     if (this.isDue) return;
     this.isDue = true;
     this.world.time.after(0, () => {
       this.isDue = false;
-      this.broken ??= this.look();
+      this.broken ??= this.findViolation();
     });
   }
 
-  private look(): Broken | undefined {
+  private findViolation(): Broken | undefined {
     const { machines, network } = this.world;
-    const lost = this.missing(machines);
+    const lost = this.findMissing(machines);
     if (lost !== undefined) {
       const promise = 'row' in lost ? 'nothing acknowledged is lost' : 'no last good copy is deleted';
       return new Broken(promise, `no disk has ${lost.what}`, lost.at ? [lost.at.name] : []);
@@ -146,21 +146,21 @@ export class Watch {
     return network.excess === undefined ? undefined : new Broken('limits hold', network.excess);
   }
 
-  private missing(machines: readonly Machine[]): Kept | undefined {
-    const isKept = (kept: Kept, has: (machine: Machine) => boolean) => {
-      if (kept.at !== undefined && machines.includes(kept.at) && has(kept.at)) return true;
+  private findMissing(machines: readonly Machine[]): TrackedItem | undefined {
+    const isKept = (item: TrackedItem, has: (machine: Machine) => boolean) => {
+      if (item.at !== undefined && machines.includes(item.at) && has(item.at)) return true;
       const at = machines.find(has);
-      kept.at = at ?? kept.at;
+      item.at = at ?? item.at;
       return at !== undefined;
     };
-    for (const kept of this.entries.values()) {
-      if (!isKept(kept, (machine) => machine.hasRow(LOG_NAMESPACE.entry, kept.row))) return kept;
+    for (const item of this.entries.values()) {
+      if (!isKept(item, (machine) => machine.hasRow(LOG_NAMESPACE.entry, item.row))) return item;
     }
-    for (const [blob, kept] of this.blobs) if (!isKept(kept, (machine) => this.isWholeAt(machine, blob))) return kept;
+    for (const [blob, item] of this.blobs) if (!isKept(item, (machine) => this.isIntactAt(machine, blob))) return item;
     return undefined;
   }
 
-  private isWholeAt(machine: Machine, blob: string): boolean {
+  private isIntactAt(machine: Machine, blob: string): boolean {
     return machine.hasBlob(blob) && !this.isWrongAt(machine, blob);
   }
 }

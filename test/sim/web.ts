@@ -1,6 +1,6 @@
 /**
- * The real HTTP doors in a simulated world: the coordinator's gateway and the nodes' API, with the tunnel between them on the
- * simulated network. Nothing listens on a port. Worlds go without them unless they ask, because building routes is most of a start.
+ * Runs the real HTTP servers (the coordinator's gateway and the nodes' API) over the simulated network, without ports.
+ * They are opt-in, because registering routes dominates startup time.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, type RequestOptions, request, type Server } from 'node:http';
@@ -15,10 +15,10 @@ import { Gone } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import type { World } from './world.js';
 
-// At its first use the plugin imports a module, for which the time of a world would not wait.
+// Preload the cookie plugin: its first use imports a module, and virtual time would not wait for that.
 await fastify().register(cookies);
 
-/** One request over a pair of streams in memory. */
+/** Sends one HTTP request to a server over an in-memory stream pair. */
 export function requestAt(server: Server, options: RequestOptions, body: string): Promise<IncomingMessage> {
   const [near, far] = duplexPair();
   // The ends of a pair do not close each other, and the server would count the request as open for ever.
@@ -32,20 +32,23 @@ export function requestAt(server: Server, options: RequestOptions, body: string)
 }
 
 export interface Response {
-  /** The method and the path. */
+  /** The request's method and path. */
   request: string;
   node: NodeMachine;
   status: number;
   body: unknown;
 }
 
-/** The body of a successful response. Any other response counts as a refusal. */
+/** Returns the body of a 200 response. Throws `Gone` for any other status. */
 export function bodyOf<T = { id: string }>({ request, status, body }: Response): T {
   if (status !== 200) throw new Gone(`${request}: ${status} ${JSON.stringify(body)}`);
   return body as T;
 }
 
-/** The server that `build` creates before its first `await` gets only the routes whose path matches. */
+/**
+ * Calls `build` with a filter, so that a Fastify server created before its first `await` registers only matching
+ * routes.
+ */
 function withRoutes<T>(paths: RegExp | undefined, build: () => T): T {
   if (paths === undefined) return build();
   const filter = (message: unknown) => {
@@ -68,7 +71,7 @@ export class Web {
   private gateway: Server | undefined;
   private readonly servers = new Map<NodeMachine, Server>();
 
-  /** To be made before the world's machines start. */
+  /** Must be constructed before the simulated machines start. */
   constructor(world: World, { routes, hasGateway = true }: { routes?: RegExp; hasGateway?: boolean } = {}) {
     if (hasGateway)
       world.coordinator.createDoor = (deps, options) => {
@@ -149,7 +152,7 @@ export class Web {
       });
   }
 
-  /** As a script does it at the network's address: once, with an API key. */
+  /** Sends a POST with an API key to the network address, without retries. */
   async post(path: string, key: string, body: object): Promise<unknown> {
     const response = await this.call('POST', path, { key, body });
     if (response.status !== 200) throw new Gone(`${response.status} ${JSON.stringify(response.body)}`);

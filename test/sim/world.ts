@@ -1,4 +1,4 @@
-/** Everything that is simulated together: one coordinator, nodes, the network between them, and the time. */
+/** The complete state of a simulation: the coordinator, the nodes, their network and virtual time. */
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,9 +21,9 @@ import { Trace } from './trace.js';
 import { Watch } from './watch.js';
 
 const MEMORY = '/dev/shm';
-/** So many nodes can take the place of others. */
+/** Maximum number of nodes that can be added as replacements. */
 const SPARES = 8;
-/** Institutions, and where they are. */
+/** Node names with their latitude and longitude. */
 const PLACES = [
   ['Uppsala', 59.86, 17.64],
   ['Freiburg', 47.99, 7.85],
@@ -50,7 +50,7 @@ export interface WorldOptions {
   write?: (line: string) => void;
   withLogs?: boolean;
   nodeOptions?: Partial<NodeOptions>;
-  /** By the name of the node. The options of a setup override `nodeOptions`. */
+  /** Node setups, by node name. A setup's options override `nodeOptions`. */
   setups?: Readonly<Record<string, NodeSetup>>;
   /** The setup of the node that replaces a lost or drained one. */
   successorOf?: (node: NodeMachine) => NodeSetup;
@@ -63,18 +63,18 @@ export class World {
   readonly network: SimNetwork;
   readonly folder = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'galaxy-sim-'));
   readonly nodes: NodeMachine[] = [];
-  /** The one that the network's address leads to. */
+  /** The coordinator that the network address currently points to. */
   coordinator: CoordinatorMachine;
   readonly coordinators: CoordinatorMachine[] = [];
   readonly watch = new Watch(this);
-  /** A node's program has ended by itself. */
+  /** Called when a node exits by itself. */
   onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
-    this.trace.step(`${name} ends by itself${problem ? `: ${problem.message}` : ''}`);
+    this.trace.step(`${name} exits by itself${problem ? `: ${problem.message}` : ''}`);
   private readonly copies: NodeMachine[] = [];
   private readonly preparations: ((node: NodeMachine) => void)[] = [];
   private readonly release: () => void;
   private readonly invitations = new Map<NodeMachine, string>();
-  private made = 0;
+  private createdCount = 0;
 
   private constructor(
     readonly options: WorldOptions,
@@ -88,9 +88,9 @@ export class World {
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
       new Chance(`${seed} network`),
     );
-    const giveBack = [this.time.takeOver(), answerFilesAtOnce(), signCheaply()];
+    const restorers = [this.time.takeOver(), answerFilesAtOnce(), signCheaply()];
     this.release = () => {
-      for (const give of giveBack.reverse()) give();
+      for (const restore of restorers.reverse()) restore();
     };
     const chance = new Chance(`${seed} coordinator`);
     this.coordinator = new CoordinatorMachine(
@@ -105,7 +105,9 @@ export class World {
     for (let count = 0; count < options.nodes; count++) this.addNode();
   }
 
-  /** Keys are made by threads of the process, so they are made first. `end` it in any case. */
+  /**
+   * Creates a simulation; the caller must always call `end`. Keys are generated first, because that uses real threads.
+   */
   static async create(options: WorldOptions): Promise<World> {
     const chance = new Chance(`${options.seed} keys`);
     const keys: NodeKey[] = [];
@@ -114,7 +116,7 @@ export class World {
   }
 
   addNode(setup?: NodeSetup): NodeMachine {
-    const index = this.made++;
+    const index = this.createdCount++;
     const [, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
     const name = nameOfNode(index);
     const chance = new Chance(`${this.options.seed} ${name}`);
@@ -140,7 +142,7 @@ export class World {
     return [...this.nodes, ...this.coordinators];
   }
 
-  /** Another machine, with a copy of the node's folder. It is none of `machines`. */
+  /** Creates a machine with a copy of the node's data folder. It is not included in `machines`. */
   copyOf(node: NodeMachine): NodeMachine {
     const count = this.copies.length + 1;
     const name = `${node.name}-copy-${count}`;
@@ -151,18 +153,18 @@ export class World {
     return copy;
   }
 
-  /** The coordinator starts, and all nodes join. */
+  /** Starts the coordinator and joins all nodes to it. */
   async found(): Promise<void> {
     const { coordinator, trace } = this;
     await this.until(coordinator.start());
-    trace.step('the coordinator runs');
+    trace.step('the coordinator is running');
     for (const node of this.nodes) await this.until(this.join(node));
   }
 
   async join(node: NodeMachine): Promise<void> {
     const { lat, lon } = node.place;
     if (!node.isRunning) await node.start();
-    // After a lost answer, only the same invitation gets the credential again.
+    // After a lost response, only the same invitation can retrieve the credential again.
     const earlier = this.invitations.get(node);
     const invite = () => this.coordinator.running.invite({ name: node.institution, at: `${lat},${lon}` });
     const line = earlier ?? (await this.coordinator.ask(invite)).line;
@@ -180,15 +182,15 @@ export class World {
 
   /** Whether another node can be added. */
   get hasRoom(): boolean {
-    return this.made < this.keys.length;
+    return this.createdCount < this.keys.length;
   }
 
-  /** It is gone for good. */
+  /** Removes a node from the simulation permanently. */
   remove(node: NodeMachine): void {
     this.nodes.splice(this.nodes.indexOf(node), 1);
   }
 
-  /** Lets time pass until the work is done. */
+  /** Advances virtual time until `work` settles. Throws after `limitMs`. */
   async until<T>(work: Promise<T>, limitMs = 600_000): Promise<T> {
     let isDone = false;
     const done = work.finally(() => {
@@ -196,11 +198,11 @@ export class World {
     });
     done.catch(() => {});
     await this.pass(limitMs, () => isDone);
-    if (!isDone) throw new Error(`something did not end within ${limitMs} ms`);
+    if (!isDone) throw new Error(`an operation did not finish within ${limitMs} ms of simulated time`);
     return done;
   }
 
-  /** Rejects as soon as the watch finds a promise broken. */
+  /** Advances virtual time by `ms`, or until `isDone`. Rejects as soon as an invariant is violated. */
   async pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
     const { time, watch } = this;
     await time.runUntil(time.now + ms, () => watch.broken !== undefined || isDone());

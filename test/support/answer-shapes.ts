@@ -1,30 +1,30 @@
 /**
- * Holds live answers of a node against the types that Galaxy publishes: each is written as a literal of the type that
- * its endpoint has, and the TypeScript compiler judges. What an answer has beyond its type is no difference: Galaxy's
- * own answers hold more than their types say, and its client reads it.
+ * Checks a node's responses against Galaxy's published types, by writing each as a typed literal and running the
+ * TypeScript compiler. Extra fields are allowed: Galaxy's own responses have fields that its types omit and its client
+ * reads.
  */
 import { writeFileSync } from 'node:fs';
 import ts from 'typescript';
 import { type Endpoint, galaxyTypesFile } from './galaxy-endpoints.js';
 
 export interface RecordedAnswer {
-  /** As Galaxy's types write it. */
+  /** The endpoint, as written in Galaxy's types. */
   endpoint: Endpoint;
-  /** What was asked for exactly. */
+  /** The exact path that was requested. */
   asked: string;
   status: number;
   body: unknown;
 }
 
 export interface Difference {
-  /** `GET /api/histories` */
+  /** Method and path, such as `GET /api/histories`. */
   endpoint: string;
   asked: string;
-  /** What the compiler says, without the endpoint's name. */
+  /** The compiler's diagnostic message. */
   message: string;
 }
 
-/** What comes later in a long list has the same shape. */
+/** Number of array elements to check. Later ones have the same shape. */
 const ELEMENTS_MAX = 30;
 
 const HEAD = `import type { GalaxyApiPaths } from ${JSON.stringify(galaxyTypesFile())};
@@ -36,18 +36,18 @@ type Answer<P extends keyof GalaxyApiPaths, M extends string, S extends number> 
     : 'no such status in the types of this endpoint';
 `;
 
-/** `file`: where the literals are written; it stays, so that a difference can be looked at. */
-export function differences(answers: readonly RecordedAnswer[], file: string): Difference[] {
-  const lines = answers.map(({ endpoint: { method, path }, status, body }, index) => {
+/** Type-checks the responses and returns the mismatches. The generated source is left in `file` for inspection. */
+export function differences(responses: readonly RecordedAnswer[], file: string): Difference[] {
+  const lines = responses.map(({ endpoint: { method, path }, status, body }, index) => {
     const type = `Answer<${JSON.stringify(path)}, '${method.toLowerCase()}', ${status}>`;
-    // By way of a name: what goes straight into a typed place may hold nothing beyond the type.
+    // Assign through a variable to avoid TypeScript's excess property check.
     return `const given${index} = ${literal(body)}; const answer${index}: ${type} = given${index};`;
   });
   writeFileSync(file, HEAD + lines.join('\n'));
   const program = ts.createProgram([file], {
     noEmit: true,
     strict: true,
-    // An empty list is one of anything.
+    // Let an empty array match any element type.
     noImplicitAny: false,
     skipLibCheck: true,
     types: [],
@@ -59,7 +59,7 @@ export function differences(answers: readonly RecordedAnswer[], file: string): D
   const found = [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)];
   return found.map(({ start, messageText }) => {
     const line = source?.getLineAndCharacterOfPosition(start ?? 0).line ?? 0;
-    const recorded = answers[line - HEAD.split('\n').length + 1];
+    const recorded = responses[line - HEAD.split('\n').length + 1];
     const message = ts.flattenDiagnosticMessageText(messageText, '\n');
     if (!recorded) throw new Error(`${file}: line ${line + 1}: ${message}`);
     const { method, path } = recorded.endpoint;
@@ -67,7 +67,7 @@ export function differences(answers: readonly RecordedAnswer[], file: string): D
   });
 }
 
-/** `as const` keeps 'ok' what it is, instead of any text; on the whole it would make lists that nobody may change. */
+/** Renders a value as a TypeScript literal. Only primitives get `as const`, because it would make arrays readonly. */
 function literal(value: unknown): string {
   if (Array.isArray(value)) return `[${value.slice(0, ELEMENTS_MAX).map(literal).join(', ')}]`;
   if (value === null) return 'null';

@@ -1,7 +1,6 @@
 /**
- * A node with people on it who have one of everything, for tests that go over all routes: what stands for an id in a
- * path is filled in with an id of theirs. A resource that can be listed needs no line here; of one that a user must make
- * first, `MAKERS` says how, and it is made as soon as a node serves it.
+ * Fixture for tests that cover all API routes: a node whose users own one resource of every kind, with whose ids path
+ * parameters are filled. Resources that can be listed are discovered; `RESOURCE_FACTORIES` creates the others.
  */
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import type { Endpoint } from './galaxy-endpoints.js';
@@ -11,10 +10,10 @@ import { eventually, newVisitor, type StandAlone, type StandAloneOptions, startS
 
 export interface Asked {
   method: string;
-  /** As it goes over the wire. */
+  /** The request path, including any query string. */
   path: string;
   headers?: Record<string, string>;
-  /** Sent as JSON, unless it is bytes. */
+  /** The request body. A Buffer is sent as is, anything else as JSON. */
   body?: unknown;
 }
 
@@ -22,22 +21,22 @@ export interface Answered {
   status: number;
   headers: IncomingHttpHeaders;
   text: string;
-  /** Undefined when it is no JSON. */
+  /** The parsed body, or undefined if it is not JSON. */
   json: unknown;
 }
 
 export interface Person {
   name: string;
   account: string;
-  /** What her ids stand for: the part of a path before an id, and the id. */
+  /** Ids of the user's resources, keyed by the path segment that precedes the id. */
   things: Map<string, string>;
-  ask(asked: Asked): Promise<Answered>;
+  ask(request: Asked): Promise<Answered>;
   get<T>(path: string): Promise<T>;
   send<T>(method: string, path: string, body: unknown): Promise<T>;
 }
 
 const agent = new Agent({ keepAlive: true, maxSockets: 16 });
-const ANSWER_MS_MAX = 60_000;
+const RESPONSE_MS_MAX = 60_000;
 
 export async function ask(url: string, { method, path, headers = {}, body }: Asked): Promise<Answered> {
   const bytes = body === undefined || Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body));
@@ -45,21 +44,21 @@ export async function ask(url: string, { method, path, headers = {}, body }: Ask
   return new Promise((resolve, reject) => {
     const request = httpRequest(
       {
-        ...{ agent, hostname, port, method, signal: AbortSignal.timeout(ANSWER_MS_MAX) },
-        // Names of things may stand in it as they are.
+        ...{ agent, hostname, port, method, signal: AbortSignal.timeout(RESPONSE_MS_MAX) },
+        // Encode spaces and non-ASCII characters, so that callers can put raw names in paths.
         path: path.replace(/[^!-~]/gu, encodeURIComponent),
         headers: {
           ...(bytes ? { 'content-length': String(bytes.length), 'content-type': 'application/json' } : {}),
           ...headers,
         },
       },
-      (answer) => {
+      (response) => {
         const chunks: Buffer[] = [];
-        answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-        answer.once('error', reject);
-        answer.once('end', () => {
+        response.on('data', (chunk: Buffer) => chunks.push(chunk));
+        response.once('error', reject);
+        response.once('end', () => {
           const text = Buffer.concat(chunks).toString('utf8');
-          resolve({ status: answer.statusCode ?? 0, headers: answer.headers, text, json: parsed(text) });
+          resolve({ status: response.statusCode ?? 0, headers: response.headers, text, json: parsed(text) });
         });
       },
     );
@@ -76,8 +75,8 @@ function parsed(text: string): unknown {
   }
 }
 
-/** What a running node has besides: these are no endpoints of Galaxy. */
-const OWN = ['/api/node/status', '/api/node/datasets', '/api/node/datasets/:id', '/galaxy-node/enter'];
+/** The node's own routes, which are not part of Galaxy's API. */
+const NODE_ONLY_PATHS = ['/api/node/status', '/api/node/datasets', '/api/node/datasets/:id', '/galaxy-node/enter'];
 
 export interface ApiWorld extends StandAlone {
   served: readonly Endpoint[];
@@ -86,12 +85,12 @@ export interface ApiWorld extends StandAlone {
 
 export async function openApiWorld(options: StandAloneOptions): Promise<ApiWorld> {
   const node = await startStandAlone(options);
-  const served = [...servedEndpoints(), ...OWN.map((path) => ({ method: 'GET', path }))];
+  const served = [...servedEndpoints(), ...NODE_ONLY_PATHS.map((path) => ({ method: 'GET', path }))];
   const newPerson: ApiWorld['newPerson'] = (name, rights) => personAt({ ...options, url: node.url }, name, rights);
   return { ...node, served, newPerson };
 }
 
-/** Signs a user up at a running node, and gives her one of everything, with default permissions. */
+/** Signs up a user at a running node, and creates one resource of every kind with default permissions. */
 export async function personAt(
   { url, folder }: { url: string; folder: string },
   name: string,
@@ -107,16 +106,16 @@ export async function personAt(
     });
     if (code !== 0) throw new Error(stderr);
   }
-  const person = personOf(url, name, account, key);
-  await makeThings(person, servedEndpoints(), admin);
+  const person = createClient(url, name, account, key);
+  await createResources(person, servedEndpoints(), admin);
   return person;
 }
 
-function personOf(url: string, name: string, account: string, key: string): Person {
+function createClient(url: string, name: string, account: string, key: string): Person {
   const send: Person['send'] = async <T>(method: string, path: string, body: unknown) => {
-    const answer = await person.ask({ method, path, body });
-    if (answer.status >= 400) throw new Error(`${method} ${path}: ${answer.status} ${answer.text.slice(0, 500)}`);
-    return answer.json as T;
+    const response = await person.ask({ method, path, body });
+    if (response.status >= 400) throw new Error(`${method} ${path}: ${response.status} ${response.text.slice(0, 500)}`);
+    return response.json as T;
   };
   const person: Person = {
     name,
@@ -125,23 +124,23 @@ function personOf(url: string, name: string, account: string, key: string): Pers
       ['users', account],
       ['user', account],
     ]),
-    ask: (asked) => ask(url, { ...asked, headers: { 'x-api-key': key, ...asked.headers } }),
+    ask: (request) => ask(url, { ...request, headers: { 'x-api-key': key, ...request.headers } }),
     get: (path) => send('GET', path, undefined),
     send,
   };
   return person;
 }
 
-interface Maker {
+interface ResourceFactory {
   endpoint: string;
-  /** The part of a path before its id; undefined when a list tells the id. */
+  /** The path segment that precedes the resource's id. Undefined if the id is found by listing. */
   thing?: string;
   admin?: boolean;
   body: (person: Person) => unknown;
 }
 
-/** What a person makes where the node serves it; later ones may use what earlier ones made. */
-const MAKERS: readonly Maker[] = [
+/** Requests that create each kind of resource, if the node serves the endpoint. Later ones may use earlier results. */
+const RESOURCE_FACTORIES: readonly ResourceFactory[] = [
   {
     endpoint: 'POST /api/pages',
     thing: 'pages',
@@ -240,48 +239,48 @@ function workflowOf(name: string): object {
   };
 }
 
-async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: boolean): Promise<void> {
+async function createResources(person: Person, served: readonly Endpoint[], isAdmin: boolean): Promise<void> {
   const { name, things } = person;
-  type Made = { id: string };
-  const history = (await person.send<Made>('POST', '/api/histories', { name: `history of ${name}` })).id;
+  type Created = { id: string };
+  const history = (await person.send<Created>('POST', '/api/histories', { name: `history of ${name}` })).id;
   const paste = async (text: string, more: object) => {
     const element = { src: 'pasted', paste_content: text, dbkey: 'hg38', ext: 'auto', ...more };
-    const { outputs } = await person.send<{ outputs: Made[] }>('POST', '/api/tools/fetch', {
+    const { outputs } = await person.send<{ outputs: Created[] }>('POST', '/api/tools/fetch', {
       history_id: history,
       targets: [{ destination: { type: 'hdas' }, elements: [element] }],
     });
-    return (outputs[0] as Made).id;
+    return (outputs[0] as Created).id;
   };
   const dataset = await paste(`chr1\t1\t9\t${name}\nchr2\t3\t7\t${name}\n`, { name: `table of ${name}` });
   const other = await paste(`text of ${name}\n`, { name: `text of ${name}` });
-  const collection = await person.send<Made>('POST', '/api/dataset_collections', {
+  const collection = await person.send<Created>('POST', '/api/dataset_collections', {
     type: 'dataset_collection',
     collection_type: 'list',
     name: `list of ${name}`,
     history_id: history,
     element_identifiers: [dataset, other].map((id) => ({ name: id, src: 'hda', id })),
   });
-  const { jobs } = await person.send<{ jobs: Made[] }>('POST', '/api/tools', {
+  const { jobs } = await person.send<{ jobs: Created[] }>('POST', '/api/tools', {
     history_id: history,
     tool_id: 'cat1',
     inputs: { input1: { src: 'hda', id: dataset } },
   });
-  const job = (jobs[0] as Made).id;
-  await eventually(`the job of ${name} ends`, async () =>
+  const job = (jobs[0] as Created).id;
+  await eventually(`the job of ${name} finishes`, async () =>
     ['ok', 'error'].includes((await person.get<{ state: string }>(`/api/jobs/${job}`)).state),
   );
   await person.send('PUT', `/api/datasets/${dataset}`, { tags: ['a-tag'] });
   await person.send('PUT', `/api/histories/${history}`, { tags: ['a-tag'] });
-  const gone = (await person.send<Made>('POST', '/api/histories', { name: `old history of ${name}` })).id;
+  const gone = (await person.send<Created>('POST', '/api/histories', { name: `old history of ${name}` })).id;
   await person.send('DELETE', `/api/histories/${gone}`, {});
-  const { elements } = await person.get<{ elements: Made[] }>(`/api/dataset_collections/${collection.id}`);
+  const { elements } = await person.get<{ elements: Created[] }>(`/api/dataset_collections/${collection.id}`);
   for (const [part, id] of [
     ['histories', history],
     ['histories/deleted', gone],
     ['datasets', dataset],
     ['contents', dataset],
     ['dataset_collections', collection.id],
-    ['dataset_collection_element', (elements[0] as Made).id],
+    ['dataset_collection_element', (elements[0] as Created).id],
     ['jobs', job],
     ['objects', `hda-${dataset}`],
     ['drs_download', `hda-${dataset}`],
@@ -289,12 +288,12 @@ async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: 
     things.set(part, id);
   }
   const isServed = (endpoint: string) => served.some(({ method, path }) => `${method} ${path}` === endpoint);
-  for (const { endpoint, thing, admin = false, body } of MAKERS) {
+  for (const { endpoint, thing, admin = false, body } of RESOURCE_FACTORIES) {
     if (!isServed(endpoint) || (admin && !isAdmin)) continue;
     const [method, path] = endpoint.split(' ') as [string, string];
     const filled = path.replace(/\{(\w+)_id\}/g, (_, kind: string) => things.get(`${kind}s`) as string);
-    const made = await person.send<Made | [Made] | { notification: Made }>(method, filled, body(person));
-    const one = Array.isArray(made) ? made[0] : 'notification' in made ? made.notification : made;
+    const created = await person.send<Created | [Created] | { notification: Created }>(method, filled, body(person));
+    const one = Array.isArray(created) ? created[0] : 'notification' in created ? created.notification : created;
     if (thing !== undefined) things.set(thing, one.id);
   }
   const workflow = { workflow_id: things.get('workflows'), workflow_target_type: 'stored_workflow' };
@@ -305,16 +304,16 @@ async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: 
   }
   const invocation = things.get('invocations');
   if (invocation !== undefined) {
-    // Tests compare what she has before and after a request, so nothing of hers may be under way.
-    await eventually('her jobs have ended', async () => {
+    // Tests compare the user's data before and after a request, so no job may still be running.
+    await eventually("the user's jobs have finished", async () => {
       const { states } = await person.get<{ states: { ok?: number } }>(`/api/invocations/${invocation}/jobs_summary`);
       const open = await person.get<unknown[]>(
         `/api/jobs?history_id=${history}&state=new&state=upload&state=queued&state=running`,
       );
       return states.ok === 1 && open.length === 0;
     });
-    const { steps } = await person.get<{ steps: Made[] }>(`/api/invocations/${invocation}`);
-    things.set('steps', (steps[1] as Made).id);
+    const { steps } = await person.get<{ steps: Created[] }>(`/api/invocations/${invocation}`);
+    things.set('steps', (steps[1] as Created).id);
   }
   const library = things.get('libraries');
   if (library === undefined) return;
@@ -322,8 +321,8 @@ async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: 
   things.set('folders', root);
 }
 
-/** What is no id of somebody's, by the part of the path before it. */
-const WORDS: Record<string, string> = {
+/** Values for path parameters that are not ids of a user's resources, keyed by the preceding path segment. */
+const FIXED_PATH_VALUES: Record<string, string> = {
   datatypes: 'txt',
   genomes: 'hg38',
   tool_panels: 'default',
@@ -346,11 +345,11 @@ const WORDS: Record<string, string> = {
 
 export interface FilledPath {
   path: string;
-  /** Parts of the path that hold an id of hers. */
+  /** The user's resource ids that appear in the path. */
   ids: string[];
 }
 
-/** The path with her ids in it; undefined when there is none for a part of it. */
+/** Fills an endpoint's path parameters with the user's resource ids. Returns undefined if one has no value. */
 export async function fill(person: Person, { path }: Endpoint): Promise<FilledPath | undefined> {
   const ids: string[] = [];
   const filled: string[] = [];
@@ -360,12 +359,12 @@ export async function fill(person: Person, { path }: Endpoint): Promise<FilledPa
       continue;
     }
     const before = filled.findLast((one) => !ids.includes(one)) as string;
-    const thing = thingOf(before, filled);
+    const thing = getResourceKind(before, filled);
     const closer = filled.slice(-2).join('/');
-    const word = WORDS[closer] ?? WORDS[thing];
+    const word = FIXED_PATH_VALUES[closer] ?? FIXED_PATH_VALUES[thing];
     const id =
       word === undefined
-        ? (person.things.get(closer) ?? person.things.get(thing) ?? (await listed(person, filled)))
+        ? (person.things.get(closer) ?? person.things.get(thing) ?? (await getFirstListedId(person, filled)))
         : undefined;
     if (id !== undefined) ids.push(id);
     const value = id ?? word;
@@ -375,15 +374,15 @@ export async function fill(person: Person, { path }: Endpoint): Promise<FilledPa
   return { path: filled.join('/'), ids };
 }
 
-/** Galaxy calls some things by more than one name. */
-function thingOf(before: string, above: readonly string[]): string {
+/** Returns the resource kind that a path segment denotes. Galaxy has several names for some kinds. */
+function getResourceKind(before: string, above: readonly string[]): string {
   if (before === 'contents' && above.includes('dataset_collections')) return 'dataset_collections';
   if (before === 'usage' && above.includes('workflows')) return 'invocations';
   return before;
 }
 
-/** The first of a list that the node gives. */
-async function listed(person: Person, above: readonly string[]): Promise<string | undefined> {
+/** Requests a list endpoint and returns the id of its first item. */
+async function getFirstListedId(person: Person, above: readonly string[]): Promise<string | undefined> {
   const { json } = await person.ask({ method: 'GET', path: above.join('/') });
   const first: unknown = Array.isArray(json) ? json[0] : undefined;
   if (typeof first !== 'object' || first === null) return undefined;

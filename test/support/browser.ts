@@ -1,4 +1,4 @@
-/** Keeps cookies and says where it comes from, as a browser does, at a server that is in this process. */
+/** A client for an in-process server that stores cookies and sends origin headers, as a browser does. */
 import type { InjectOptions, LightMyRequestResponse } from 'fastify';
 
 export const ORIGIN = 'http://localhost';
@@ -11,7 +11,7 @@ export class Browser {
 
   async send(options: InjectOptions): Promise<LightMyRequestResponse> {
     const method = options.method ?? 'GET';
-    const answer = await this.inject({
+    const response = await this.inject({
       ...options,
       headers: {
         host: 'localhost',
@@ -22,12 +22,12 @@ export class Browser {
         ...options.headers,
       },
     });
-    for (const { name, value, path } of answer.cookies) {
+    for (const { name, value, path } of response.cookies) {
       if (value === '') this.cookies.delete(name);
       else this.cookies.set(name, value);
       this.paths.set(name, path ?? '/');
     }
-    return answer;
+    return response;
   }
 
   private cookiesFor(url: string): string {

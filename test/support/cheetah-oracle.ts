@@ -1,6 +1,6 @@
 /**
- * Cheetah itself, where Debian's python3-cheetah is installed: one warm process that renders templates for comparison. A
- * test's tool, never run by a node. With CI=true its absence fails; otherwise the tests that need it are skipped by name.
+ * Renders templates with Python's Cheetah (Debian's python3-cheetah) in one long-lived process, as a reference for
+ * tests. If it is not installed, those tests fail with CI=true and are skipped otherwise.
  */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -30,12 +30,13 @@ export class CheetahOracle {
       this.waiting.shift()?.(JSON.parse(line) as Answer);
     });
     this.process.on('exit', () => {
-      for (const answer of this.waiting.splice(0)) answer({ type: 'Gone', message: 'the oracle has ended' });
+      for (const answer of this.waiting.splice(0)) answer({ type: 'Gone', message: 'the Cheetah process has exited' });
     });
   }
 
   render(template: string, names: unknown): Promise<Answer> {
-    if (this.process.exitCode !== null) return Promise.resolve({ type: 'Gone', message: 'the oracle has ended' });
+    if (this.process.exitCode !== null)
+      return Promise.resolve({ type: 'Gone', message: 'the Cheetah process has exited' });
     return new Promise((resolve) => {
       this.waiting.push(resolve);
       this.process.stdin.write(`${JSON.stringify({ template, names })}\n`);

@@ -1,7 +1,7 @@
 /**
- * The browser of the end-to-end tests: the system's Chromium, one profile of its own for each test file, and everything
- * that goes wrong in a page written down. Tests wait for answers of the server and for what the page shows; nothing here
- * sleeps. Rejected: a browser that Playwright downloads, because the Debian package is what every machine can have.
+ * The browser for end-to-end tests: Chromium with a separate profile per test file, recording every page error. Tests
+ * wait for responses and page content and never sleep. The Debian package is used rather than Playwright's download,
+ * because every machine can install it.
  */
 import { mkdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,21 +19,21 @@ const FLAGS = [
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
-  // Pages of others name servers of others: no test asks them.
+  // Block external hosts, which third-party pages refer to but no test may contact.
   '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost',
 ];
 const NOTE_VIOLATIONS = `addEventListener('securitypolicyviolation', (event) =>
   noteViolation([event.effectiveDirective, event.blockedURI, 'in', event.documentURI].join(' ')))`;
-/** Generous: two cores may be shared with a build. */
+/** Timeout for page actions. Generous, because two cores may be shared with a build. */
 export const PAGE_WAIT_MS = 150_000;
 
-/** What a page did not manage. `what` is one line, for the message of a failed test. */
+/** An error observed in a page. `what` describes it for a test's failure message. */
 export interface PageProblem {
   kind: 'page error' | 'console error' | 'failed response' | 'failed request';
   what: string;
 }
 
-/** A failed response or console message that is meant to be there, with the reason why. */
+/** Pattern for an expected failed response or console message, with the reason why it is expected. */
 export interface Expected {
   matches: RegExp;
   because: string;
@@ -41,7 +41,7 @@ export interface Expected {
 
 export class TestBrowser {
   readonly problems: PageProblem[] = [];
-  /** What the Content-Security-Policy blocked. */
+  /** Descriptions of the resources that the Content-Security-Policy blocked. */
   readonly violations: string[] = [];
 
   private constructor(
@@ -51,9 +51,9 @@ export class TestBrowser {
     private readonly name: string,
   ) {}
 
-  /** `name` begins the file names of its screenshots. */
+  /** Launches Chromium with a new profile. `name` is the prefix of its screenshot file names. */
   static async open(name: string, { bypassCSP = false } = {}): Promise<TestBrowser> {
-    // The shell is the same engine without a browser's own windows, and needs less processor time.
+    // Prefer the headless shell: it has the same engine without the browser UI, and uses less CPU.
     const executablePath = programPath('chromium-headless-shell') ?? programPath('chromium');
     if (executablePath === undefined) throw new Error('chromium is not installed');
     const profile = scratchFolder('galaxy-chromium-');
@@ -81,7 +81,7 @@ export class TestBrowser {
     }
   }
 
-  /** By the form, as somebody who has an account there. */
+  /** Signs in an existing user through the login form. */
   async signIn(url: string, username: string, password: string): Promise<void> {
     const { page } = this;
     await page.goto(`${url}/login/start`);
@@ -91,7 +91,10 @@ export class TestBrowser {
     await page.locator('#user', { hasText: username }).waitFor();
   }
 
-  /** Fails the run if the policy blocked anything that `expectedViolations` does not match. */
+  /**
+   * Closes the browser. Fails the run on any Content-Security-Policy violation that `expectedViolations` does not
+   * match.
+   */
   async close(expectedViolations?: RegExp): Promise<void> {
     await this.context.close();
     this.profile.remove();
@@ -101,21 +104,24 @@ export class TestBrowser {
       void Promise.reject(new Error(`The Content-Security-Policy blocked:\n${blocked.join('\n')}`));
   }
 
-  /** Into the folder GALAXY_SCREENSHOTS, or `galaxy-screenshots` under the temporary one. Returns the path. */
+  /**
+   * Saves a screenshot in `GALAXY_SCREENSHOTS`, or else in the temporary folder's `galaxy-screenshots`. Returns its
+   * path.
+   */
   async screenshot(step: string, page = this.page): Promise<string> {
     const path = join(screenshotFolder(), `${this.name}-${step}.png`);
     await page.screenshot({ path });
     return path;
   }
 
-  /** What went wrong so far, without what was expected. */
+  /** Returns the page problems recorded so far that match none of the expected patterns. */
   unexpected(expected: readonly Expected[] = []): string[] {
     return this.problems
       .map(({ kind, what }) => `${kind}: ${what}`)
       .filter((line) => !expected.some(({ matches }) => matches.test(line)));
   }
 
-  /** Resolves with the answer to a request that the page makes while `act` is under way, or afterwards. */
+  /** Runs `act`, and resolves with the page's next response that matches the path and method. */
   async answerTo(path: RegExp, method: string, act: () => Promise<unknown>): Promise<Response> {
     const [response] = await Promise.all([
       this.page.waitForResponse((answer) => {
@@ -131,7 +137,7 @@ export class TestBrowser {
     page.on('pageerror', (error) => note('page error', String(error.stack ?? error)));
     page.on('console', (message) => {
       if (message.type() !== 'error') return;
-      // The browser's own echo of a failed response, which is noted with its status below.
+      // Skip the browser's console message for a failed response, which is recorded with its status below.
       if (message.text().startsWith('Failed to load resource')) return;
       note('console error', `${message.text()} (${message.location().url})`);
     });
@@ -141,13 +147,13 @@ export class TestBrowser {
     });
     page.on('requestfailed', (request) => {
       const reason = request.failure()?.errorText ?? '';
-      // A page that is left abandons what it was asking.
+      // Ignore requests that were aborted by navigating away.
       if (reason !== 'net::ERR_ABORTED') note('failed request', `${reason} ${request.method()} ${request.url()}`);
     });
   }
 }
 
-/** Always the same one, so that many runs do not fill the disk. */
+/** Returns the screenshot folder. All runs share it, so that they do not fill the disk. */
 function screenshotFolder(): string {
   const folder = process.env.GALAXY_SCREENSHOTS ?? join(tmpdir(), 'galaxy-screenshots');
   mkdirSync(folder, { recursive: true });

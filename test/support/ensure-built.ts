@@ -17,7 +17,7 @@ export function ensureBuilt(): void {
 }
 
 function runBuildStep(...args: string[]): void {
-  // Below test/run.ts the build is done, and other stages may be running from dist/.
+  // When run by test/run.ts, the build is already done, and other stages may be running from dist/.
   if (process.env.GALAXY_TEST_RUN !== undefined) return;
   execFileSync(process.execPath, args, { cwd: packageRoot(), stdio: 'inherit', timeout: BUILD_MS });
 }

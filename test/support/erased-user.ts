@@ -5,7 +5,10 @@ import { callControl } from '../../protocol/runtime/control.js';
 import { eventually, newVisitor } from './stand-alone.js';
 import { tusCreate, tusSend } from './tus.js';
 
-/** No four letters of these occur elsewhere, so LevelDB's compression leaves their first occurrence readable. */
+/**
+ * Marker strings to search for. No four-letter run repeats, so LevelDB's compression leaves their first occurrence
+ * readable.
+ */
 export const MARKS = { user: 'vqzxkwj', name: 'JKQZWXVB', content: 'XQJVKZPW' };
 export const ADDRESS = `${MARKS.user}@example.org`;
 
@@ -30,7 +33,10 @@ export async function upload(
   return id;
 }
 
-/** A small and a large dataset, a running job, a job that waits for it, and half an upload. Returns the first dataset. */
+/**
+ * Creates marked data: a small and a large dataset, a running job, a dependent job and a partial upload. Returns the
+ * first dataset's id.
+ */
 export async function leaveTraces(user: User): Promise<string> {
   const { visitor, history } = user;
   const small = await upload(user, MARKS.name, `${MARKS.content}\n`);

@@ -1,11 +1,11 @@
-/** A real etcd of one member, on loopback. */
+/** Runs a real single-member etcd cluster on loopback. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { eventually } from '../../bin/demo/waits.js';
 
-/** No other test listens here, so a port that was free stays free. */
+/** Loopback address reserved for etcd, so that no other test can take a port found free. */
 const ADDRESS = '127.0.6.1';
 
 export interface RunningEtcd {
@@ -21,7 +21,7 @@ async function freePorts(): Promise<number[]> {
   return ports;
 }
 
-/** With `tls`, it shows that certificate and demands it of its clients too. */
+/** Starts etcd. With `tls`, the server presents that certificate and requires it from clients too. */
 export async function startEtcd(folder: string, tls?: { cert: string; key: string }): Promise<RunningEtcd> {
   const [clientPort, peerPort] = await freePorts();
   const url = `${tls ? 'https' : 'http'}://${ADDRESS}:${clientPort}`;

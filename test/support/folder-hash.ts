@@ -1,9 +1,9 @@
-/** What is in a folder, byte for byte, to see that nothing was changed. */
+/** Hashes a folder's contents, so that tests can check that nothing changed. */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Path inside the folder → hash of the file; folders and sockets by name. */
+/** Returns each file's hash by relative path. Folders and sockets are recorded by name and type only. */
 export function folderHash(folder: string): Record<string, string> {
   const found: Record<string, string> = {};
   const entries = readdirSync(folder, { withFileTypes: true, recursive: true });

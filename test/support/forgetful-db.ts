@@ -1,8 +1,6 @@
 /**
- * The database of `openStore`, on a machine whose power can be cut: what no synced batch followed is gone then. It is
- * LevelDB on a real disk, where a process sees all that it wrote; so the changes are taken back by hand.
- *
- * As in LevelDB a synced batch makes everything before it durable, because they share one log.
+ * Wraps a real LevelDB to simulate a power failure, by undoing all batches written since the last synced one. As in
+ * LevelDB, a synced batch makes all earlier ones durable, because they share one log.
  */
 import { type LevelDatabase, openLevel } from '../../protocol/runtime/store/store.js';
 
@@ -11,10 +9,10 @@ type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: 
 export class ForgetfulDb {
   private db: LevelDatabase | undefined;
   private write: ((ops: Op[], options: { sync: boolean }) => Promise<void>) | undefined;
-  /** What stood there before the batches that were not synced. */
+  /** Previous values of the keys changed by unsynced batches. */
   private readonly before = new Map<string, Uint8Array | undefined>();
 
-  /** For the deps of `openStore`. */
+  /** Opens the wrapped database. Pass it as a dependency of `openStore`. */
   readonly openDb = async (folder: string): Promise<LevelDatabase> => {
     const db = await openLevel(folder);
     const write = db.batch.bind(db) as NonNullable<typeof this.write>;
@@ -32,7 +30,7 @@ export class ForgetfulDb {
     return db;
   };
 
-  /** The power is cut: call it last before the store is closed. */
+  /** Simulates the power failure by undoing unsynced writes. Call it just before closing the store. */
   async cut(): Promise<void> {
     if (this.db?.status !== 'open') throw new Error('the database is not open');
     const back = Array.from(

@@ -1,41 +1,42 @@
 /**
- * A folder on a machine whose power can be cut. Then it holds what was synced: a file the bytes that it had at its last
- * fsync, a folder the names that it had at its own. A file whose name was synced and whose bytes never were is empty.
- *
- * It listens to every fsync of this process (of file handles, and `fsyncSync`), so that nothing has to be handed to the
- * code under test, and one whole node or many can stand on such disks. The files are real. Linux only: /proc tells which
- * file was synced. LevelDB syncs by itself: its folder is left out, and forgets by forgetful-db.ts.
+ * Simulates a power failure for a real folder. Each file reverts to its content at its last fsync, and each folder to
+ * its entries at its last fsync. A file whose name was synced but whose content never was becomes empty.
+ * All fsync calls of the process are intercepted, so the code under test needs no injected dependency. Linux only,
+ * because /proc maps descriptors to paths. LevelDB syncs in native code: exclude its folder and use forgetful-db.ts.
  */
 import fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join, sep } from 'node:path';
 
-/** Device and inode. */
-type Node = string;
+/** Identifies a file by its device and inode numbers. */
+type InodeId = string;
 
-interface Kept {
-  /** Open, so that no other file gets the number. */
+interface SyncedState {
+  /** Descriptor held open so that the inode number is not reused. */
   fd: number;
   mode: number;
-  /** What a file holds. */
+  /** A file's synced content. */
   bytes?: Buffer;
-  /** What a folder holds. */
-  names?: Map<string, Node>;
+  /** A folder's synced entries. */
+  names?: Map<string, InodeId>;
 }
 
 export class ForgetfulDisk {
-  private readonly kept = new Map<Node, Kept>();
+  private readonly states = new Map<InodeId, SyncedState>();
 
   private constructor(
     private readonly root: string,
     private readonly except: readonly string[],
   ) {}
 
-  /** What is there counts as synced. `except`: names in `root` that it does not touch. `release` it in the end. */
+  /**
+   * Starts tracking `root`, apart from the entries named in `except`. Existing content counts as synced. Call `release`
+   * afterwards.
+   */
   static async watch(root: string, except: readonly string[] = []): Promise<ForgetfulDisk> {
     const disk = new ForgetfulDisk(fs.realpathSync(root), except);
-    disk.keepAll(disk.root);
+    disk.snapshotTree(disk.root);
     await listen(disk);
     return disk;
   }
@@ -45,58 +46,61 @@ export class ForgetfulDisk {
     this.forget();
   }
 
-  /** The power is cut. Nothing of the process that used the folder may go on. */
+  /**
+   * Simulates the power failure by reverting the folder to its synced state. Code that used the folder must not
+   * continue.
+   */
   cut(): void {
-    const top = this.kept.get(nodeOf(fs.statSync(this.root)));
+    const top = this.states.get(getInodeId(fs.statSync(this.root)));
     const now = fs.readdirSync(this.root).filter((name) => !this.except.includes(name));
     for (const name of now) fs.rmSync(join(this.root, name), { recursive: true, force: true });
     this.restore(this.root, top);
     this.forget();
-    this.keepAll(this.root);
+    this.snapshotTree(this.root);
   }
 
-  /** A file or folder of this process was synced. */
+  /** Records that a file or folder was synced. */
   synced(path: string): void {
     if (!`${path}${sep}`.startsWith(`${this.root}${sep}`)) return;
     const [first = ''] = path.slice(this.root.length + 1).split(sep);
     if (this.except.includes(first) || !fs.existsSync(path)) return;
-    this.keep(path);
+    this.snapshot(path);
   }
 
-  private keep(path: string): Node {
+  private snapshot(path: string): InodeId {
     const stat = fs.statSync(path);
-    const node = nodeOf(stat);
-    const kept = this.kept.get(node) ?? { fd: fs.openSync(path, 'r'), mode: stat.mode };
+    const node = getInodeId(stat);
+    const kept = this.states.get(node) ?? { fd: fs.openSync(path, 'r'), mode: stat.mode };
     kept.mode = stat.mode;
     if (stat.isDirectory()) {
       const names = fs.readdirSync(path).filter((name) => path !== this.root || !this.except.includes(name));
       const found = names.map((name) => [name, fs.lstatSync(join(path, name))] as const);
       kept.names = new Map(
-        found.filter(([, one]) => one.isDirectory() || one.isFile()).map(([name, one]) => [name, nodeOf(one)]),
+        found.filter(([, one]) => one.isDirectory() || one.isFile()).map(([name, one]) => [name, getInodeId(one)]),
       );
-      // A folder in it exists from now on, with nothing that is known to be in it.
-      for (const [name, one] of found) this.know(join(path, name), one);
+      // Syncing a folder makes its children's names durable, but not their content.
+      for (const [name, one] of found) this.recordName(join(path, name), one);
     } else kept.bytes = fs.readFileSync(path);
-    this.kept.set(node, kept);
+    this.states.set(node, kept);
     return node;
   }
 
-  /** Its name is durable, what it holds is not yet. */
-  private know(path: string, stat: fs.Stats): void {
-    if (this.kept.has(nodeOf(stat)) || !(stat.isDirectory() || stat.isFile())) return;
-    const nothing = stat.isDirectory() ? { names: new Map<string, Node>() } : { bytes: Buffer.alloc(0) };
-    this.kept.set(nodeOf(stat), { fd: fs.openSync(path, 'r'), mode: stat.mode, ...nothing });
+  /** Records a file or folder whose name is durable but whose content is not yet. */
+  private recordName(path: string, stat: fs.Stats): void {
+    if (this.states.has(getInodeId(stat)) || !(stat.isDirectory() || stat.isFile())) return;
+    const nothing = stat.isDirectory() ? { names: new Map<string, InodeId>() } : { bytes: Buffer.alloc(0) };
+    this.states.set(getInodeId(stat), { fd: fs.openSync(path, 'r'), mode: stat.mode, ...nothing });
   }
 
-  private keepAll(path: string): void {
-    const kept = this.kept.get(this.keep(path));
-    for (const name of kept?.names?.keys() ?? []) this.keepAll(join(path, name));
+  private snapshotTree(path: string): void {
+    const kept = this.states.get(this.snapshot(path));
+    for (const name of kept?.names?.keys() ?? []) this.snapshotTree(join(path, name));
   }
 
-  private restore(folder: string, kept: Kept | undefined): void {
+  private restore(folder: string, kept: SyncedState | undefined): void {
     for (const [name, node] of kept?.names ?? []) {
       const path = join(folder, name);
-      const inner = this.kept.get(node);
+      const inner = this.states.get(node);
       if (inner?.names !== undefined) {
         fs.mkdirSync(path);
         this.restore(path, inner);
@@ -106,19 +110,19 @@ export class ForgetfulDisk {
   }
 
   private forget(): void {
-    for (const { fd } of this.kept.values()) fs.closeSync(fd);
-    this.kept.clear();
+    for (const { fd } of this.states.values()) fs.closeSync(fd);
+    this.states.clear();
   }
 }
 
-function nodeOf({ dev, ino }: fs.Stats): Node {
+function getInodeId({ dev, ino }: fs.Stats): InodeId {
   return `${dev}:${ino}`;
 }
 
 const disks = new Set<ForgetfulDisk>();
 let unpatch = () => {};
 
-function tell(fd: number): void {
+function notifySynced(fd: number): void {
   const path = fs.readlinkSync(`/proc/self/fd/${fd}`);
   for (const disk of disks) disk.synced(path);
 }
@@ -133,17 +137,17 @@ async function listen(disk: ForgetfulDisk): Promise<void> {
   await handle.close();
   const { sync, datasync } = handles;
   const { fsyncSync, fdatasyncSync } = fs;
-  const telling = (real: () => Promise<void>) =>
+  const wrap = (real: () => Promise<void>) =>
     async function (this: Handle) {
       await real.call(this);
-      tell(this.fd);
+      notifySynced(this.fd);
     };
-  const tellingSync = (real: (fd: number) => void) => (fd: number) => {
+  const wrapSync = (real: (fd: number) => void) => (fd: number) => {
     real(fd);
-    tell(fd);
+    notifySynced(fd);
   };
-  Object.assign(handles, { sync: telling(sync), datasync: telling(datasync) });
-  Object.assign(fs, { fsyncSync: tellingSync(fsyncSync), fdatasyncSync: tellingSync(fdatasyncSync) });
+  Object.assign(handles, { sync: wrap(sync), datasync: wrap(datasync) });
+  Object.assign(fs, { fsyncSync: wrapSync(fsyncSync), fdatasyncSync: wrapSync(fdatasyncSync) });
   syncBuiltinESMExports();
   unpatch = () => {
     Object.assign(handles, { sync, datasync });

@@ -1,6 +1,6 @@
 /**
- * The order of test files. A worker of the unit tests grows with each file, and starting a process costs time in proportion to
- * the memory of its parent. So the tests that start many come first.
+ * Runs the test files that spawn many processes first. A worker's memory grows with each file, and spawning gets slower
+ * in proportion.
  */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 

@@ -1,4 +1,4 @@
-/** The endpoints of Galaxy's API, by the types that Galaxy's developers publish for their own client. */
+/** Lists the endpoints of Galaxy's API, read from the TypeScript types that Galaxy publishes for its client. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
@@ -6,7 +6,7 @@ import { packageRoot } from '../../protocol/runtime/package.js';
 
 export interface Endpoint {
   method: string;
-  /** In Galaxy's types with `{name}`, in a node's routes with `:name` and `*`. */
+  /** Path template. Parameters are `{name}` in Galaxy's types, and `:name` or `*` in a node's routes. */
   path: string;
 }
 
@@ -19,7 +19,7 @@ export function galaxyEndpoints(): readonly Endpoint[] {
   return known;
 }
 
-/** Where the types are. */
+/** Returns the path of Galaxy's API type declarations. */
 export function galaxyTypesFile(): string {
   return join(packageRoot(), 'node_modules/@galaxyproject/galaxy-api-client/dist/index.d.ts');
 }
@@ -32,7 +32,7 @@ function read(): Endpoint[] {
   );
   return membersOf(paths?.members).flatMap(([path, type]) =>
     membersOf(ts.isTypeLiteralNode(type) ? type.members : undefined)
-      // What an endpoint does not have is written as `put?: never`.
+      // An unsupported method is declared as `put?: never`.
       .filter(([name, what]) => METHODS.has(name) && what.kind !== ts.SyntaxKind.NeverKeyword)
       .map(([name]) => ({ method: name.toUpperCase(), path })),
   );
@@ -48,26 +48,26 @@ function membersOf(members: ts.NodeArray<ts.TypeElement> | undefined): [string, 
 
 /** The routes of a node that serve an endpoint; empty when it is absent. */
 export function routesFor<R extends Endpoint>(endpoint: Endpoint, routes: readonly R[]): R[] {
-  // The one place where Galaxy's types leave a part of a word open: /contents/{type}s.
+  // Expand /contents/{type}s, the only path where a parameter is part of a segment.
   const wanted = ['dataset', 'dataset_collection'].map((type) =>
     patternOf({ ...endpoint, path: endpoint.path.replace('{type}s', `${type}s`) }),
   );
   return routes.filter((route) => wanted.includes(patternOf(route)));
 }
 
-/** The same for Galaxy's and a node's way to write a path: what stands for an id has no name. */
+/** Normalises Galaxy's and a node's path syntax to one form, without parameter names. */
 function patternOf({ method, path }: Endpoint): string {
   return `${method} ${path.replace(/\{[^/]*\}|:[^/]+|\*$/g, ':').replace(/(.)\/$/, '$1')}`;
 }
 
-/** Whether a route that takes everything below it, such as `/api/tools/*`, gets the requests of this endpoint. */
+/** Whether a wildcard route, such as `/api/tools/*`, matches the endpoint. */
 export function isBelow({ method, path }: Endpoint, route: Endpoint): boolean {
   return route.path.endsWith('/*') && route.method === method && path.startsWith(route.path.slice(0, -1));
 }
 
 /**
- * What a node serves, as docs/reference/api.md lists it; a test holds that list to the routes. Ids are written as in Galaxy's types
- * where these know the endpoint.
+ * Returns the endpoints that a node serves, read from docs/reference/api.md (which a test checks against the routes).
+ * Parameters are named as in Galaxy's types where possible.
  */
 export function servedEndpoints(): Endpoint[] {
   const text = readFileSync(join(packageRoot(), 'docs/reference/api.md'), 'utf8');

@@ -1,20 +1,20 @@
 /**
- * Requests as Galaxy's types say they should be, made up from chance: names and kinds of values are right, so that they
- * get past the door of an endpoint, and a caller can then spoil one thing.
+ * Generates random requests that conform to Galaxy's types. They pass an endpoint's validation, so a test can then
+ * corrupt a single field.
  */
 import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 import type { Seeded } from '../bench/tools/seeded.js';
 import { type Endpoint, galaxyTypesFile } from './galaxy-endpoints.js';
 
-/** A value for a text, by the name of the field that it is for. */
+/** Supplies a string value for the named field. */
 export type TextFor = (field: string) => string;
 
 export interface RequestForms {
-  /** Names of what may stand in the query. */
+  /** Returns the names of an endpoint's query parameters, or with `needed` only the required ones. */
   queryOf(endpoint: Endpoint, which?: 'needed'): string[];
-  /** Undefined when the types know no body of it. */
-  bodyOf(endpoint: Endpoint, chance: Seeded, textFor: TextFor): unknown;
+  /** Generates a random JSON body, or returns undefined if the endpoint's types declare none. */
+  bodyOf(endpoint: Endpoint, random: Seeded, textFor: TextFor): unknown;
 }
 
 const DEPTH_MAX = 8;
@@ -34,25 +34,25 @@ export function readRequestForms(): RequestForms {
     return type && ts.isIndexedAccessTypeNode(type) ? inside(operations?.get(textOf(type.indexType))) : new Map();
   };
 
-  const make = (type: ts.TypeNode, field: string, chance: Seeded, textFor: TextFor, depth: number): unknown => {
-    const again = (one: ts.TypeNode, name = field) => make(one, name, chance, textFor, depth + 1);
+  const generate = (type: ts.TypeNode, field: string, random: Seeded, textFor: TextFor, depth: number): unknown => {
+    const again = (one: ts.TypeNode, name = field) => generate(one, name, random, textFor, depth + 1);
     if (depth > DEPTH_MAX) return null;
     if (ts.isParenthesizedTypeNode(type)) return again(type.type);
-    if (ts.isUnionTypeNode(type)) return again(chance.pick(type.types));
+    if (ts.isUnionTypeNode(type)) return again(random.pick(type.types));
     if (ts.isIntersectionTypeNode(type)) return Object.assign({}, ...type.types.map((one) => again(one)));
-    if (ts.isArrayTypeNode(type)) return Array.from({ length: chance.between(0, 2) }, () => again(type.elementType));
+    if (ts.isArrayTypeNode(type)) return Array.from({ length: random.between(0, 2) }, () => again(type.elementType));
     if (ts.isIndexedAccessTypeNode(type)) {
       const named = schemas.get(textOf(type.indexType));
       return named ? again(named) : null;
     }
     if (ts.isTypeLiteralNode(type)) {
-      const known = type.members.filter((one) => !one.questionToken || chance.between(1, 3) === 1);
+      const known = type.members.filter((one) => !one.questionToken || random.between(1, 3) === 1);
       return Object.fromEntries([...fields(known)].map(([name, one]) => [name, again(one, name)]));
     }
     if (ts.isLiteralTypeNode(type)) return type.literal.kind === ts.SyntaxKind.NullKeyword ? null : textOf(type);
     if (type.kind === ts.SyntaxKind.StringKeyword) return textFor(field);
-    if (type.kind === ts.SyntaxKind.NumberKeyword) return chance.between(0, 100);
-    if (type.kind === ts.SyntaxKind.BooleanKeyword) return chance.between(1, 2) === 1;
+    if (type.kind === ts.SyntaxKind.NumberKeyword) return random.between(0, 100);
+    if (type.kind === ts.SyntaxKind.BooleanKeyword) return random.between(1, 2) === 1;
     return {};
   };
 
@@ -62,10 +62,10 @@ export function readRequestForms(): RequestForms {
       if (!query || !ts.isTypeLiteralNode(query)) return [];
       return [...fields(query.members.filter((one) => which !== 'needed' || !one.questionToken)).keys()];
     },
-    bodyOf(endpoint, chance, textFor) {
+    bodyOf(endpoint, random, textFor) {
       const content = inside(inside(operationOf(endpoint).get('requestBody')).get('content'));
       const type = content.get('application/json');
-      return type && make(type, '', chance, textFor, 0);
+      return type && generate(type, '', random, textFor, 0);
     },
   };
 }
@@ -85,7 +85,7 @@ function inside(type: ts.TypeNode | undefined): Fields {
   return type && ts.isTypeLiteralNode(type) ? fields(type.members) : new Map();
 }
 
-/** The text of `"ok"`, as a type or as the name in `components["schemas"]`. */
+/** Returns the value of a string literal type, or an empty string for any other type. */
 function textOf(type: ts.TypeNode): string {
   return ts.isLiteralTypeNode(type) && ts.isStringLiteral(type.literal) ? type.literal.text : '';
 }

@@ -1,9 +1,9 @@
-/** Sees from outside, at the store, which accounts a log brings into memory. */
+/** Wraps a store to observe which accounts the account log loads into memory. */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 
 export class LoadCount {
-  /** Passes over the rows of all accounts. */
+  /** Number of scans over the rows of all accounts. */
   passes = 0;
   private readonly loaded: string[] = [];
 

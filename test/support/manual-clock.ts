@@ -1,4 +1,4 @@
-/** A clock that goes on only when a test says so. */
+/** A clock that only tests advance. */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 
 interface Timer {
@@ -14,7 +14,7 @@ export class ManualClock implements Clock {
 
   constructor(private time = 1_750_000_000_000) {}
 
-  /** Timers that nobody has taken back. */
+  /** Number of pending timers. */
   get timersLeft(): number {
     return this.timers.size;
   }
@@ -35,12 +35,12 @@ export class ManualClock implements Clock {
     return this.add({ at: this.time + intervalMs, run, everyMs: intervalMs });
   }
 
-  /** Somebody sets the clock of the machine: no time passes. */
+  /** Shifts the wall clock by `ms` without advancing monotonic time. */
   setBy(ms: number): void {
     this.setByMs += ms;
   }
 
-  /** Runs what is due on the way, in order of time. */
+  /** Advances time by `ms`, running due timers in order. */
   advance(ms: number): void {
     const end = this.time + ms;
     while (true) {

@@ -1,4 +1,4 @@
-/** Writes a script marker into the text fields that a user can write, and lists the pages that show them. */
+/** XSS test fixture: writes a script marker into every user-editable text field, and lists the pages that show them. */
 import { expect } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually } from './stand-alone.js';
@@ -8,7 +8,7 @@ import { tar } from './tar.js';
 const call = (field: string) => `ran('${field}')`;
 const scriptUrl = (field: string) => `javascript:${call(field)}`;
 
-/** The marker begins with plain text, by which a test sees that a page shows the field. */
+/** Returns the XSS marker for a field. It begins with plain text, so a test can see that a page shows the field. */
 export function marker(field: string): string {
   return `M-${field}"'><img/src="data:,"/onerror="${call(field)}">`;
 }
@@ -41,7 +41,7 @@ async function idOf(user: SimulatedUser): Promise<string> {
   return (await user.api<{ id: string }>('/api/users/current')).id;
 }
 
-/** Returns the path at which the page is shown. */
+/** Creates and publishes a page, and returns its URL path. */
 export async function publishPage(
   user: SimulatedUser,
   slug: string,
@@ -54,7 +54,7 @@ export async function publishPage(
   return `/published/page?id=${id}`;
 }
 
-/** Only an archive lets a user write a dataset's blurb and peek. */
+/** Imports a history archive with markers, which is the only way for a user to set a dataset's blurb and peek. */
 async function importHistory(user: SimulatedUser): Promise<{ history: string; dataset: string }> {
   const attributes = {
     hid: 1,
@@ -242,7 +242,7 @@ async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
 }
 
 async function markSampleSheet(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
-  // The API refuses markup in the name of a column.
+  // The API rejects markup in the name of a column.
   const column = { name: 'dose', description: marker('columnText'), type: 'string', optional: false };
   const { id } = await send(user, 'POST', '/api/dataset_collections', {
     history_id: history,
@@ -299,7 +299,10 @@ async function markAdministration(admin: SimulatedUser): Promise<MarkedPage[]> {
   ];
 }
 
-/** The author is an ordinary user. The administrator writes only the fields that no ordinary user can write. */
+/**
+ * Writes markers into all text fields and returns the pages to visit. `admin` writes only the fields that `author`
+ * cannot.
+ */
 export async function markTexts(author: SimulatedUser, admin: SimulatedUser): Promise<MarkedPage[]> {
   const { history, dataset } = await importHistory(author);
   await send(author, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [await idOf(admin)] });

@@ -1,16 +1,16 @@
 /**
- * A store without a disk. By itself it answers in the same turn, so that a test which turns the clock by hand waits for
- * nothing. With a disk it commits as the real one does: one batch is in flight, what arrives meanwhile goes into the next.
+ * An in-memory store. By default it responds immediately, which suits tests with a manual clock. With a simulated disk
+ * it uses group commit like the real store: one batch is in flight, and later writes join the next.
  */
 import { type Store, type StoreKeyRange, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
 
 interface Namespace {
   rows: Map<string, Uint8Array>;
-  /** In order; undefined until somebody asks for a range. */
+  /** Sorted keys, computed at the first range query. */
   keys: string[] | undefined;
 }
 
-/** What is on the disk: it outlives the process, and can be copied. */
+/** The persistent content of a `MemoryStore`. It outlives the store, and can be copied. */
 export class Rows {
   private readonly namespaces = new Map<string, Namespace>();
 
@@ -34,7 +34,7 @@ export class Rows {
     }
   }
 
-  /** As it is at this moment, whatever is written while somebody reads. */
+  /** Returns a snapshot of a key range, unaffected by later writes. */
   range(name: string, range: StoreKeyRange): [string, Uint8Array][] {
     const ns = this.namespaces.get(name);
     if (ns === undefined) return [];
@@ -50,7 +50,7 @@ export class Rows {
   }
 }
 
-/** Of the first key that is not below `key`, or with `after` the first above it. */
+/** Returns the index of the first key that is at least `key`, or with `after` the first that is greater. */
 function position(keys: readonly string[], key: string, after: boolean): number {
   let low = 0;
   let high = keys.length;
@@ -63,13 +63,13 @@ function position(keys: readonly string[], key: string, after: boolean): number 
   return low;
 }
 
-interface Waiting {
+interface PendingCommit {
   ops: readonly StoreOp[];
   resolve: () => void;
   reject: (error: unknown) => void;
 }
 
-/** In order. */
+/** Returns the keys that fall within a range, sorted. */
 export function keysWithin(keys: readonly string[], range: StoreKeyRange = {}): string[] {
   return slice([...keys].sort(), range);
 }
@@ -82,17 +82,17 @@ function slice(keys: readonly string[], { gt, gte, lt, lte, reverse, limit = -1 
 }
 
 export class MemoryStore implements Store {
-  /** Set: commits fail with it. */
+  /** If set, commits fail with this error. */
   failure: Error | undefined;
   commits = 0;
   private readonly listeners = new Set<() => void>();
-  private waiting: Waiting[] = [];
+  private waiting: PendingCommit[] = [];
   private isFlushing = false;
   private isClosed = false;
 
   constructor(
     private readonly rows: Rows = new Rows(),
-    /** Resolves when it is done with a batch, and fails as disks do: before or after `save`. */
+    /** Simulated disk: calls `save` to persist a batch, and may fail before or after doing so. */
     private readonly disk?: (save: () => void) => Promise<void>,
   ) {}
 
@@ -143,7 +143,7 @@ export class MemoryStore implements Store {
         this.commits += 1;
         for (const { resolve } of group) resolve();
       } catch (error) {
-        // Those behind it computed on memory that is forgotten now.
+        // Fail the queued commits too: they were computed from in-memory state that the failure invalidates.
         const behind = this.waiting;
         this.waiting = [];
         this.fail(error as Error);

@@ -1,9 +1,12 @@
-/** Streams between hosts of one process: pull-based, bounded, and with a hand on the wire for tests that want trouble. */
+/** In-process streams between hosts: pull-based, with limited buffers and a hook for fault injection. */
 import type { ByteStream, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
-/** What happens to bytes on their way: they pass, are changed, are held up (a promise), or the stream breaks (it throws). */
+/**
+ * Intercepts bytes in transit. It can pass or change them, delay them (by returning a promise), or break the stream (by
+ * throwing).
+ */
 export type OnTheWire = (bytes: Uint8Array, at: number) => Uint8Array | Promise<Uint8Array>;
 
 class Direction {
@@ -13,9 +16,9 @@ class Direction {
   private ended = false;
   private error: Error | undefined;
   private waiting: (() => void)[] = [];
-  /** Told at every change. */
+  /** Called on every state change. */
   onChange: () => void = () => {};
-  /** The most that was ever sent and not taken by the reader. */
+  /** Peak number of bytes written but not yet read. */
   leadMax = 0;
 
   constructor(private readonly wire: OnTheWire) {}
@@ -149,9 +152,9 @@ export function streamPair(
 export type MemoryHost = Pick<Host, 'peerId' | 'openStream' | 'handle' | 'connect' | 'isConnected'>;
 
 export class MemoryNetwork {
-  /** Every stream ever opened, by its opener's end. */
+  /** The opener's end of every stream opened so far. */
   readonly streams: MemoryStream[] = [];
-  /** What handlers threw. */
+  /** Errors thrown by stream handlers. */
   readonly errors: unknown[] = [];
   private readonly handlers = new Map<string, StreamHandler>();
   private readonly wires = new Map<string, OnTheWire>();
@@ -159,7 +162,7 @@ export class MemoryNetwork {
   private readonly connected = new Set<string>();
   private readonly handling = new Set<Promise<void>>();
 
-  /** From now on, for new streams. */
+  /** Installs an interceptor for data from one peer to another. It applies only to streams opened afterwards. */
   onTheWire(from: string, to: string, wire: OnTheWire): void {
     this.wires.set(`${from} ${to}`, wire);
   }
@@ -168,7 +171,7 @@ export class MemoryNetwork {
     this.unreachable.add(peer);
   }
 
-  /** When all handlers have returned. */
+  /** Resolves when all stream handlers have returned. */
   async quiet(): Promise<void> {
     while (this.handling.size > 0) await Promise.all(this.handling);
   }

@@ -1,6 +1,6 @@
 /**
- * A network of detectors in virtual time: connections between contacts, gossip that is handed on as gossipsub does, answers,
- * losses, and processes that die, leave, stop for a while or get little of a processor. Seeded: the same every time.
+ * A deterministic simulation of failure detectors in virtual time, with gossipsub-style forwarding, probes, packet
+ * loss, and processes that crash, leave, pause or are starved of CPU.
  */
 import type { PeerFailureAccusation } from '../../protocol/membership/announcement.js';
 import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
@@ -14,7 +14,7 @@ import type { Liveness } from '../../protocol/membership/liveness.js';
 
 type Gossip = { id: string; by: string } & ({ word: MemberLivenessClaim } | { accusation: PeerFailureAccusation });
 
-/** gossipsub hands on to its mesh, whose links are mutual; a second later it offers what it had to some others. */
+/** Mesh size. Gossipsub forwards a message to its mesh peers, and offers it to some other peers a second later. */
 const MESH = 6;
 const OFFER_MS = 1000;
 const OFFERED = 6;
@@ -23,7 +23,7 @@ export interface SimOptions {
   members: number;
   seed?: number;
   delayMs?: [least: number, most: number];
-  /** Share of packets that are lost: TCP sends them again, so what they carry comes late. */
+  /** Fraction of packets lost. TCP retransmits them, so their messages arrive late. */
   loss?: number;
   /** Share of gossip that never arrives. */
   missed?: number;
@@ -31,7 +31,7 @@ export interface SimOptions {
   redialMs?: number;
 }
 
-interface Told {
+interface LivenessChange {
   at: number;
   by: string;
   peer: string;
@@ -48,11 +48,11 @@ class Node {
   sequence = 0;
   alive = true;
   isCut = false;
-  /** It does nothing before that. */
+  /** Time until which the node is suspended. */
   stoppedUntil = 0;
-  /** It gets the processor for 50 ms of each 500. */
+  /** Whether the node runs for only 50 ms of every 500 ms. */
   isStarved = false;
-  /** Gossip and probes that came in. */
+  /** Number of gossip messages and probes received. */
   load = 0;
 
   constructor(
@@ -66,7 +66,7 @@ class Node {
 
 export class NetworkSim {
   readonly nodes = new Map<string, Node>();
-  readonly told: Told[] = [];
+  readonly told: LivenessChange[] = [];
   now = 0;
   private readonly queue: { at: number; order: number; run: () => void }[] = [];
   private order = 0;
@@ -80,7 +80,7 @@ export class NetworkSim {
     for (const peer of peers) this.nodes.set(peer, new Node(peer, this.random, 0));
     this.candidates = peers.map((peer) => ({ peer, domain: peer, isWell: true }));
     for (const node of this.nodes.values()) this.choose(node);
-    // They know each other from before.
+    // Start with all members already known to each other.
     for (const node of this.nodes.values()) {
       for (const peer of peers) {
         if (peer !== node.peer) node.detector.announced({ peer, boot: 1, refutation: 0, sequence: 0 });
@@ -104,7 +104,7 @@ export class NetworkSim {
     this.now = end;
   }
 
-  /** `kill -9`: all connections end, and nobody takes new ones. */
+  /** Simulates SIGKILL: the peer's connections close and new ones are refused. */
   crash(peer: string): void {
     const node = this.node(peer);
     node.alive = false;
@@ -112,7 +112,7 @@ export class NetworkSim {
     node.connections.clear();
   }
 
-  /** Its line is dead: connections stay open, nothing comes through. */
+  /** Partitions a peer: its connections stay open but carry no data. */
   cut(peer: string, isCut = true): void {
     this.node(peer).isCut = isCut;
   }
@@ -127,7 +127,7 @@ export class NetworkSim {
     this.node(peer).stoppedUntil = this.now + ms;
   }
 
-  /** A newcomer, or a new start of one that has gone. */
+  /** Starts a new member, or restarts one that crashed or left. */
   start(peer: string): void {
     const before = this.nodes.get(peer);
     const node = new Node(peer, this.random, this.now);
@@ -140,14 +140,14 @@ export class NetworkSim {
     this.ticking(node, 0);
   }
 
-  /** When everybody who is there had last come to that verdict; undefined: not all have. */
+  /** Returns the time by which all live members saw the peer in the state `to`, or undefined if some have not. */
   allSaw(peer: string, to: Liveness): number | undefined {
     let last = 0;
     for (const node of this.nodes.values()) {
       if (!node.alive || node.peer === peer) continue;
       if (node.detector.get(peer)?.liveness !== to) return undefined;
-      const told = this.told.findLast((one) => one.by === node.peer && one.peer === peer && one.to === to);
-      last = Math.max(last, told?.at ?? 0);
+      const change = this.told.findLast((one) => one.by === node.peer && one.peer === peer && one.to === to);
+      last = Math.max(last, change?.at ?? 0);
     }
     return last;
   }
@@ -163,11 +163,11 @@ export class NetworkSim {
     if (!a.alive || !b.alive || a.connections.has(to)) return;
     a.connections.add(to);
     b.connections.add(from);
-    this.carryOut(a, a.detector.connected(to));
-    this.carryOut(b, b.detector.connected(from));
+    this.applyActions(a, a.detector.connected(to));
+    this.applyActions(b, b.detector.connected(from));
   }
 
-  /** As the door does: one try to make the connection again. */
+  /** Drops a connection and redials once, as the real libp2p adapter does. */
   private lose(by: string, peer: string): void {
     const node = this.node(by);
     node.connections.delete(peer);
@@ -176,7 +176,7 @@ export class NetworkSim {
       node.detector.disconnected(peer);
       this.at(node, (this.options.redialMs ?? 0) + 2 * this.delay(), () => {
         if (this.node(peer).alive) this.connect(by, peer);
-        else this.carryOut(node, node.detector.lost(peer, 'refused'));
+        else this.applyActions(node, node.detector.lost(peer, 'refused'));
       });
     });
   }
@@ -185,7 +185,7 @@ export class NetworkSim {
     const tick = () => {
       if (!node.alive) return;
       this.graft(node);
-      this.carryOut(node, node.detector.tick(this.now));
+      this.applyActions(node, node.detector.tick(this.now));
       this.at(node, DETECTOR_TICK_MS, tick);
     };
     this.at(node, firstMs, tick);
@@ -206,7 +206,7 @@ export class NetworkSim {
     this.publish(node, { id: `${peer}.${boot}.${sequence}`, by: peer, word });
   }
 
-  private carryOut(node: Node, effects: readonly FailureDetectorAction[]): void {
+  private applyActions(node: Node, effects: readonly FailureDetectorAction[]): void {
     for (const effect of effects) {
       if (effect.do === 'tell') this.told.push({ at: this.now, by: node.peer, peer: effect.peer, to: effect.to });
       else if (effect.do === 'probe') this.probe(node, effect.peer);
@@ -227,16 +227,16 @@ export class NetworkSim {
   private probe(node: Node, peer: string): void {
     this.send(node.peer, peer, (other) => {
       other.load += 1;
-      this.send(peer, node.peer, () => this.carryOut(node, node.detector.answered(peer)));
+      this.send(peer, node.peer, () => this.applyActions(node, node.detector.answered(peer)));
     });
   }
 
   private compare(node: Node, peer: string): void {
     const ours = node.detector.accusations();
     this.send(node.peer, peer, (other) => {
-      for (const one of ours) this.carryOut(other, other.detector.accused(node.peer, one));
+      for (const one of ours) this.applyActions(other, other.detector.accused(node.peer, one));
       const theirs = other.detector.accusations();
-      const words = [...this.nodes.keys()].flatMap((known) => other.detector.get(known)?.word ?? []);
+      const claims = [...this.nodes.keys()].flatMap((known) => other.detector.get(known)?.word ?? []);
       const own: MemberLivenessClaim = {
         peer,
         boot: other.boot,
@@ -244,39 +244,39 @@ export class NetworkSim {
         sequence: other.sequence,
       };
       this.send(peer, node.peer, () => {
-        for (const word of [own, ...words]) this.carryOut(node, node.detector.announced(word));
-        for (const one of theirs) this.carryOut(node, node.detector.accused(peer, one));
+        for (const word of [own, ...claims]) this.applyActions(node, node.detector.announced(word));
+        for (const one of theirs) this.applyActions(node, node.detector.accused(peer, one));
       });
     });
   }
 
   private publish(node: Node, gossip: Gossip): void {
     node.seen.add(gossip.id);
-    for (const peer of node.connections) this.send(node.peer, peer, (other) => this.hear(other, gossip));
+    for (const peer of node.connections) this.send(node.peer, peer, (other) => this.receive(other, gossip));
   }
 
-  private hear(node: Node, gossip: Gossip): void {
+  private receive(node: Node, gossip: Gossip): void {
     if (node.seen.has(gossip.id) || this.random() < (this.options.missed ?? 0)) return;
     node.seen.add(gossip.id);
     node.load += 1;
     const { detector } = node;
     if ('word' in gossip) {
       if (!detector.isNews(gossip.word)) return;
-      this.carryOut(node, detector.announced(gossip.word));
+      this.applyActions(node, detector.announced(gossip.word));
     } else {
       if (!detector.isAccusationNews(gossip.by, gossip.accusation)) return;
-      this.carryOut(node, detector.accused(gossip.by, gossip.accusation));
+      this.applyActions(node, detector.accused(gossip.by, gossip.accusation));
     }
-    for (const peer of node.mesh) this.send(node.peer, peer, (other) => this.hear(other, gossip));
-    this.at(node, OFFER_MS, () => this.handOn(node, gossip, OFFERED));
+    for (const peer of node.mesh) this.send(node.peer, peer, (other) => this.receive(other, gossip));
+    this.at(node, OFFER_MS, () => this.forward(node, gossip, OFFERED));
   }
 
-  private handOn(node: Node, gossip: Gossip, count: number): void {
+  private forward(node: Node, gossip: Gossip, count: number): void {
     const others = [...node.connections];
     const first = Math.floor(this.random() * others.length);
     for (let at = 0; at < Math.min(count, others.length); at++) {
       const peer = others[(first + at) % others.length] as string;
-      this.send(node.peer, peer, (other) => this.hear(other, gossip));
+      this.send(node.peer, peer, (other) => this.receive(other, gossip));
     }
   }
 
@@ -296,7 +296,7 @@ export class NetworkSim {
     return least + this.random() * (most - least);
   }
 
-  /** Done by a node when it gets to it. */
+  /** Schedules work on a node, deferring it while the node is suspended or starved. */
   private at(node: Node, ms: number, run: () => void): void {
     this.after(ms, () => {
       if (!node.alive) return;
@@ -338,7 +338,7 @@ export class NetworkSim {
   }
 }
 
-/** When a starved process runs again: 50 ms of each 500. */
+/** Returns the next time at which a starved process runs (50 ms of every 500 ms). */
 function nextTurn(now: number): number {
   return now % 500 < 50 ? now : Math.ceil(now / 500) * 500;
 }
@@ -351,7 +351,7 @@ export function peerName(index: number): string {
   return `peer${Math.imul(index + 1, 0x9e3779b1) >>> 0}-${index}`;
 }
 
-/** Mulberry32. */
+/** Creates a seeded Mulberry32 random number generator. */
 function randomOf(seed: number): () => number {
   let state = seed;
   return () => {

@@ -1,4 +1,4 @@
-/** An OpenID Connect provider on loopback, for one client. Whoever comes to sign in is whom the test says. */
+/** An OpenID Connect provider on loopback, for one client. It signs in the user that the test has configured. */
 import { createHash, generateKeyPairSync, randomUUID, sign } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 
@@ -11,9 +11,9 @@ export interface ProviderUser {
 
 export interface OpenIdProviderServer {
   issuer: string;
-  /** Who signs in next. */
+  /** The identity returned by the next sign-in. */
   user: ProviderUser;
-  /** Changes what the next ID tokens say. */
+  /** Claims that override the defaults in subsequent ID tokens. */
   twist: Record<string, unknown>;
   close(): Promise<void>;
 }
@@ -60,7 +60,7 @@ export async function openIdProvider(): Promise<OpenIdProviderServer> {
     return { access_token: 'unused', token_type: 'bearer', id_token: idToken(code) };
   };
 
-  const answer = async (request: IncomingMessage, response: ServerResponse) => {
+  const handle = async (request: IncomingMessage, response: ServerResponse) => {
     const url = new URL(request.url ?? '/', provider.issuer);
     if (url.pathname === '/authorize') {
       const code = randomUUID();
@@ -89,7 +89,7 @@ export async function openIdProvider(): Promise<OpenIdProviderServer> {
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   };
 
-  const server = createServer((request, response) => void answer(request, response));
+  const server = createServer((request, response) => void handle(request, response));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   provider.issuer = `http://127.0.0.1:${(server.address() as { port: number }).port}`;
   return provider;

@@ -1,14 +1,14 @@
-/** What every test of the operator's page asks of a view: it passes axe-core, fits a phone, and talks to its own origin alone. */
+/** Shared checks for the views of the operator dashboard: each must pass axe-core and fit a phone's screen. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Page } from 'playwright-core';
 import type { TestBrowser } from './chromium.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
-const DESK = { width: 1400, height: 850 };
-const LOOKS = [
+const DESKTOP = { width: 1400, height: 850 };
+const DISPLAY_MODES = [
   { name: 'dark-390', colorScheme: 'dark', size: { width: 390, height: 844 } },
-  { name: 'light', colorScheme: 'light', size: DESK },
+  { name: 'light', colorScheme: 'light', size: DESKTOP },
 ] as const;
 
 const FAULTS = `(async () => {
@@ -19,12 +19,15 @@ const FAULTS = `(async () => {
   return scrollWidth > clientWidth ? [...faults, 'it scrolls sideways: ' + scrollWidth] : faults;
 })()`;
 
-/** Looks at the present view on a phone in dark and on a desk in light, takes pictures, and returns what is wrong. */
+/**
+ * Checks the current view in dark mode at phone size and in light mode at desktop size. Takes screenshots and returns
+ * the problems.
+ */
 export async function faultsOfView(browser: TestBrowser, view: string): Promise<string[]> {
   const { page } = browser;
   if (await page.evaluate('window.axe === undefined')) await page.evaluate(AXE);
   const faults: string[] = [];
-  for (const { name, colorScheme, size } of LOOKS) {
+  for (const { name, colorScheme, size } of DISPLAY_MODES) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize(size);
     faults.push(...(await page.evaluate<string[]>(FAULTS)).map((fault) => `${view}, ${name}: ${fault}`));
@@ -33,7 +36,7 @@ export async function faultsOfView(browser: TestBrowser, view: string): Promise<
   return faults;
 }
 
-/** By the keyboard. */
+/** Opens a dashboard view from the navigation, using the keyboard. */
 export async function goTo(page: Page, title: string): Promise<void> {
   await page.getByRole('navigation').getByRole('link', { name: title }).press('Enter');
   await page.locator('nav [aria-current]', { hasText: title }).waitFor();

@@ -1,4 +1,4 @@
-/** Looks at where a user's data is in a simulated network. */
+/** Helpers that find where a user's data is stored in a simulated network. */
 import type { PlacementReport } from '../../node/commands/user-placement.js';
 import { getDatasetContent } from '../../protocol/account/records.js';
 import type { Scene } from '../sim/mutations/scene.js';
@@ -15,7 +15,7 @@ function holders({ world }: Scene) {
   return [...nodes, { name: REPOSITORY, log: accounts, blobs }];
 }
 
-/** The running holders that have any of her entries, by name. */
+/** Returns the names of the running holders that have any of the user's log entries. */
 export async function holdersOfLog(scene: Scene, { account = '' }: User): Promise<string[]> {
   const names: string[] = [];
   for (const { name, log } of holders(scene)) {
@@ -30,10 +30,10 @@ export function holdersOfFile(scene: Scene, { blob }: { blob: string }): string[
     .sort();
 }
 
-/** Uploads a file, and gives replication some seconds. */
+/** Uploads a file and allows three seconds for replication. */
 export async function storeFile(scene: Scene, user: User, text: string): Promise<{ dataset: string; blob: string }> {
   const dataset = await scene.dataset(user, text);
-  const view = await scene.world.until(user.ask('looks at her upload', ({ log }, account) => log.view(account)));
+  const view = await scene.world.until(user.ask('reads the upload', ({ log }, account) => log.view(account)));
   const record = view.get('dataset', dataset);
   const blob = record && getDatasetContent(view, record)?.files[0]?.blob;
   if (blob === undefined) throw new Error('the upload has no file');
@@ -50,10 +50,12 @@ export async function localOnly(
   return (await world.until(node.command('user-local-only', { login: user.name, localOnly: isOn }))) as PlacementReport;
 }
 
-/** Returns a function that sends her requests to a node, or else to the network's address. */
+/** Returns a function that sends the user's API requests to a node, or by default to the network address. */
 export async function requestsOf({ world, web }: Scene, user: User) {
   if (web === undefined) throw new Error('this script needs hasWeb');
-  const key = await world.until(user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)));
+  const key = await world.until(
+    user.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account)),
+  );
   await world.pass(1000);
   return (method: string, path: string, at?: NodeMachine, body?: object) =>
     world.until(web.call(method, path, { key, at, body }));

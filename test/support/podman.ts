@@ -1,6 +1,6 @@
 /**
- * A podman with a store of its own in a folder, and one image in it: Debian's busybox-static. As a test finds a machine,
- * perhaps itself in a container: files are copied and not overlaid, and no limit is asked for that is not there.
+ * Sets up Podman with private storage and one image, built from Debian's busybox-static. So that it works inside a
+ * container, it copies files instead of using overlays and stays within the existing resource limits.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -17,11 +17,11 @@ export const IMAGE = 'localhost/galaxy-test/busybox:1';
 export const BUSYBOX = '/bin/busybox';
 
 export interface TestPodman {
-  /** For the engine's own program. */
+  /** Environment variables for running the `podman` command. */
   environment: Record<string, string>;
-  /** Names of containers that there are, running or not. */
+  /** Returns the names of all containers, running or not. */
   containers(): Promise<string[]>;
-  /** Gives the image one more name. */
+  /** Adds a tag to the test image. */
   tag(name: string): Promise<void>;
   remove(): Promise<void>;
 }
@@ -76,7 +76,7 @@ export async function openPodman(folder: string): Promise<TestPodman> {
   };
 }
 
-/** The files of the image, which apptainer runs as they are. */
+/** Writes the test image's root file system to a folder, which Apptainer can run directly. */
 export function unpackImage(root: string): void {
   for (const name of ['bin', 'tmp', 'etc', 'proc', 'dev', 'sys', 'var/tmp'])
     mkdirSync(join(root, name), { recursive: true });

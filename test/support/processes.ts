@@ -1,4 +1,4 @@
-/** What the demo uses to run real processes serves the tests as well. */
+/** Re-exports the demo's process helpers for tests, and creates temporary folders. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

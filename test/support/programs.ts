@@ -1,4 +1,7 @@
-/** Programs of the machine that some tests need. With CI=true a missing one fails; otherwise the test is skipped by name. */
+/**
+ * Finds external programs that some tests need. If one is missing, the test fails with CI=true and is skipped
+ * otherwise.
+ */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { it } from 'vitest';
@@ -10,13 +13,13 @@ export function programPath(name: string): string | undefined {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // Not in this folder.
+      // Try the next folder in PATH.
     }
   }
   return undefined;
 }
 
-/** `itWith('chromium')('a sentence', …)`. */
+/** Returns an `it` that is skipped outside CI if a program is missing: `itWith('chromium')('title', …)`. */
 export function itWith(...programs: string[]) {
   const missing = programs.filter((name) => programPath(name) === undefined);
   return it.skipIf(missing.length > 0 && process.env.CI !== 'true');

@@ -1,4 +1,4 @@
-/** A host name that points at several machines: each request goes to the next one, with its `Host` unchanged. */
+/** A proxy that imitates round-robin DNS: each request goes to the next machine, with its `Host` header unchanged. */
 import { once } from 'node:events';
 import { createServer, request as send } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream';
 export class RoundRobin {
   url = '';
   machines: string[] = [];
-  /** The bytes of all bodies, in both directions. */
+  /** Total size of all request and response bodies. */
   bytes = 0;
   private turn = 0;
 
@@ -17,9 +17,9 @@ export class RoundRobin {
     };
     const { method, url: path, headers } = request;
     const machine = this.machines[this.turn++ % this.machines.length] as string;
-    const upstream = send(machine, { method, path, headers, agent: false }, (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers);
-      pipeline(answer.on('data', count), response, () => {});
+    const upstream = send(machine, { method, path, headers, agent: false }, (upstreamResponse) => {
+      response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
+      pipeline(upstreamResponse.on('data', count), response, () => {});
     });
     request.on('data', count).pipe(upstream.on('error', () => response.destroy()));
   });

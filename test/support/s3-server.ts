@@ -46,7 +46,7 @@ export async function startS3(folder: string, port?: number): Promise<S3Server> 
   };
 }
 
-/** Below those whose second, for gRPC, would be above 65535. */
+/** Returns a free port low enough that the gRPC port, which SeaweedFS derives from it, does not exceed 65535. */
 function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();

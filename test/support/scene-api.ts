@@ -1,12 +1,14 @@
-/** A user's HTTP requests in a simulated scene that has `hasWeb`. */
+/** An HTTP client for simulator scenarios that set `hasWeb`. */
 import type { Scene } from '../sim/mutations/scene.js';
 import type { NodeMachine } from '../sim/node-machine.js';
 import type { User } from '../sim/user.js';
 
-/** Returns a function that sends a request with her API key. `tookMs` is simulated time. */
+/** Returns a function that sends a request with the user's API key. `tookMs` is in simulated time. */
 export async function apiOf({ world, web }: Scene, user: User) {
   if (web === undefined) throw new Error('this script needs hasWeb');
-  const key = await world.until(user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)));
+  const key = await world.until(
+    user.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account)),
+  );
   await world.pass(1000);
   return async (at: NodeMachine | undefined, method: string, path: string, body?: object) => {
     const since = world.time.now;

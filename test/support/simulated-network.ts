@@ -1,6 +1,6 @@
 /**
- * A real coordinator with its doors, in this process, whose nodes exist only as members and digests. The operator's page cannot
- * tell them from real ones, and a thousand of them cost next to nothing.
+ * A real in-process coordinator with fake nodes, which exist only as member records and load digests. The dashboard
+ * shows them like real nodes, and a thousand of them are cheap.
  */
 import { join } from 'node:path';
 import { type CoordinatorAdapters, createCoordinatorAdapters } from '../../coordinator/app/adapters.js';
@@ -40,7 +40,7 @@ export class SimulatedNetwork {
     const options: CoordinatorOptions = {
       ...loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} }),
       ...{ networkName: 'galaxy-test', listen: '127.0.0.1:0', 'lobby.listen': LOOPBACK, 'network.listen': LOOPBACK },
-      // A simulated node is lost only when it is told to be.
+      // Use a long silence timeout, so that a fake node fails only when `lose` is called.
       ...{ 'liveness.silentMs': 86_400_000, 'liveness.deadMs': 10, 'repository.minFreeBytes': 0 },
       ...given.options,
     };
@@ -61,12 +61,12 @@ export class SimulatedNetwork {
       ...{ createHost: createDefaultLibp2pHost, openBlobs: openBlobStore, onRenewed: () => {} },
       live: new LiveOptions({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });
-    const doors = createCoordinatorAdapters({ core, lifecycle, reports: given.reports });
+    const adapters = createCoordinatorAdapters({ core, lifecycle, reports: given.reports });
     await lifecycle.start();
-    return new SimulatedNetwork(core, doors, () => lifecycle.stop().then(scratch.remove));
+    return new SimulatedNetwork(core, adapters, () => lifecycle.stop().then(scratch.remove));
   }
 
-  /** They join, register and serve. Resolves with their PeerIds. */
+  /** Adds fake nodes as registered, serving members. Resolves with their PeerIds. */
   async add(nodes: readonly { name: string; lat: number; lon: number }[]): Promise<string[]> {
     const { key, clock, members, registry, options } = this.core;
     const peers: string[] = [];
@@ -95,7 +95,7 @@ export class SimulatedNetwork {
     );
   }
 
-  /** Its next digest brings it back. */
+  /** Marks a node as unreachable until its next digest. */
   lose(peer: string): void {
     this.core.registry.closed(peer);
     this.core.registry.redialed(peer, 'refused');

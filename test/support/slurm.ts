@@ -1,4 +1,7 @@
-/** A real Slurm of one machine, in a folder and on ports of its own. It needs root, and Debian's slurmctld, slurmd and munge. */
+/**
+ * Runs a real single-machine Slurm cluster with its own folder and ports. Needs root and Debian's slurmctld, slurmd and
+ * munge.
+ */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,7 +14,7 @@ import { HANG_MS } from './deadlines.js';
 
 type Daemon = 'munged' | 'slurmctld' | 'slurmd';
 
-const LOOKS_MAX = 900;
+const POLLS_MAX = 900;
 
 export function canRunSlurm(): boolean {
   return process.getuid?.() === 0 && ['munged', 'slurmctld', 'slurmd'].every((name) => existsSync(`/usr/sbin/${name}`));
@@ -84,8 +87,8 @@ export class OneMachineSlurm {
   }
 
   private async until(holds: () => boolean): Promise<void> {
-    for (let looks = 0; !holds(); looks++) {
-      if (looks > LOOKS_MAX) throw new Error(`Slurm did not start: see ${this.folder}`);
+    for (let polls = 0; !holds(); polls++) {
+      if (polls > POLLS_MAX) throw new Error(`Slurm did not start: see ${this.folder}`);
       await sleep(systemClock, 100);
     }
   }

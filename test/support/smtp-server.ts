@@ -1,14 +1,14 @@
-/** A mail server on loopback that keeps what it is given. It speaks as much SMTP as a client that sends needs. */
+/** A minimal SMTP server on loopback that records the messages it receives. */
 import { createServer, type Socket } from 'node:net';
 
 export interface SmtpServer {
   address: string;
-  /** Everything clients said, line by line. */
+  /** All command lines received from clients. */
   said: string[];
   letters: { to: string[]; text: string }[];
-  /** Answers to `MAIL` until it is undefined again. */
+  /** If set, the error response to every `MAIL` command. */
   refuse: string | undefined;
-  /** Resolves when so many letters have come. */
+  /** Resolves when `count` messages have been received. */
   received(count: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -19,7 +19,7 @@ export async function openSmtpServer(): Promise<SmtpServer> {
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket)).on('error', () => {});
-    talk(socket, smtp, () => {
+    handleSession(socket, smtp, () => {
       for (const one of waiting) if (smtp.letters.length >= one.count) one.resolve();
     });
   });
@@ -41,11 +41,11 @@ export async function openSmtpServer(): Promise<SmtpServer> {
   return smtp;
 }
 
-function talk(socket: Socket, smtp: SmtpServer, onLetter: () => void): void {
+function handleSession(socket: Socket, smtp: SmtpServer, onMessage: () => void): void {
   let rest = '';
   let to: string[] = [];
   let text: string[] | undefined;
-  const answer = (line: string): string => {
+  const respond = (line: string): string => {
     const verb = line.split(/[ :]/)[0]?.toUpperCase();
     if (verb === 'EHLO') return '250-loopback\r\n250 AUTH PLAIN';
     if (verb === 'STARTTLS') return '502 not implemented';
@@ -62,13 +62,13 @@ function talk(socket: Socket, smtp: SmtpServer, onLetter: () => void): void {
     for (const line of lines) {
       if (text === undefined) {
         smtp.said.push(line);
-        socket.write(`${answer(line)}\r\n`);
+        socket.write(`${respond(line)}\r\n`);
       } else if (line === '.') {
         smtp.letters.push({ to, text: text.join('\n') });
         to = [];
         text = undefined;
         socket.write('250 taken\r\n');
-        onLetter();
+        onMessage();
       } else text.push(line);
     }
   });

@@ -1,14 +1,14 @@
-/** A stand-alone node as a process of its own, with what makes it quick and quiet in a test. */
+/** Starts a standalone node process with test settings: cheap password hashing and little logging. */
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from './deadlines.js';
 import { type ProgramReadyInfo, runProgram, type SpawnedProgram } from './processes.js';
 
-/** Cost of a password in a test; the real cost has a test of its own. */
+/** The `--set` value that makes password hashing cheap. A separate test covers the real cost. */
 export const CHEAP_PASSWORDS = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
 
 export interface StandAloneOptions {
   folder: string;
-  /** HOST or HOST:PORT; each test file has an address of its own, because cookies ignore ports. */
+  /** Listen address, as HOST or HOST:PORT. Each test file uses its own host, because cookies ignore ports. */
   listen: string;
   more?: string[];
   environment?: Record<string, string>;
@@ -34,7 +34,7 @@ export function startArguments({ folder, listen, more = [] }: StandAloneOptions)
   ];
 }
 
-/** A user of a node, signed up, with her history. */
+/** Signs up a user at a node, and returns the client and the current history's id. */
 export async function newVisitor(url: string, name: string): Promise<{ visitor: SimulatedUser; history: string }> {
   const visitor = new SimulatedUser(url);
   await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
@@ -46,24 +46,29 @@ export function passwordOf(name: string): string {
   return `the password of ${name}`;
 }
 
-/** Asks again until it is so. The bound is for a machine that does other things as well. */
+/**
+ * Polls until the callback returns a value other than undefined or false, retrying after errors. The default timeout
+ * allows for a busy machine.
+ */
 export async function eventually<T>(
   what: string,
-  look: () => Promise<T | undefined | false> | T | undefined | false,
-  boundMs = PROCESS_HANG_MS,
+  check: () => Promise<T | undefined | false> | T | undefined | false,
+  timeoutMs = PROCESS_HANG_MS,
 ): Promise<T> {
-  const until = performance.now() + boundMs;
+  const until = performance.now() + timeoutMs;
   let last: unknown;
   for (;;) {
     try {
-      const seen = await look();
+      const seen = await check();
       if (seen !== undefined && seen !== false) return seen;
       last = seen;
     } catch (error) {
       last = error;
     }
     if (performance.now() > until) {
-      throw new Error(`not within ${boundMs} ms: ${what} (${last instanceof Error ? last.message : String(last)})`);
+      throw new Error(
+        `timed out after ${timeoutMs} ms waiting until ${what} (${last instanceof Error ? last.message : String(last)})`,
+      );
     }
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

@@ -1,4 +1,4 @@
-/** Gives a network of real processes a standby, with the commands of docs/operate/standby.md. */
+/** Adds a standby to a network of real processes, using the commands in docs/operate/standby.md. */
 import { join } from 'node:path';
 import { type DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { runProgram, runProgramToExit, type SpawnedProgram } from '../../bin/demo/processes.js';
@@ -13,14 +13,14 @@ export async function coordinatorStatus(folder: string): Promise<CoordinatorStat
 }
 
 export function untilStandbyFollows(activeFolder: string): Promise<void> {
-  return eventually('the standby follows', 90_000, async () => {
+  return eventually('the standby has caught up', 90_000, async () => {
     const { standby } = await coordinatorStatus(activeFolder);
     const isCurrent = standby?.isConnected === true && standby.directoryLagMs === 0 && standby.repositoryLagMs === 0;
     return isCurrent && standby.role === 'active' && standby.etcd?.holdsLease !== false;
   });
 }
 
-/** Its data folder is `network.folderOf(name)`. */
+/** Enrols and starts a standby in `network.folderOf(name)`, and waits until it has caught up. */
 export async function startStandby(
   network: DemoNetwork,
   name = 'standby',

@@ -1,4 +1,4 @@
-/** A simulated world for a directed test of the standby. Everything that was acknowledged is checked at its end. */
+/** Simulator fixture for scripted standby tests. After each test it checks that no acknowledged change was lost. */
 import { vi } from 'vitest';
 import type { CoordinatorMachine } from '../sim/coordinator-machine.js';
 import { Scene } from '../sim/mutations/scene.js';

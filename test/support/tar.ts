@@ -1,4 +1,4 @@
-/** Archives as npm packs them, byte by byte: also such as no program would write. */
+/** Builds tar archives byte by byte, in npm's format. Can also build malformed ones. */
 
 export interface TarEntry {
   path: string;
@@ -6,7 +6,7 @@ export interface TarEntry {
   type?: string;
   prefix?: string;
   size?: number;
-  /** What a link points to. */
+  /** Target of a link entry. */
   link?: string;
 }
 

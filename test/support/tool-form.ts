@@ -1,4 +1,4 @@
-/** A tool's form as the client gets it (`/api/tools/{id}/build`): what its fields offer. */
+/** Reads the options of a tool form, as returned by `/api/tools/{id}/build`. */
 
 export interface FormField {
   name: string;
@@ -7,9 +7,9 @@ export interface FormField {
   cases?: { value: string; inputs: FormField[] }[];
 }
 
-/** Ids of the datasets that a field offers; the way to it is `field`, or `conditional, case, field`. */
-export function offered(fields: readonly FormField[], ...way: string[]): string[] {
-  const [name, choice, ...rest] = way;
+/** Returns the ids of the datasets that a form field offers. `path` is `field`, or `conditional, case, field`. */
+export function offered(fields: readonly FormField[], ...path: string[]): string[] {
+  const [name, choice, ...rest] = path;
   const field = fields.find((one) => one.name === name);
   if (field === undefined) throw new Error(`the form has no field ${name}`);
   if (choice !== undefined) return offered(field.cases?.find(({ value }) => value === choice)?.inputs ?? [], ...rest);

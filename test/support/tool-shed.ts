@@ -1,6 +1,6 @@
 /**
- * An imitation of a Tool Shed on loopback: the two calls of its API that say what can be installed, archives, and for a
- * repository that is a real one of Mercurial the answers of `hg serve`.
+ * A fake Tool Shed on loopback. It serves the two API calls for install information and revision archives, and proxies
+ * real Mercurial repositories to `hg serve`.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -16,16 +16,19 @@ export type Files = Record<string, string>;
 
 export interface Published {
   files: Files;
-  /** `OWNER/NAME`, each in its first revision; it may be published later. `[SHED, OWNER/NAME]` for another Tool Shed. */
+  /**
+   * Dependencies, as `OWNER/NAME` or `[SHED, OWNER/NAME]`. Each refers to a first revision, which may be published
+   * later.
+   */
   needs?: (string | [string, string])[];
-  /** It changes no version of a tool, so the revision before it can no longer be installed. */
+  /** Whether this revision makes the previous one uninstallable, as happens when no tool version changes. */
   replaces?: boolean;
   malicious?: boolean;
-  /** Sent instead of the archive of its files; null: there is none. */
+  /** Archive to serve instead of one built from `files`, or null to serve none. */
   archive?: Buffer | null;
 }
 
-type Held = Published & { revision: string; isReplaced?: boolean };
+type StoredRevision = Published & { revision: string; isReplaced?: boolean };
 
 const HG_ENVIRONMENT = { PATH: process.env.PATH ?? '', HGPLAIN: '1', HGRCPATH: '', HGUSER: 'author' };
 
@@ -34,13 +37,13 @@ export function revisionOf(repository: string, number = 0): string {
 }
 
 export class ToolShed {
-  /** The paths that were asked for. */
+  /** Paths of all requests received. */
   readonly asked: string[] = [];
-  /** Awaited before an archive is sent. */
+  /** Hook that is awaited before an archive is sent. */
   beforeArchive: () => Promise<void> = async () => {};
-  private readonly repositories = new Map<string, Held[]>();
+  private readonly repositories = new Map<string, StoredRevision[]>();
   private readonly served = new Map<string, { child: ChildProcess; port: string }>();
-  private readonly server = createServer((incoming, answer) => void this.answer(incoming, answer));
+  private readonly server = createServer((incoming, response) => void this.handle(incoming, response));
 
   static async start(): Promise<ToolShed> {
     const shed = new ToolShed();
@@ -56,7 +59,7 @@ export class ToolShed {
     return `http://${this.host}`;
   }
 
-  /** A further revision of `OWNER/NAME`. */
+  /** Publishes a new revision of `OWNER/NAME`, and returns its hash. */
   publish(repository: string, published: Published, given?: string): string {
     const held = this.repositories.get(repository) ?? [];
     const revision = given ?? revisionOf(repository, held.length);
@@ -66,7 +69,7 @@ export class ToolShed {
     return revision;
   }
 
-  /** A repository that only `hg clone` gets. Files that end in `.sh` are programs. */
+  /** Publishes a repository that is available only through `hg clone`. Files ending in `.sh` are executable. */
   async publishByMercurial(repository: string, files: Files, folder: string): Promise<string> {
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
@@ -75,12 +78,12 @@ export class ToolShed {
     }
     const options = { cwd: folder, env: HG_ENVIRONMENT };
     execFileSync('hg', ['init'], options);
-    const said = execFileSync('hg', ['commit', '--verbose', '--addremove', '--message', 'first'], options).toString();
+    const output = execFileSync('hg', ['commit', '--verbose', '--addremove', '--message', 'first'], options).toString();
     const address = ['--address', '127.0.0.1', '--port', '0', '--prefix', `repos/${repository}`];
     const child = spawn('hg', ['serve', ...address, '--accesslog', '/dev/null', '--print-url'], options);
     const [line] = (await once(child.stdout, 'data')) as [Buffer];
     this.served.set(repository, { child, port: /:(\d+)\//.exec(line.toString())?.[1] ?? '' });
-    return this.publish(repository, { files, archive: null }, /changeset 0:(\w{12})/.exec(said)?.[1]);
+    return this.publish(repository, { files, archive: null }, /changeset 0:(\w{12})/.exec(output)?.[1]);
   }
 
   async stop(): Promise<void> {
@@ -89,10 +92,11 @@ export class ToolShed {
     await once(this.server.close(), 'close');
   }
 
-  private async answer(incoming: IncomingMessage, answer: ServerResponse): Promise<void> {
+  private async handle(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { pathname: path, searchParams: query } = new URL(incoming.url ?? '', this.url);
     this.asked.push(path);
-    const json = (body: unknown) => void answer.setHeader('content-type', 'application/json').end(JSON.stringify(body));
+    const json = (body: unknown) =>
+      void response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
     const named = `${query.get('owner')}/${query.get('name')}`;
     if (path === '/api/repositories/get_ordered_installable_revisions') {
       const installable = this.repositories.get(named)?.filter(({ isReplaced }) => !isReplaced) ?? [];
@@ -105,20 +109,20 @@ export class ToolShed {
     const held = this.repositories.get(repository)?.find((one) => one.revision === revision);
     if (held && held.archive !== null) {
       await this.beforeArchive();
-      return void answer.end(held.archive ?? archiveOf(repository, held));
+      return void response.end(held.archive ?? archiveOf(repository, held));
     }
     const served = revision === undefined ? this.served.get(repository) : undefined;
-    if (served === undefined) return void answer.writeHead(404).end('Not Found');
+    if (served === undefined) return void response.writeHead(404).end('Not Found');
     const { method, headers, url } = incoming;
     const passed = request({ host: '127.0.0.1', port: served.port, method, headers, path: url }, (from) => {
-      from.pipe(answer.writeHead(from.statusCode ?? 502, from.headers));
+      from.pipe(response.writeHead(from.statusCode ?? 502, from.headers));
     });
-    incoming.pipe(passed.on('error', () => answer.destroy()));
+    incoming.pipe(passed.on('error', () => response.destroy()));
   }
 
-  private installInfo(repository: string, asked: string | null): unknown[] {
+  private installInfo(repository: string, requested: string | null): unknown[] {
     const all = this.repositories.get(repository) ?? [];
-    const from = all.findIndex(({ revision }) => revision === asked);
+    const from = all.findIndex(({ revision }) => revision === requested);
     const held = from < 0 ? undefined : all.slice(from).find(({ isReplaced }) => !isReplaced);
     if (held === undefined) return [{}, {}, {}];
     const [owner, name = ''] = repository.split('/');
@@ -141,13 +145,13 @@ export class ToolShed {
   }
 }
 
-function archiveOf(repository: string, { revision, files }: Held): Buffer {
+function archiveOf(repository: string, { revision, files }: StoredRevision): Buffer {
   const root = `${repository.split('/')[1]}-${revision}`;
   const all = { '.hg_archival.txt': `node: ${revision.padEnd(40, '0')}\n`, ...files };
   return gzipSync(tar(Object.entries(all).map(([path, text]) => ({ path: `${root}/${path}`, text }))));
 }
 
-/** A wrapper that writes its own id and version. */
+/** Builds a wrapper for a tool that outputs its own id and version. */
 export function wrapperOf(id: string, version: string, more = ''): string {
   return `<tool id="${id}" name="${id}" version="${version}" profile="22.05">${more}
   <command>echo ${id} ${version} > '$out'</command>

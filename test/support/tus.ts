@@ -1,21 +1,21 @@
-/** Single steps of a resumable upload (TUS 1.0), for tests that break off between them. */
+/** Individual steps of a resumable upload (TUS 1.0), for tests that interrupt it. */
 import type { Readable } from 'node:stream';
 import type { ApiClientResponse, SimulatedUser } from '../../bin/demo/simulated-user.js';
 
 const PATH = '/api/upload/resumable_upload/';
 const VERSION = { 'tus-resumable': '1.0.0' };
 
-/** The path of the new upload; it ends in its id. */
+/** Creates an upload and returns its URL path, which ends in the upload's id. */
 export async function tusCreate(visitor: SimulatedUser, size: number): Promise<string> {
   const created = await visitor.fetch(PATH, {
     method: 'POST',
     headers: { ...VERSION, 'upload-length': String(size), origin: visitor.base },
   });
-  if (created.status !== 201) throw new Error(`no upload was begun: ${created.status} ${created.body}`);
+  if (created.status !== 201) throw new Error(`failed to create the upload: ${created.status} ${created.body}`);
   return new URL(String(created.headers.location), `${visitor.base}${PATH}`).pathname;
 }
 
-/** `length` is what the request promises, where that is more than what comes. */
+/** Sends upload data at `offset`. `length` sets a Content-Length, which may exceed the data actually sent. */
 export function tusSend(
   visitor: SimulatedUser,
   upload: string,
@@ -41,7 +41,7 @@ export async function tusOffset(visitor: SimulatedUser, upload: string): Promise
   return Number(headers['upload-offset']);
 }
 
-/** Makes a dataset of a whole upload; its id. */
+/** Creates a dataset from a completed upload, and returns its id. */
 export async function fetchUpload(visitor: SimulatedUser, history: string, upload: string): Promise<string> {
   const element = {
     src: 'files',
@@ -51,7 +51,7 @@ export async function fetchUpload(visitor: SimulatedUser, history: string, uploa
     space_to_tab: false,
     to_posix_lines: false,
   };
-  const made = await visitor.api<{ outputs: { id: string }[] }>('/api/tools/fetch', {
+  const created = await visitor.api<{ outputs: { id: string }[] }>('/api/tools/fetch', {
     method: 'POST',
     json: {
       history_id: history,
@@ -61,5 +61,5 @@ export async function fetchUpload(visitor: SimulatedUser, history: string, uploa
     },
     headers: { origin: visitor.base },
   });
-  return made.outputs[0]?.id as string;
+  return created.outputs[0]?.id as string;
 }

@@ -1,4 +1,4 @@
-/** Reads the commands of a page, and types them into one shell. */
+/** Extracts the commands from a documentation page and runs them in one shell. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
@@ -8,11 +8,11 @@ const DONE = 'the block has ended\n';
 
 export interface Step {
   commands: string;
-  /** What the page shows as their output. It is empty when they print nothing. */
+  /** The output that the page shows for the commands. Empty if they print nothing. */
   shown: string;
 }
 
-/** A block of another kind is refused, so that no command of the page goes untested. */
+/** Parses a page's `sh` blocks and their `text` output. Throws on any other block, so that no command goes untested. */
 export function stepsOf(page: string): Step[] {
   const steps: Step[] = [];
   for (const [, kind, text = ''] of page.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)) {
@@ -24,7 +24,10 @@ export function stepsOf(page: string): Step[] {
   return steps;
 }
 
-/** `…` stands for a part of a line, or alone for some lines. The width of a gap between columns does not count. */
+/**
+ * Whether actual output matches the documented output. `…` matches part of a line, or alone any number of lines. Runs
+ * of spaces are equivalent.
+ */
 export function matches(shown: string, printed: string): boolean {
   const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&').replace(/ +/g, ' +');
   const lines = shown.split('\n').slice(0, -1);
@@ -34,14 +37,14 @@ export function matches(shown: string, printed: string): boolean {
   return new RegExp(`^${pattern.join('')}$`).test(printed);
 }
 
-/** A bash that ends at the first command that fails. All that it starts is in its process group. */
+/** A bash process that exits at the first failing command. All its children share its process group. */
 export class Shell {
   private readonly child: ChildProcessWithoutNullStreams;
   private readonly exited: Promise<unknown>;
   private printed = '';
 
   constructor({ cwd, home, user }: { cwd: string; home: string; user: number | undefined }) {
-    // The clone and Node.js may lie in root's home, so the user keeps the one right to read them.
+    // The clone and Node.js may be in root's home folder, so the user retains the capability to read files.
     const reads = ['--inh-caps=+dac_read_search', '--ambient-caps=+dac_read_search'];
     const asUser = user === undefined ? [] : [`--reuid=${user}`, `--regid=${user}`, '--clear-groups', ...reads];
     const env = { HOME: home, PATH: `${dirname(process.execPath)}:/usr/local/bin:/usr/bin:/bin`, LC_ALL: 'C.UTF-8' };
@@ -55,14 +58,14 @@ export class Shell {
     this.child.stdin.write('exec 2>&1\n');
   }
 
-  /** Returns what the commands print, on both streams. */
+  /** Runs commands and returns their combined stdout and stderr. */
   async run(commands: string): Promise<string> {
     this.printed = '';
     this.child.stdin.write(`{\n${commands}\n} < /dev/null\nprintf '${DONE}'\n`);
     const signal = AbortSignal.timeout(PROCESS_HANG_MS);
     const failed = this.exited.then(() => 'failed');
     while (!this.printed.endsWith(DONE)) {
-      const more = once(this.child.stdout, 'data', { signal }).catch(() => 'did not end');
+      const more = once(this.child.stdout, 'data', { signal }).catch(() => 'timed out');
       const what = await Promise.race([more, failed]);
       if (typeof what === 'string') throw new Error(`These commands ${what}:\n${commands}\n${this.printed}`);
     }
@@ -73,7 +76,7 @@ export class Shell {
     try {
       if (this.child.pid !== undefined) process.kill(-this.child.pid, 'SIGKILL');
     } catch {
-      // The whole group has ended already.
+      // The process group has already exited.
     }
     await this.exited;
   }

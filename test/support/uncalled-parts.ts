@@ -1,4 +1,7 @@
-/** The parts of a node whose routes a test opens and does not call. What it calls it gives beside them. */
+/**
+ * Empty stubs for the services behind routes that a test registers but never calls. The test supplies the services that
+ * it uses.
+ */
 import type { ApiDeps } from '../../node/api/http/context.js';
 
 type Called = 'options' | 'clock' | 'random' | 'log' | 'identity' | 'accounts';

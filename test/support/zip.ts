@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readZipFiles } from '../../node/formats/archives/zip.js';
 
-/** The texts in a zip, by their paths. */
+/** Returns the text of each file in a zip archive, by path. */
 export async function textsInZip(zip: Buffer): Promise<Record<string, string>> {
   const folder = await mkdtemp(join(tmpdir(), 'zip-'));
   const file = join(folder, 'some.zip');

@@ -1,28 +1,28 @@
-/** Programs that watch each other, as the benchmark of detection sees them. */
+/** Common interface of the clusters that the failure detection benchmark compares. */
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { until } from '../transfer/programs.js';
 
 export type Seen = 'alive' | 'dead' | 'left';
 
 export interface Cluster {
-  /** Names in the order in which they were started. */
+  /** Member names, in start order. */
   readonly members: readonly string[];
   readonly sightings: Sightings;
   start(count: number): Promise<void>;
-  /** `kill -9`. */
+  /** Kills the member with SIGKILL. */
   crash(member: string): Promise<void>;
-  /** In order. Resolves when the process has ended. */
+  /** Shuts the member down gracefully. Resolves when its process has exited. */
   leave(member: string): Promise<void>;
   revive(member: string): Promise<void>;
-  /** SIGSTOP and SIGCONT. */
+  /** Suspends or resumes the member's process. */
   signal(member: string, signal: 'SIGSTOP' | 'SIGCONT'): void;
   stop(): Promise<void>;
 }
 
-/** What each says of each other one, and since when. */
+/** Tracks the liveness that each member reports for each other member, and when it last changed. */
 export class Sightings {
   private readonly last = new Map<string, { seen: Seen; at: number }>();
-  /** Whom somebody took for dead, and who did. */
+  /** Every occasion on which one member (`by`) declared another (`about`) dead. */
   readonly deaths: { by: string; about: string }[] = [];
 
   constructor(private readonly signal: AbortSignal) {}
@@ -34,14 +34,17 @@ export class Sightings {
     if (seen === 'dead') this.deaths.push({ by, about });
   }
 
-  /** Ms from `since` until the first and the last of them saw it. */
+  /**
+   * Waits until all observers report one of the states. Returns the ms from `since` to the first and to the last
+   * report.
+   */
   async seenBy(observers: readonly string[], about: string, seen: readonly Seen[], since: number, limitMs: number) {
     const of = (by: string) => this.last.get(`${by} ${about}`);
     const all = async () => {
       this.signal.throwIfAborted();
       return observers.every((by) => seen.includes(of(by)?.seen ?? 'alive') && of(by) !== undefined);
     };
-    await until(`everybody sees ${about} ${seen.join(' or ')}`, all, limitMs);
+    await until(`all members reporting ${about} as ${seen.join(' or ')}`, all, limitMs);
     const times = observers.map((by) => Math.max(0, (of(by)?.at ?? since) - since));
     return { first: Math.min(...times), all: Math.max(...times) };
   }

@@ -1,4 +1,4 @@
-/** Nodes as processes, joined by a coordinator; each is asked several times a second what it says of the others. */
+/** A cluster of node processes with a coordinator. Each node's view of its peers is polled several times a second. */
 
 import { availableParallelism } from 'node:os';
 import { DemoNetwork } from '../../../bin/demo/network.js';
@@ -8,7 +8,7 @@ import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { until } from '../transfer/programs.js';
 import { type Cluster, Sightings } from './cluster.js';
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const START_MS = 120_000;
 
 interface Status {
@@ -35,25 +35,29 @@ export class Ours implements Cluster {
   async start(count: number): Promise<void> {
     await this.network.startCoordinator();
     this.members.push(...Array.from({ length: count }, (_, index) => `Institution ${index}`));
-    const places = new Semaphore(availableParallelism());
+    const startSlots = new Semaphore(availableParallelism());
     const starts = this.members.map((name, index) =>
-      places.run(async () => {
+      startSlots.run(async () => {
         this.interrupted.throwIfAborted();
         await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${index + 11}` });
         await this.network.join(name);
       }),
     );
-    // After a failure none may still be starting when the others are ended.
+    // Let every start settle first, so that after a failure no node is still starting during the cleanup.
     await Promise.allSettled(starts);
     await Promise.all(starts);
     for (const name of this.members) this.watch(name);
     await this.settled();
   }
 
-  /** From now on the nodes have nobody but each other. */
+  /** Kills the coordinator and waits until all nodes have noticed. */
   async endCoordinator(): Promise<void> {
     await this.network.coordinator?.killGroup();
-    await until('they notice', async () => this.running.every((name) => !this.registered.get(name)), START_MS);
+    await until(
+      "detection of the coordinator's failure",
+      async () => this.running.every((name) => !this.registered.get(name)),
+      START_MS,
+    );
     await this.settled();
   }
 
@@ -99,19 +103,19 @@ export class Ours implements Cluster {
     this.watched.set(member, () => {
       isOver = true;
     });
-    const look = async () => {
+    const poll = async () => {
       while (!isOver) {
-        // One that is stopped answers later; one that was killed does not.
+        // A suspended node responds late; the request to a killed node fails.
         const status = (await this.network
           .node(member)
           .status()
           .catch(() => undefined)) as Status | undefined;
         if (isOver) return;
         if (status !== undefined) this.note(member, status);
-        await sleep(systemClock, LOOK_MS);
+        await sleep(systemClock, POLL_MS);
       }
     };
-    void look();
+    void poll();
   }
 
   private note(by: string, { network, peers }: Status): void {

@@ -1,4 +1,4 @@
-/** Serf agents with the profile for local networks, which tell of members on their standard output. */
+/** A cluster of Serf agents with the LAN profile. Membership events are parsed from their output. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { programPath, Running } from '../transfer/programs.js';
@@ -57,7 +57,7 @@ export class Serf implements Cluster {
     this.agents.set(member, agent);
     const others = this.members.filter((name) => name !== member && this.agents.get(name)?.isRunning);
     const begun = performance.now();
-    // Itself first: then it listens, and others can join it.
+    // Also wait for the agent to report itself alive: it is then listening, and others can join it.
     await this.sightings.seenBy([member, ...others], member, ['alive'], begun, START_MS);
   }
 

@@ -1,9 +1,9 @@
-/** What the number of its accounts costs a node that has just started. */
+/** Measures how the number of accounts affects a freshly started node. */
 import { Browser } from './browser.js';
 import type { Owner } from './folder.js';
 import { allCpuMs, type Measured, memoryMb, type Note, tookMs, untilQuiet } from './node-process.js';
 
-const NOBODYS = '0123456789abcdef';
+const UNKNOWN_ID = '0123456789abcdef';
 
 export async function measureAccounts(node: Measured, owners: readonly Owner[], note: Note): Promise<void> {
   await untilQuiet(node);
@@ -11,7 +11,7 @@ export async function measureAccounts(node: Measured, owners: readonly Owner[], 
   await measureLookUps(node, owners, note);
 }
 
-/** The first user asks for the history of the last, which she may not read, and for one that nobody has. */
+/** Times the first user's requests for another user's history (403) and for a nonexistent history (404). */
 export async function measureLookUps(node: Measured, owners: readonly Owner[], note: Note): Promise<void> {
   const browser = new Browser(node.url, owners[0] as Owner);
   const history = (id: string | undefined, status: number) =>
@@ -19,7 +19,7 @@ export async function measureLookUps(node: Measured, owners: readonly Owner[], n
   try {
     await history(browser.owner.history, 200);
     if (owners.length > 1) note('foreign_id', 'ms', await tookMs(() => history(owners.at(-1)?.history, 403)));
-    note('unknown_id', 'ms', await tookMs(() => history(NOBODYS, 404)));
+    note('unknown_id', 'ms', await tookMs(() => history(UNKNOWN_ID, 404)));
     note('rss', 'MB', memoryMb(node, 'VmRSS'));
   } finally {
     browser.close();

@@ -1,4 +1,4 @@
-/** Which figures miss what the product aims at: pure. */
+/** Compares the results of the `grow` benchmark with the performance targets. */
 import type { Row } from '../rows.js';
 
 const GROWTH_MAX = 3;
@@ -22,12 +22,14 @@ export function missedAims(rows: readonly Row[]): string[] {
       const most = others.at(-1);
       if (least === undefined || most === undefined || most.value <= least.value * GROWTH_MAX) continue;
       const times = (most.value / least.value).toFixed(1);
-      missed.push(`Missed: ${metric} of ${most.case} is ${times} × that of ${least.case}; the aim is ${GROWTH_MAX} ×.`);
+      missed.push(
+        `Missed: ${metric} of ${most.case} is ${times} × that of ${least.case}; the target is ${GROWTH_MAX} ×.`,
+      );
     }
   }
   for (const { case: name, metric, value } of rows) {
     const max = metric.endsWith('_wait') ? WAIT_MS_MAX : metric === 'p99' ? P99_MS_MAX : Number.POSITIVE_INFINITY;
-    if (value > max) missed.push(`Missed: ${metric} of ${name} is ${value} ms; the aim is ${max} ms.`);
+    if (value > max) missed.push(`Missed: ${metric} of ${name} is ${value} ms; the target is ${max} ms.`);
   }
   return missed;
 }

@@ -1,10 +1,13 @@
-/** One user's browser: her cookie, one connection that is kept, and the requests of Galaxy's client. */
+/**
+ * Simulates a user's browser: sends the requests of Galaxy's client with a session cookie over one keep-alive
+ * connection.
+ */
 import { Agent, request } from 'node:http';
 import { z } from 'zod';
 import type { Owner } from './folder.js';
 
-const SILENCE_MS = 300_000;
-/** The rest of a longer answer is thrown away, so that the benchmark itself holds nobody up. */
+const TIMEOUT_MS = 300_000;
+/** Maximum response size to buffer. The rest is discarded, so that the benchmark itself delays no requests. */
 const KEPT_BYTES_MAX = 4 * 2 ** 20;
 const WITH_STATS = { accept: 'application/vnd.galaxy.history.contents.stats+json' };
 const changed = z.object({ update_time: z.string() }).nullable();
@@ -13,14 +16,14 @@ export interface Asked {
   method?: string;
   json?: object;
   headers?: Record<string, string>;
-  /** Any other status is an error. */
+  /** Expected HTTP statuses. Any other status is an error. */
   statuses?: readonly number[];
 }
 
 export class Browser {
   private readonly agent: Agent;
   private readonly server: { host: string; port: string };
-  /** The history's `update_time`, as the last poll told it. */
+  /** The history's `update_time` from the last poll. */
   private since: string | undefined;
 
   constructor(
@@ -36,32 +39,34 @@ export class Browser {
   ask(path: string, { method = 'GET', json, headers, statuses = [200] }: Asked = {}): Promise<string> {
     return new Promise((resolve, reject) => {
       const all = { cookie: this.owner.cookie, ...(json && { 'content-type': 'application/json' }), ...headers };
-      const options = { ...this.server, path, method, headers: all, agent: this.agent, timeout: SILENCE_MS };
-      const sent = request(options, (answer) => {
+      const options = { ...this.server, path, method, headers: all, agent: this.agent, timeout: TIMEOUT_MS };
+      const sent = request(options, (response) => {
         const parts: Buffer[] = [];
         let bytes = 0;
-        answer.on('error', reject).on('data', (part: Buffer) => {
+        response.on('error', reject).on('data', (part: Buffer) => {
           bytes += part.length;
           if (bytes <= KEPT_BYTES_MAX) parts.push(part);
         });
-        answer.on('end', () => {
+        response.on('end', () => {
           const text = Buffer.concat(parts).toString();
-          if (statuses.includes(answer.statusCode ?? 0)) resolve(text);
-          else reject(new Error(`${method} ${path} was answered with ${answer.statusCode}: ${text.slice(0, 300)}`));
+          if (statuses.includes(response.statusCode ?? 0)) resolve(text);
+          else reject(new Error(`${method} ${path} returned ${response.statusCode}: ${text.slice(0, 300)}`));
         });
       });
-      sent.on('timeout', () => sent.destroy(new Error(`${method} ${path} got no answer in ${SILENCE_MS / 1000} s`)));
+      sent.on('timeout', () =>
+        sent.destroy(new Error(`${method} ${path} got no response within ${TIMEOUT_MS / 1000} s`)),
+      );
       sent.on('error', reject).end(json && JSON.stringify(json));
     });
   }
 
-  /** The newest hundred items, as the history panel asks for them. */
+  /** Requests the newest hundred items, as the history panel does. */
   page(): Promise<string> {
     const query = 'v=dev&order=hid&offset=0&limit=100&q=deleted&qv=false&q=visible&qv=true';
     return this.ask(`/api/histories/${this.owner.history}/contents?${query}`, { headers: WITH_STATS });
   }
 
-  /** What an open page does every 3 s. When the history has changed, it asks for the changed items, and this says true. */
+  /** Polls the history, as an open page does every 3 s. If it changed, fetches the changed items and returns true. */
   async poll(now: number): Promise<boolean> {
     const query = this.since === undefined ? '' : `?since=${this.since}`;
     const history = changed.parse(JSON.parse(await this.ask(`/history/current_history_json${query}`)));
@@ -72,7 +77,7 @@ export class Browser {
     return true;
   }
 
-  /** What an open page does every 30 s. */
+  /** Polls for notifications, as an open page does every 30 s. */
   notifications(now: number): Promise<string> {
     return this.ask(`/api/notifications/status?since=${new Date(now).toISOString()}`);
   }

@@ -1,6 +1,6 @@
 /**
- * A node's data folder with large histories or many accounts in it, written by the node's own core in this process.
- * Afterwards a node is started on it. Rejected: making them over HTTP, where thousands of jobs would have to run.
+ * Generates a node data folder with large histories or many accounts, using the node's core in this process. Creating
+ * them over HTTP would require running thousands of jobs.
  */
 import { Readable } from 'node:stream';
 import { Passwords } from '../../../node/accounts/auth/passwords.js';
@@ -16,11 +16,11 @@ import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 
-/** A user and her current history. */
+/** A generated user and that user's current history. */
 export interface Owner {
   account: string;
   history: string;
-  /** The value of a Cookie header with which she is signed in. */
+  /** Cookie header value for the user's session. */
   cookie: string;
   /** The ids of the history's datasets, oldest first. */
   datasets: string[];
@@ -31,13 +31,16 @@ const CHEAP_HASHING = { memoryKiB: 64, iterations: 1, parallelism: 1 };
 const CONTENT = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(5);
 const OUTPUTS = ['out_file1', 'rejected', 'summary', 'report', 'log'];
 const JOBS_PER_APPEND = 100;
-/** A page asks for what has changed in the last minute, and that must not be everything. Sign-ins last longer. */
+/**
+ * Age of the generated data: too old to match a page's poll for the last minute's changes, but within the session
+ * lifetime.
+ */
 const AGE_MS = 3_600_000;
 const earlier: Clock = { ...systemClock, now: () => systemClock.now() - AGE_MS };
-/** So many accounts are written at a time, so that they share their commits. */
+/** Number of accounts written concurrently, so that they share commits. */
 const ACCOUNTS_AT_ONCE = 64;
 
-/** Makes a data folder at `path` and lets `fill` write into it. Then a node may be started on it. */
+/** Creates a node data folder at `path` and calls `fill` to populate it. */
 export async function makeFolder<T>(
   path: string,
   fill: (maker: Maker) => Promise<T>,
@@ -61,13 +64,13 @@ export class Maker {
 
   constructor(
     readonly core: NodeCore,
-    /** Every dataset has these bytes. */
+    /** The blob that every generated dataset uses as its content. */
     private readonly content: BlobRef,
     private readonly passwordHash: string,
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** A new user (`user1`, `user2` and so on) whose history has so many datasets, five from each job that has ended. */
+  /** Creates a user (`user1`, `user2`, …) with a history of `items` datasets, five per finished job. */
   async user(items: number): Promise<Owner> {
     const { accounts, localDirectory, log, ids } = this.core;
     const username = `user${++this.users}`;
@@ -86,7 +89,7 @@ export class Maker {
     do {
       this.signal?.throwIfAborted();
       for (let job = 0; job < JOBS_PER_APPEND && owner.datasets.length < items; job++) {
-        drafts.push(...this.endedJob(owner, OUTPUTS.slice(0, items - owner.datasets.length)));
+        drafts.push(...this.createFinishedJob(owner, OUTPUTS.slice(0, items - owner.datasets.length)));
       }
       const some = drafts;
       drafts = [];
@@ -95,18 +98,18 @@ export class Maker {
     return owner;
   }
 
-  /** So many new users, each with a history of `items` datasets. */
+  /** Creates `count` users, each with a history of `items` datasets. */
   async crowd(count: number, items: number): Promise<Owner[]> {
     const owners: Owner[] = [];
     let begun = 0;
     const work = async () => {
       while (begun < count) {
-        const place = begun++;
-        owners[place] = await this.user(items);
+        const index = begun++;
+        owners[index] = await this.user(items);
       }
     };
-    const ends = await Promise.allSettled(Array.from({ length: ACCOUNTS_AT_ONCE }, work));
-    for (const end of ends) if (end.status === 'rejected') throw end.reason;
+    const results = await Promise.allSettled(Array.from({ length: ACCOUNTS_AT_ONCE }, work));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
     return owners;
   }
 
@@ -115,7 +118,7 @@ export class Maker {
   }
 
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
-  private endedJob({ history, datasets }: Owner, names: readonly string[]): DraftEntry[] {
+  private createFinishedJob({ history, datasets }: Owner, names: readonly string[]): DraftEntry[] {
     const id = this.core.ids.next();
     const at = earlier.now();
     const input = datasets.at(-1);

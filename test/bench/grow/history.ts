@@ -1,4 +1,7 @@
-/** What one history costs a node that has just started: the small requests of a page, then work on all of its items. */
+/**
+ * Measures how history size affects a freshly started node: first a page's small requests, then operations on all
+ * items.
+ */
 import { z } from 'zod';
 import { BULK_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
@@ -6,16 +9,19 @@ import { Browser } from './browser.js';
 import type { Owner } from './folder.js';
 import { cpuMs, type Measured, memoryMb, type Note, tookMs, untilAtRest } from './node-process.js';
 
-/** Calls that are dear are made less often. */
+/** Time limit for repeating a request, so that slow requests are repeated less often. */
 const CALLS_MS_MAX = 1000;
-/** Between two requests of the other user. */
+/** Pause between the second user's requests. */
 const PAUSE_MS = 5;
-/** What a request leaves to be done after its answer holds others up as well. */
+/** How long to keep measuring after a response, because a request's background work also delays other users. */
 const AFTERWARDS_MS = 100;
 const paged = z.object({ stats: z.object({ total_matches: z.number() }) });
 const tagged = z.object({ success_count: z.number() });
 
-/** `calls`: each small request is made so often, after half as many that are not counted. The history is purged at the end. */
+/**
+ * Measures requests on one history, then purges it. Each small request is sent up to `calls` times, after half as many
+ * for warm-up.
+ */
 export async function measureHistory(
   node: Measured,
   { owner, other, calls }: { owner: Owner; other: Owner; calls: number },
@@ -26,7 +32,7 @@ export async function measureHistory(
   try {
     await bystander.page();
     await bystander.poll(systemClock.now());
-    await besideAnother(node, bystander, note, 'first_request', () => firstPage(browser));
+    await measureWithBystander(node, bystander, note, 'first_request', () => firstPage(browser));
     await smallRequests(node, browser, calls, note);
     note('rss', 'MB', memoryMb(node, 'VmRSS'));
     await largeRequests(node, browser, bystander, note);
@@ -44,11 +50,11 @@ async function firstPage(browser: Browser): Promise<void> {
 
 async function smallRequests(node: Measured, browser: Browser, calls: number, note: Note): Promise<void> {
   const { history, datasets } = browser.owner;
-  // An account that was just loaded has its log verified in the background, which is no cost of the calls below.
+  // Wait for the background verification of the newly loaded log, so that it is not charged to the requests below.
   await untilAtRest(node);
   const poll = async (isChanged: boolean) => {
     if ((await browser.poll(systemClock.now())) === isChanged) return;
-    throw new Error(isChanged ? 'a poll missed a change' : 'a poll told of a change that nobody made');
+    throw new Error(isChanged ? 'a poll missed a change' : 'a poll reported a change that did not happen');
   };
   let changes = 0;
   const change = async () => {
@@ -66,15 +72,15 @@ async function smallRequests(node: Measured, browser: Browser, calls: number, no
 async function cpuPerCall(node: Measured, calls: number, call: () => Promise<unknown>): Promise<number> {
   const repeat = async (share: number) => {
     const end = systemClock.monotonic() + CALLS_MS_MAX * share;
-    let made = 0;
+    let count = 0;
     do await call();
-    while (++made < calls * share && systemClock.monotonic() < end);
-    return made;
+    while (++count < calls * share && systemClock.monotonic() < end);
+    return count;
   };
   await repeat(0.5);
   const before = cpuMs(node);
-  const made = await repeat(1);
-  return (cpuMs(node) - before) / made;
+  const count = await repeat(1);
+  return (cpuMs(node) - before) / count;
 }
 
 async function largeRequests(node: Measured, browser: Browser, bystander: Browser, note: Note): Promise<void> {
@@ -84,16 +90,17 @@ async function largeRequests(node: Measured, browser: Browser, bystander: Browse
     detailed: () => browser.ask(`${path}/contents?v=dev&view=detailed`),
     tags: async () => {
       const json = { operation: 'add_tags', items, params: { type: 'add_tags', tags: ['checked'] } };
-      const answer = await browser.ask(`${path}/contents/bulk`, { method: 'PUT', json });
-      expectCount('tagged items', tagged.parse(JSON.parse(answer)).success_count, items.length);
+      const response = await browser.ask(`${path}/contents/bulk`, { method: 'PUT', json });
+      expectCount('tagged items', tagged.parse(JSON.parse(response)).success_count, items.length);
     },
     purge: () => browser.ask(`${path}?purge=true`, { method: 'DELETE' }),
   };
-  for (const [name, request] of Object.entries(requests)) await besideAnother(node, bystander, note, name, request);
+  for (const [name, request] of Object.entries(requests))
+    await measureWithBystander(node, bystander, note, name, request);
 }
 
-/** Notes how long the request takes, and the longest that the other user waits meanwhile. */
-async function besideAnother(
+/** Records the duration of a request, and the second user's highest latency during it. */
+async function measureWithBystander(
   node: Measured,
   bystander: Browser,
   note: Note,
@@ -123,5 +130,5 @@ async function longestWait(bystander: Browser, isOver: () => boolean, signal: Ab
 }
 
 function expectCount(what: string, found: number, wanted: number): void {
-  if (found !== wanted) throw new Error(`the node counts ${found} ${what}, and there must be ${wanted}`);
+  if (found !== wanted) throw new Error(`the node reports ${found} ${what}; expected ${wanted}`);
 }

@@ -1,4 +1,4 @@
-/** A node that is started on a folder, and what Linux tells about its process. */
+/** Starts a node process on a data folder, and reads its CPU and memory use from /proc. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { USAGE_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
@@ -12,28 +12,28 @@ export interface Measured {
   signal: AbortSignal;
 }
 
-/** Takes one figure of the case at hand. */
+/** Records one measurement for the current benchmark case. */
 export type Note = (metric: string, unit: string, value: number) => void;
 
 const ADDRESS = '127.0.1.96';
-/** A node is quiet when it has used less than `QUIET_CPU_MS` in this time. */
+/** Sampling interval. A node counts as idle when it uses less than `QUIET_CPU_MS` of CPU in one interval. */
 const QUIET_MS = 500;
 const QUIET_CPU_MS = 15;
 const QUIET_WAIT_MS = 600_000;
 
 export function requireProc(): void {
   if (existsSync('/proc/self/schedstat')) return;
-  throw new Error('This benchmark reads CPU time from /proc/PID/schedstat, which is not there. Run it on Linux.');
+  throw new Error('This benchmark reads CPU time from /proc/PID/schedstat, which does not exist. Run it on Linux.');
 }
 
-/** The command that holds a program to one core; undefined without `taskset`. */
+/** Returns the command prefix that pins a program to one core, or undefined without `taskset`. */
 export function oneCore(): string[] | undefined {
   const taskset = programPath('taskset');
   const last = /^Cpus_allowed_list:.*?(\d+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
   return taskset === undefined || last === undefined ? undefined : [taskset, '-c', last];
 }
 
-/** Starts a node for `work`, and stops it in good order afterwards. */
+/** Starts a node, runs `work`, and stops the node gracefully. */
 export async function withNode<T>(
   { folder, signal, launcher = [] }: { folder: string; signal: AbortSignal; launcher?: string[] | undefined },
   work: (node: Measured, startMs: number) => Promise<T>,
@@ -56,33 +56,35 @@ export async function withNode<T>(
   }
 }
 
-/** The time of the threads that live, exact enough for a few calls. */
+/** Returns the CPU time of the node's live threads, precise enough to measure a few requests. */
 export function cpuMs({ pid }: Measured): number {
   let nanoseconds = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     try {
       nanoseconds += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
     } catch {
-      // It has ended meanwhile.
+      // The thread has exited.
     }
   }
   return nanoseconds / 1e6;
 }
 
-/** The time since the start, also of threads that have ended, in steps of 10 ms. */
+/** Returns the node's total CPU time, including exited threads, with a resolution of 10 ms. */
 export function allCpuMs({ pid }: Measured): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * 10;
 }
 
-/** `VmRSS` is what it holds, and `VmHWM` the most that it has held. */
+/** Returns the node's current (`VmRSS`) or peak (`VmHWM`) resident memory. */
 export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return (Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024) / 1e6;
 }
 
-/** For a node that has just started. Its usage tables begin their work some seconds later, and that is waited for too. */
+/**
+ * Waits until a freshly started node is idle, including the usage collection that begins a few seconds after startup.
+ */
 export async function untilQuiet(node: Measured): Promise<void> {
   await sleep(systemClock, USAGE_COLLECT_DELAY_MS, node.signal);
   await untilAtRest(node);
@@ -94,7 +96,7 @@ export async function untilAtRest(node: Measured): Promise<void> {
     await sleep(systemClock, QUIET_MS, node.signal);
     if (allCpuMs(node) - before < QUIET_CPU_MS) return;
   }
-  throw new Error(`the node did not come to rest within ${QUIET_WAIT_MS / 1000} s`);
+  throw new Error(`the node did not become idle within ${QUIET_WAIT_MS / 1000} s`);
 }
 
 export async function tookMs(work: () => Promise<unknown>): Promise<number> {

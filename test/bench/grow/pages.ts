@@ -1,6 +1,6 @@
 /**
- * Open pages of different users, spread evenly over the interval of their polls. A wait counts from the moment when the
- * request was due, so a node that stands still is charged for every poll that it keeps waiting.
+ * Simulates many users' open pages, with polls spread evenly over the interval. Latency counts from a request's
+ * scheduled time, so a stalled node is charged for every poll that it delays.
  */
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { percentile } from '../rows.js';
@@ -13,13 +13,13 @@ const POLLS_PER_NOTIFICATIONS = 10;
 
 export interface Schedule {
   runs: number;
-  /** Polls of each page in one run. */
+  /** Number of polls per page in one run. */
   rounds: number;
   pollMs: number;
 }
 
 export async function measurePages(node: Measured, owners: readonly Owner[], schedule: Schedule, note: Note) {
-  const browsers = owners.map((owner, place) => new Browser(node.url, owner, addressOf(place)));
+  const browsers = owners.map((owner, index) => new Browser(node.url, owner, addressOf(index)));
   try {
     for (const browser of browsers) await browser.poll(systemClock.now());
     await keepPolling(node, browsers, { ...schedule, rounds: 1 });
@@ -40,17 +40,17 @@ async function keepPolling(node: Measured, browsers: readonly Browser[], { round
   const begin = systemClock.monotonic();
   const waits: Promise<number>[] = [];
   for (let round = 0; round < rounds; round++) {
-    for (const [place, browser] of browsers.entries()) {
-      const due = begin + (round + place / browsers.length) * pollMs;
+    for (const [index, browser] of browsers.entries()) {
+      const due = begin + (round + index / browsers.length) * pollMs;
       while (systemClock.monotonic() < due) await sleep(systemClock, due - systemClock.monotonic(), node.signal);
       const poll = async () => {
         await browser.poll(systemClock.now());
         const waitMs = systemClock.monotonic() - due;
-        if ((round + place) % POLLS_PER_NOTIFICATIONS === 0) await browser.notifications(systemClock.now());
+        if ((round + index) % POLLS_PER_NOTIFICATIONS === 0) await browser.notifications(systemClock.now());
         return waitMs;
       };
       const wait = poll();
-      // Its failure is thrown below.
+      // `Promise.all` below rethrows the error.
       wait.catch(() => {});
       waits.push(wait);
     }
@@ -58,7 +58,7 @@ async function keepPolling(node: Measured, browsers: readonly Browser[], { round
   return Promise.all(waits);
 }
 
-/** Users sit at different addresses, and a node gives each address only a share of its connections. */
-function addressOf(place: number): string {
-  return `127.0.6.${(place % 250) + 1}`;
+/** Returns a loopback source address for a user. Addresses vary because a node limits connections per address. */
+function addressOf(index: number): string {
+  return `127.0.6.${(index % 250) + 1}`;
 }

@@ -1,6 +1,6 @@
 /**
- * One node's knowledge of a large network: the product's member list, peer book, contacts and detection, on a clock that is
- * moved. The other members are keys that sign announcements, and the host connects at once and opens no streams.
+ * One node's membership services (member list, peer book, contacts, failure detection) on a manual clock. The other
+ * members are only keys that sign announcements. The fake host connects immediately and opens no streams.
  */
 
 import { createServingDomainLookup } from '../../../node/network/replication/holders.js';
@@ -20,7 +20,7 @@ import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
 const network = 'bench';
-const SAYING = {
+const ANNOUNCEMENT_FIELDS = {
   ...{ boot: 1, state: 'serving' as const, publicUrl: null, addresses: ['/ip4/127.0.0.1/tcp/1'] },
   ...{ capacityBytes: 2 ** 40, freeBytes: 2 ** 39, version: '1.0.0' },
 };
@@ -34,9 +34,9 @@ export class OneNode {
   readonly book: PeerBook;
   private readonly detection: FailureDetectionService;
   private sequence = 0;
-  hear: (said: Said) => void = () => {};
+  hear: (message: Said) => void = () => {};
 
-  /** `file` is where its list of peers would be. */
+  /** Starts the services for a network of `count` members. `file` is the path of the peer book. */
   static async start(count: number, file: string): Promise<OneNode> {
     const clock = new ManualClock();
     const random = new Chance('members');
@@ -77,7 +77,7 @@ export class OneNode {
       isConnected: (peer) => connected.has(peer),
       connectedPeers: (): string[] => [],
       onPeer: (listener) => events.add(listener),
-      openStream: () => Promise.reject(new Error('there are no streams here')),
+      openStream: () => Promise.reject(new Error('the fake host does not support streams')),
       publish: async () => {},
       subscribe: (_topic, validate, deliver) => {
         this.hear = ({ from, bytes }) => {
@@ -95,10 +95,11 @@ export class OneNode {
     });
     const { contacts } = this.book;
     this.detection = new FailureDetectionService(
-      { host, signer: self, members, contacts, clock, random, log, saying: () => SAYING },
+      { host, signer: self, members, contacts, clock, random, log, saying: () => ANNOUNCEMENT_FIELDS },
       { network },
     );
-    // What replication asks of the book: log partners at each change, and their domains for each second's report.
+    // Mimic replication's use of the peer book: rank log partners on each change, and look up their failure domains
+    // every second.
     let partners: string[] = [];
     this.book.onChange(() => {
       partners = rankLikelyHolders(self.peerId, this.book.list(), 2).map(({ peer }) => peer);
@@ -106,12 +107,12 @@ export class OneNode {
     clock.every(1000, () => partners.map(createServingDomainLookup(this.book)));
   }
 
-  /** New announcements of so many members, one after the other. */
+  /** Creates `count` signed announcements, cycling through the other members. */
   announcements(count: number): Said[] {
     return Array.from({ length: count }, () => {
       const sequence = ++this.sequence;
       const key = this.others[sequence % this.others.length] as NodeKey;
-      const announcement = issueAnnouncement(key, { network, ...SAYING, refutation: 0, sequence });
+      const announcement = issueAnnouncement(key, { network, ...ANNOUNCEMENT_FIELDS, refutation: 0, sequence });
       return { from: key.peerId, bytes: encodeMembershipGossip({ announcement }) };
     });
   }

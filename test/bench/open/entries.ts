@@ -1,6 +1,6 @@
 /**
- * What an account holds that was used for years: histories of some fifty jobs, most of them of one or two outputs, of which
- * users rename, tag and delete some. The same seed makes the same entries.
+ * Generates, deterministically from a seed, the log of a long-used account: histories of fifty jobs with one or two
+ * outputs each, some of them renamed, tagged or deleted.
  */
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -11,22 +11,22 @@ const TOOLS = ['bwa_mem', 'samtools_sort', 'fastqc', 'multiqc', 'Cut1', 'Filter1
 const EXTENSIONS = ['bam', 'tabular', 'html', 'fastqsanger.gz', 'vcf'];
 const WORDS = ['control', 'treated', 'day 3', 'replicate', 'trimmed', 'mapped', 'final', 'chr21', 'rna', 'wild type'];
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
-const BEGUN = Date.UTC(2024, 1, 1);
+const START_TIME = Date.UTC(2024, 1, 1);
 
 export function* longUsedAccount(account: string, options: { seed: number; entries: number }): Generator<DraftEntry> {
   let left = options.entries;
-  for (const draft of endless(account, new Seeded(options.seed))) {
+  for (const draft of generateEntries(account, new Seeded(options.seed))) {
     if (left-- <= 0) return;
     yield draft;
   }
 }
 
-function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
-  let at = BEGUN;
+function* generateEntries(account: string, random: Seeded): Generator<DraftEntry> {
+  let at = START_TIME;
   let ids = 0;
   const id = () => ((BigInt(at - Date.UTC(2024, 0, 1)) << 23n) | BigInt(++ids % 32)).toString(16).padStart(16, '0');
-  const words = (count: number) => Array.from({ length: count }, () => chance.pick(WORDS)).join(' ');
-  const blob = () => `bafkr4i${Array.from({ length: 52 }, () => chance.pick([...BASE32])).join('')}`;
+  const words = (count: number) => Array.from({ length: count }, () => random.pick(WORDS)).join(' ');
+  const blob = () => `bafkr4i${Array.from({ length: 52 }, () => random.pick([...BASE32])).join('')}`;
   const person = { email: `${account}@example.org`, username: `user-${account}`, passwordHash: 'none' };
   yield { type: 'account.created', payload: { id: account, ...person, createdAt: at } };
   for (;;) {
@@ -35,10 +35,10 @@ function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
     let hid = 0;
     let input: string | undefined;
     for (let made = 0; made < JOBS_PER_HISTORY; made++) {
-      at += chance.between(10_000, 120_000);
+      at += random.between(10_000, 120_000);
       const job = id();
-      const tool = chance.pick(TOOLS);
-      const names = chance.next() < 0.6 ? ['out_file1'] : ['out_file1', 'log'];
+      const tool = random.pick(TOOLS);
+      const names = random.next() < 0.6 ? ['out_file1'] : ['out_file1', 'log'];
       const outputs = Object.fromEntries(names.map((name) => [name, deriveEntityId(job, name)]));
       const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
       const params = {
@@ -69,7 +69,7 @@ function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
       const executor = '12D3KooWExecutor';
       yield { type: 'job.started', payload: { id: job, attempt: 1, executor, startedAt: at + 50 } };
       const content = () => {
-        const size = chance.between(1000, 2 ** 30);
+        const size = random.between(1000, 2 ** 30);
         const metadata = {
           data_lines: size % 100_000,
           columns: 6,
@@ -77,7 +77,7 @@ function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
         };
         const peek = Array.from({ length: 5 }, () => words(5).replaceAll(' ', '\t')).join('\n');
         const files = [{ role: 'primary', path: '', blob: blob(), size }];
-        return { state: 'ok', extension: chance.pick(EXTENSIONS), files, size, peek, blurb: '', info: '', metadata };
+        return { state: 'ok', extension: random.pick(EXTENSIONS), files, size, peek, blurb: '', info: '', metadata };
       };
       yield {
         type: 'job.outcome',
@@ -97,10 +97,10 @@ function* endless(account: string, chance: Seeded): Generator<DraftEntry> {
         },
       };
       input = outputs.out_file1 as string;
-      if (chance.next() < 0.15) yield { type: 'dataset.updated', payload: { id: input, name: words(2) } };
-      if (chance.next() < 0.1) yield { type: 'dataset.updated', payload: { id: input, tags: [`name:${words(1)}`] } };
-      if (chance.next() < 0.08) yield { type: 'dataset.updated', payload: { id: input, deleted: true } };
-      if (chance.next() < 0.04) yield { type: 'dataset.purged', payload: { id: input } };
+      if (random.next() < 0.15) yield { type: 'dataset.updated', payload: { id: input, name: words(2) } };
+      if (random.next() < 0.1) yield { type: 'dataset.updated', payload: { id: input, tags: [`name:${words(1)}`] } };
+      if (random.next() < 0.08) yield { type: 'dataset.updated', payload: { id: input, deleted: true } };
+      if (random.next() < 0.04) yield { type: 'dataset.purged', payload: { id: input } };
     }
     yield { type: 'history.updated', payload: { id: history, name: words(2), tags: [words(1)] } };
   }

@@ -1,30 +1,36 @@
 /**
- * One caller of the API, with one connection that is kept. Rejected: the programs' `ApiClient`, whose cookies and
- * redirects are not needed here, and which does not tell a refusal from an answer that never came.
+ * A minimal keep-alive API client. `ApiClient` is not used because it cannot distinguish a rejection from a lost
+ * response, and its cookies and redirects are not needed.
  */
 import { Agent, request } from 'node:http';
 import type { z } from 'zod';
 import { gatewayErrors } from '../../../coordinator/errors.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 
-/** `refused`: nothing was done. `unanswered`: it may have been done or not. `wrong`: asking again will not help. */
+/**
+ * Outcome of an API request. `refused`: rejected without effect. `unanswered`: the effect is unknown. `wrong`: a
+ * permanent error.
+ */
 export type Reply =
   | { kind: 'answered'; text: string }
   | { kind: 'refused' | 'unanswered'; why: string; againMs: number }
   | { kind: 'wrong'; why: string };
 
-const SILENCE_MS = 120_000;
-/** So long a caller goes on asking for one thing. */
-const PATIENCE_MS = 600_000;
-const AGAIN_MS = 1000;
-/** The gateway gives this the status of a refusal, though the node may have done what was asked. */
-const BROKEN_OFF = gatewayErrors('node-failed').message;
+const TIMEOUT_MS = 120_000;
+/** Maximum time to keep retrying one request. */
+const RETRY_MS_MAX = 600_000;
+const RETRY_DELAY_MS = 1000;
+/**
+ * Gateway message for a node that failed mid-request. It has a rejection's status, but the request may have taken
+ * effect.
+ */
+const NODE_FAILED_MESSAGE = gatewayErrors('node-failed').message;
 
 export function replyOf(status: number, text: string, retryAfter: string | undefined): Reply {
   if (status >= 200 && status < 300) return { kind: 'answered', text };
   const why = `${status} ${text.slice(0, 300)}`;
-  const againMs = Number(retryAfter) > 0 ? Number(retryAfter) * 1000 : AGAIN_MS;
-  const isRefused = (status === 429 || status === 503) && !text.includes(BROKEN_OFF);
+  const againMs = Number(retryAfter) > 0 ? Number(retryAfter) * 1000 : RETRY_DELAY_MS;
+  const isRefused = (status === 429 || status === 503) && !text.includes(NODE_FAILED_MESSAGE);
   if (isRefused) return { kind: 'refused', why, againMs };
   return status >= 500 ? { kind: 'unanswered', why, againMs } : { kind: 'wrong', why };
 }
@@ -40,32 +46,32 @@ export class Client {
     this.agent = new Agent({ keepAlive: true, ...(localAddress === undefined ? {} : { localAddress }) });
   }
 
-  /** A GET, or with `json` a POST. Rejects only with the signal's reason. */
+  /** Sends one GET, or a POST if `json` is given. Rejects only when the signal is aborted. */
   private async once(path: string, json?: object): Promise<Reply> {
     const { signal } = this.deps;
     signal.throwIfAborted();
     const reply = await new Promise<Reply>((resolve) => {
-      const broken = (error: Error) => resolve({ kind: 'unanswered', why: error.message, againMs: AGAIN_MS });
+      const broken = (error: Error) => resolve({ kind: 'unanswered', why: error.message, againMs: RETRY_DELAY_MS });
       const method = json === undefined ? 'GET' : 'POST';
       const headers = { 'x-api-key': this.options.key, ...(json && { 'content-type': 'application/json' }) };
-      const options = { method, headers, agent: this.agent, timeout: SILENCE_MS, signal };
-      const sent = request(new URL(path, this.options.url), options, (answer) => {
+      const options = { method, headers, agent: this.agent, timeout: TIMEOUT_MS, signal };
+      const sent = request(new URL(path, this.options.url), options, (response) => {
         const parts: Buffer[] = [];
-        answer.on('data', (part: Buffer) => parts.push(part)).on('error', broken);
-        answer.on('end', () =>
-          resolve(replyOf(answer.statusCode ?? 0, Buffer.concat(parts).toString(), answer.headers['retry-after'])),
+        response.on('data', (part: Buffer) => parts.push(part)).on('error', broken);
+        response.on('end', () =>
+          resolve(replyOf(response.statusCode ?? 0, Buffer.concat(parts).toString(), response.headers['retry-after'])),
         );
       });
-      sent.on('timeout', () => sent.destroy(new Error(`no answer within ${SILENCE_MS / 1000} s`)));
+      sent.on('timeout', () => sent.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)));
       sent.on('error', broken).end(json && JSON.stringify(json));
     });
     signal.throwIfAborted();
     return reply;
   }
 
-  /** Asks again, no sooner than it is told to, while that may help. `onSetback` hears of each time. */
+  /** Sends a request and retries temporary failures, honouring Retry-After. Calls `onSetback` for each of them. */
   async insist(path: string, json?: object, onSetback?: (kind: 'refused' | 'unanswered') => void): Promise<Reply> {
-    const end = systemClock.monotonic() + PATIENCE_MS;
+    const end = systemClock.monotonic() + RETRY_MS_MAX;
     for (;;) {
       const reply = await this.once(path, json);
       if (reply.kind === 'answered' || reply.kind === 'wrong') return reply;
@@ -75,7 +81,7 @@ export class Client {
     }
   }
 
-  /** For what the benchmark cannot go on without. */
+  /** Sends a request with retries and parses the response. Throws if the request fails. */
   async need<T>(schema: z.ZodType<T>, path: string, json?: object): Promise<T> {
     return read(schema, path, await this.insist(path, json));
   }
@@ -90,6 +96,6 @@ export function read<T>(schema: z.ZodType<T>, path: string, reply: Reply): T {
   try {
     return schema.parse(JSON.parse(reply.text));
   } catch (cause) {
-    throw new Error(`${path} was answered with something unexpected: ${reply.text.slice(0, 300)}`, { cause });
+    throw new Error(`${path} returned an unexpected response: ${reply.text.slice(0, 300)}`, { cause });
   }
 }

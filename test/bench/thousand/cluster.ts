@@ -1,4 +1,4 @@
-/** A coordinator and three nodes as processes, with one small tool, and what can be done to them from outside. */
+/** Starts, kills and monitors the load test's processes: a coordinator and three nodes with one small tool. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -13,19 +13,19 @@ export const NODES = ['First', 'Second', 'Third'] as const;
 export type NodeName = (typeof NODES)[number];
 export const TOOL = 'bench_mark';
 
-/** Every job writes bytes of its own: equal outputs would be stored and copied once. */
+/** The load test's tool. Every job writes different content, because identical outputs would be deduplicated. */
 const WRAPPER = `<tool id="${TOOL}" name="Write a mark" version="1" profile="21.05">
   <command><![CDATA[echo '$mark' > '$out']]></command>
   <inputs><param name="mark" type="text" label="Mark"/></inputs>
   <outputs><data name="out" format="txt"/></outputs>
 </tool>
 `;
-/** Nobody signs in with a password, so the cost of hashing them is no part of what is measured. */
+/** Minimal password hashing parameters. Users authenticate by API key, so hashing is not part of the measurement. */
 const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
-/** A coordinator moves no home in its first 15 s (`liveness.startGraceMs`). */
+/** Period after its start in which the coordinator reassigns no home nodes (`liveness.startGraceMs`). */
 const START_GRACE_MS = 15_000;
-const LOOK_MS = 1000;
-/** One for all nodes: a key may not stand on the command line. */
+const POLL_MS = 1000;
+/** Configuration file shared by all nodes. The master API key cannot be passed on the command line. */
 const CONFIG = 'nodes.yml';
 
 export class Cluster {
@@ -42,7 +42,7 @@ export class Cluster {
     this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false, nodeArguments });
   }
 
-  /** Leaves no process and no file behind, however `work` ends. */
+  /** Runs `work` on a new cluster, then removes all processes and files, even after a failure. */
   static async run<T>(signal: AbortSignal, work: (cluster: Cluster) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-thousand-'));
@@ -67,7 +67,7 @@ export class Cluster {
     } finally {
       signal.removeEventListener('abort', interrupt);
       await killAllPrograms();
-      // A run that outlives its node may still write its last file.
+      // Retry the removal, because a job that outlives its node may still be writing files.
       await rm(folder, { recursive: true, force: true, maxRetries: 5 });
     }
   }
@@ -80,20 +80,20 @@ export class Cluster {
     return this.network.node(name).ready.url;
   }
 
-  /** Anew, or again on the folder that it had. */
+  /** Starts a node, reusing its data folder if it ran before. */
   async start(name: NodeName): Promise<void> {
     this.signal.throwIfAborted();
     await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${NODES.indexOf(name) + 11}` });
   }
 
-  /** The node and its handlers, by SIGKILL. */
+  /** Kills the node and its handlers with SIGKILL. */
   async kill(name: NodeName): Promise<void> {
     const { program, ready } = this.network.node(name);
     this.peakBytes = Math.max(this.peakBytes, peakOf(ready.pid));
     await program.killGroup();
   }
 
-  /** The most memory that a node's process has had, of those that were killed. */
+  /** Highest peak memory among the node processes killed so far. */
   get rssBytes(): number {
     return this.peakBytes;
   }
@@ -108,13 +108,13 @@ export class Cluster {
     return sleep(systemClock, Math.max(0, this.graceEnd - systemClock.monotonic()), this.signal);
   }
 
-  /** Whether, within that time, all nodes are registered and others have every entry of their logs. */
+  /** Waits until all nodes are registered and their logs are fully replicated. Returns false on timeout. */
   async settle(withinMs: number): Promise<boolean> {
     const end = systemClock.monotonic() + withinMs;
     while (systemClock.monotonic() < end) {
       const statuses = await Promise.all(NODES.map((name) => this.network.node(name).status()));
       if (statuses.every(({ network, copies }) => network?.registered && copies.logEntriesAtRisk === 0)) return true;
-      await sleep(systemClock, LOOK_MS, this.signal);
+      await sleep(systemClock, POLL_MS, this.signal);
     }
     return false;
   }
@@ -124,7 +124,7 @@ function isHandler(pid: number): boolean {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('handler-main');
   } catch {
-    // It has ended meanwhile.
+    // The process has exited.
     return false;
   }
 }

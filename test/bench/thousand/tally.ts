@@ -1,66 +1,68 @@
-/** What one user was told about her jobs, and the figures that follow for all users: pure. */
+/** Tracks the job states that the API reported to each user, and aggregates them over all users. */
 import { percentile } from '../rows.js';
 
-/** A line of `GET /api/jobs`. */
+/** One item in the response of `GET /api/jobs`. */
 export interface Listed {
   id: string;
   state: string;
   update_time: string;
 }
 
-/** What the API says of a job when all is over. */
+/** A job's details as read from the API after the load test. */
 export interface LastWord {
   startedAt: number | undefined;
-  /** Its output is `ok`, and holds what this job was to write. */
+  /** Whether the job's output is `ok` and has the expected content. */
   hasOutput: boolean;
 }
 
-const ENDS = new Set(['ok', 'error', 'failed', 'deleted', 'stopped', 'skipped']);
+const FINAL_STATES = new Set(['ok', 'error', 'failed', 'deleted', 'stopped', 'skipped']);
 
-/** A second run that also ends well differs from the first by its time alone. */
-const endOf = (job: Listed | undefined) =>
-  job && ENDS.has(job.state) ? `${job.state} at ${job.update_time}` : undefined;
+/** Describes a finished job's state and time. Only the time distinguishes a second successful run from the first. */
+const describeFinalState = (job: Listed | undefined) =>
+  job && FINAL_STATES.has(job.state) ? `${job.state} at ${job.update_time}` : undefined;
 
 export class JobBook {
-  /** Job → when its submission was first sent, ms since 1970. */
+  /** Time of the first submission attempt (Unix ms), by job id. */
   readonly accepted = new Map<string, number>();
-  /** Job → how its end changed. */
+  /** Description of how a final state changed, by job id. */
   readonly changed = new Map<string, string>();
   readonly lastWords = new Map<string, LastWord>();
   listed = new Map<string, Listed>();
   private readonly firstEnds = new Map<string, string>();
 
-  /** Takes her whole list. An end that was shown and is another, is none, or is gone with its job, has changed. */
+  /**
+   * Records the user's full job list, and flags each finished job whose final state has since changed or disappeared.
+   */
   saw(jobs: readonly Listed[]): void {
     this.listed = new Map(jobs.map((job) => [job.id, job]));
     for (const [id, first] of this.firstEnds) {
       const job = this.listed.get(id);
-      if (endOf(job) === first || this.changed.has(id)) continue;
-      this.changed.set(id, `${first}, then ${endOf(job) ?? job?.state ?? 'not listed'}`);
+      if (describeFinalState(job) === first || this.changed.has(id)) continue;
+      this.changed.set(id, `${first}, then ${describeFinalState(job) ?? job?.state ?? 'not listed'}`);
     }
     for (const job of jobs) {
-      const end = endOf(job);
+      const end = describeFinalState(job);
       if (end !== undefined && !this.firstEnds.has(job.id)) this.firstEnds.set(job.id, end);
     }
   }
 
-  /** How many of her jobs she has ever seen ended. */
+  /** Number of jobs that the user has ever seen in a final state. */
   get ends(): number {
     return this.firstEnds.size;
   }
 
-  /** Listed, without an end. */
+  /** Ids of the listed jobs that have not finished. */
   get open(): string[] {
-    return [...this.listed.values()].filter((job) => endOf(job) === undefined).map(({ id }) => id);
+    return [...this.listed.values()].filter((job) => describeFinalState(job) === undefined).map(({ id }) => id);
   }
 
-  /** Accepted, and not listed. */
+  /** Ids of the accepted jobs that are absent from the job list. */
   get missing(): string[] {
     return [...this.accepted.keys()].filter((id) => !this.listed.has(id));
   }
 }
 
-/** 1 when all are equal, 1/n when one has everything. */
+/** Computes Jain's fairness index: 1 if all values are equal, 1/n if only one is non-zero. */
 export function jain(values: readonly number[]): number {
   const squares = sum(values.map((value) => value ** 2));
   if (values.length === 0) return 0;
@@ -70,11 +72,11 @@ export function jain(values: readonly number[]): number {
 export interface Tally {
   accepted: number;
   finished: number;
-  /** Each of these three has a line for each job. */
+  /** One description per lost job. `failed` and `doubleEnds` have the same form. */
   lost: string[];
   failed: string[];
   doubleEnds: string[];
-  /** Jobs of submissions that got no answer. */
+  /** Number of extra jobs created by submissions whose response was lost. */
   surplus: number;
   waitP50Ms: number;
   waitP99Ms: number;
@@ -91,10 +93,10 @@ export function tally(books: readonly JobBook[]): Tally {
     const waits: number[] = [];
     for (const [id, sentAt] of book.accepted) {
       const job = book.listed.get(id);
-      if (job === undefined || endOf(job) === undefined) continue;
+      if (job === undefined || describeFinalState(job) === undefined) continue;
       const { startedAt, hasOutput } = book.lastWords.get(id) ?? {};
       if (job.state !== 'ok') failed.push(`${id} ended as ${job.state}`);
-      else if (!hasOutput || startedAt === undefined) failed.push(`${id} is ok without its output or its start`);
+      else if (!hasOutput || startedAt === undefined) failed.push(`${id} is ok but has no output or start time`);
       else waits.push(startedAt - sentAt);
     }
     if (waits.length > 0) waitsByUser.push(waits);

@@ -1,30 +1,33 @@
-/** A user with an API key, who knows the network's address alone: she submits, and looks at her list of jobs. */
+/** A load test user, who submits jobs and polls the job list through the network address with an API key. */
 import { z } from 'zod';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { Client, read } from './client.js';
 import { TOOL } from './cluster.js';
 import { JobBook } from './tally.js';
 
-const made = z.object({ id: z.string() });
-const submitted = z.object({ jobs: z.tuple([made]), outputs: z.tuple([made]) });
+const created = z.object({ id: z.string() });
+const submitted = z.object({ jobs: z.tuple([created]), outputs: z.tuple([created]) });
 const list = z.array(z.object({ id: z.string(), state: z.string(), update_time: z.string() }));
 const metrics = z.array(z.object({ name: z.string(), raw_value: z.string() }));
 const contents = z.array(z.object({ id: z.string(), state: z.string(), peek: z.string().nullish() }));
 
-/** Bounds of the benchmark's options: what `addressOf` can tell apart, and what one page of a list holds with room to spare. */
+/**
+ * Limits for `--users` and `--jobs`: each user needs a distinct address, and a user's jobs must easily fit one list
+ * page.
+ */
 export const USERS_MAX = 5000;
 export const JOBS_MAX = 200;
 const LIST = '/api/jobs?limit=1000';
 
-/** The gateway bounds the requests of each client address, and a thousand people do not sit at one machine. */
+/** Returns a distinct loopback source address per user, because the gateway limits requests per client address. */
 const addressOf = (number: number) => `127.5.${Math.floor(number / 250)}.${(number % 250) + 1}`;
 
 export class User {
   readonly book = new JobBook();
   readonly setbacks = { refused: 0, unanswered: 0 };
-  /** Why she gave up a submission, for each. */
+  /** The reason for each abandoned submission. */
   readonly givenUp: string[] = [];
-  /** When she asked for the newest list that she got, by the monotonic clock. */
+  /** Monotonic time at which the latest job list was requested. */
   lookedAt = Number.NEGATIVE_INFINITY;
   private readonly outputs = new Map<string, { dataset: string; mark: string }>();
 
@@ -34,17 +37,17 @@ export class User {
     private readonly history: string,
   ) {}
 
-  /** `admin` is at the node that becomes her home. */
+  /** Creates an account with an API key and a history. The node that `admin` is connected to becomes its home. */
   static async create(deps: { admin: Client; signal: AbortSignal }, number: number, url: string): Promise<User> {
     const name = `user${number}`;
     const account = { email: `${name}@example.org`, username: name, password: 'a password for the bench' };
-    const { id } = await deps.admin.need(made, '/api/users', account);
+    const { id } = await deps.admin.need(created, '/api/users', account);
     const key = await deps.admin.need(z.string(), `/api/users/${id}/api_key`, {});
     const client = new Client(deps, { url, key, localAddress: addressOf(number) });
-    return new User(client, name, (await client.need(made, '/api/histories', { name })).id);
+    return new User(client, name, (await client.need(created, '/api/histories', { name })).id);
   }
 
-  /** Each as soon as the one before is answered. */
+  /** Submits `jobs` jobs, each as soon as the previous response arrives. */
   async submit(jobs: number, onAccepted: () => void): Promise<void> {
     for (let number = 0; number < jobs; number++) {
       const mark = `${this.name}-job${number}-end`;
@@ -55,9 +58,9 @@ export class User {
         this.givenUp.push(`${this.name}: ${reply.why}`);
         continue;
       }
-      const answer = read(submitted, '/api/tools', reply);
-      this.book.accepted.set(answer.jobs[0].id, sentAt);
-      this.outputs.set(answer.jobs[0].id, { dataset: answer.outputs[0].id, mark });
+      const response = read(submitted, '/api/tools', reply);
+      this.book.accepted.set(response.jobs[0].id, sentAt);
+      this.outputs.set(response.jobs[0].id, { dataset: response.outputs[0].id, mark });
       onAccepted();
     }
   }
@@ -68,7 +71,7 @@ export class User {
     this.lookedAt = askedAt;
   }
 
-  /** Her list once more, and of each job its start and its output. */
+  /** Refreshes the job list, then reads each job's start time and output. */
   async readAll(): Promise<void> {
     await this.look();
     const path = `/api/histories/${this.history}/contents?v=dev&keys=id,state,peek&limit=1000`;

@@ -1,4 +1,4 @@
-/** Cheetah itself in one warm process, where Debian's python3-cheetah is installed: what our renderer is compared with. */
+/** Runs Python's Cheetah (Debian's python3-cheetah) in one long-lived process, as the baseline for our renderer. */
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -7,7 +7,7 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { Running } from '../transfer/programs.js';
 
 const PYTHON = '/usr/bin/python3';
-/** Beside the sources: Python is not compiled. */
+/** Path of the Python script. It is in the source tree, because the build does not copy it. */
 const SCRIPT = join(packageRoot(), 'test', 'bench', 'tools', 'cheetah.py');
 
 export interface CheetahTemplate {
@@ -17,7 +17,7 @@ export interface CheetahTemplate {
 
 export interface CheetahAnswer {
   seconds: number;
-  /** Null: it could not be rendered. */
+  /** Rendered text of each template, or null if rendering failed. */
   outputs: (string | null)[];
 }
 
@@ -27,7 +27,7 @@ export function cheetahIsInstalled(): boolean {
 
 export class Cheetah {
   private readonly program: Running;
-  private readonly waiting: { resolve(answer: CheetahAnswer): void; reject(error: Error): void }[] = [];
+  private readonly waiting: { resolve(result: CheetahAnswer): void; reject(error: Error): void }[] = [];
 
   constructor() {
     const child = spawn(PYTHON, [SCRIPT], { stdio: ['pipe', 'pipe', 'pipe'] });
@@ -52,7 +52,7 @@ export class Cheetah {
   }
 }
 
-/** What templates ask of datasets and parameters; nothing else of them crosses. */
+/** The dataset and parameter attributes that templates use. Only these are sent to Python. */
 const ATTRIBUTES = [
   ...['ext', 'extension', 'name', 'element_identifier', 'file_name', 'files_path', 'extra_files_path', 'metadata'],
   ...['fields', 'value', 'is_collection', 'collection_type', 'forward', 'reverse', 'id', 'version'],
@@ -60,28 +60,28 @@ const ATTRIBUTES = [
 ];
 const DEPTH_MAX = 6;
 
-/** A template's names as JSON. `words`: those in the template's text; only they can be asked for as types. */
+/** Serialises a template's variables for Python. `words` are the datatype names that the template might test for. */
 export function shared(names: ReadonlyMap<string, PyValue>, words: readonly string[]): Record<string, unknown> {
-  return Object.fromEntries([...names].map(([name, value]) => [name, crossing(value, words, 0)]));
+  return Object.fromEntries([...names].map(([name, value]) => [name, serializeValue(value, words, 0)]));
 }
 
-function crossing(value: PyValue, words: readonly string[], depth: number): unknown {
+function serializeValue(value: PyValue, words: readonly string[], depth: number): unknown {
   if (value === null || typeof value === 'boolean' || typeof value === 'number' || typeof value === 'string')
     return value;
   if (value instanceof Float) return value.value;
-  if (value instanceof Tuple) return { list: value.items.map((one) => crossing(one, words, depth + 1)) };
-  if (Array.isArray(value)) return { list: value.map((one) => crossing(one, words, depth + 1)) };
+  if (value instanceof Tuple) return { list: value.items.map((one) => serializeValue(one, words, depth + 1)) };
+  if (Array.isArray(value)) return { list: value.map((one) => serializeValue(one, words, depth + 1)) };
   if (value instanceof Dict) {
     const pairs = value
       .items()
-      .map(({ items: [key, held] }) => [String(key), crossing(held ?? null, words, depth + 1)]);
+      .map(({ items: [key, held] }) => [String(key), serializeValue(held ?? null, words, depth + 1)]);
     return { dict: Object.fromEntries(pairs) as Record<string, unknown> };
   }
   if (!(value instanceof TemplateObject) || depth > DEPTH_MAX) return null;
   const attributes: Record<string, unknown> = {};
   for (const name of ATTRIBUTES) {
     const held = depth < 3 ? value.attribute(name) : undefined;
-    if (held !== undefined) attributes[name] = crossing(held, words, depth + 1);
+    if (held !== undefined) attributes[name] = serializeValue(held, words, depth + 1);
   }
   const plain = value.plain();
   return {
@@ -89,7 +89,7 @@ function crossing(value: PyValue, words: readonly string[], depth: number): unkn
       text: value.text(),
       truth: value.truth(),
       plain: typeof plain === 'object' ? null : plain,
-      items: value.iterate()?.map((one) => crossing(one, words, depth + 1)) ?? null,
+      items: value.iterate()?.map((one) => serializeValue(one, words, depth + 1)) ?? null,
       types: typesOf(value, words),
       attributes,
     },
@@ -97,8 +97,8 @@ function crossing(value: PyValue, words: readonly string[], depth: number): unkn
 }
 
 function typesOf(value: TemplateObject, words: readonly string[]): string[] {
-  const asked = value.attribute('is_of_type');
-  if (asked === undefined || asked === null || typeof asked !== 'object' || !('call' in asked)) return [];
+  const isOfType = value.attribute('is_of_type');
+  if (isOfType === undefined || isOfType === null || typeof isOfType !== 'object' || !('call' in isOfType)) return [];
   const meter = undefined as never;
-  return words.filter((word) => asked.call({ positional: [word], named: new Map() }, meter) === true);
+  return words.filter((word) => isOfType.call({ positional: [word], named: new Map() }, meter) === true);
 }

@@ -1,9 +1,9 @@
-/** The template of a generated wrapper: for each construct that it has, lines that use it. */
+/** Generates a wrapper's command template, with lines for each feature assigned to the wrapper. */
 import type { Feature } from './counts.js';
 import { type Draft, named, someNamed } from './draft.js';
 import { phrase } from './words.js';
 
-/** How often a wrapper that branches and loops does so. */
+/** Ranges for the number of `#if`, `#set` and `#for` directives in a wrapper that uses them. */
 const BRANCHES = [1, 10] as const;
 const SETS = [1, 4] as const;
 const LOOPS = [1, 2] as const;
@@ -17,11 +17,11 @@ export function addCommand(draft: Draft): void {
   for (const [feature, lines] of LINES) if (draft.has(feature)) command.push(...lines(draft));
   if (draft.has('if')) {
     const branches = draft.random.between(...BRANCHES);
-    // At least one for each kind of condition.
+    // Add at least one branch for each kind of condition.
     for (let n = 1; n <= branches || openConditions(draft).length > 0; n++) command.push(...branch(draft, n));
   }
   if (draft.has('for')) for (let n = draft.random.between(...LOOPS); n > 0; n--) command.push(...loop(draft, n));
-  for (const { path, type } of draft.params) command.push(...use(draft, path, type));
+  for (const { path, type } of draft.params) command.push(...passParameter(draft, path, type));
   if (draft.has('data_output') && !draft.has('from_work_dir')) command.push("> '$out_1'");
   command.unshift(...[...draft.modules].sort().map((module) => `#import ${module}`));
 }
@@ -31,7 +31,7 @@ function program(draft: Draft): string {
   return draft.has('__tool_directory__') ? "python '$__tool_directory__/run.py'" : 'program';
 }
 
-/** Imports and values that stand before everything else. */
+/** Adds the imports and variables at the top of the template. */
 function declareNames(draft: Draft): void {
   const modules: [Feature, string][] = [
     ['re.sub', 're'],
@@ -54,7 +54,10 @@ function definition(draft: Draft): string[] {
 
 const text = (draft: Draft) => someNamed(draft, 'text', 'select', 'hidden')?.path;
 const dataset = (draft: Draft) => named(draft, 'data')?.path ?? 'none';
-/** A text of the wrapper's own, or a constant where it has none or does without str. */
+/**
+ * Returns a string expression for one of the wrapper's text parameters, or `otherwise` if it has none or does not use
+ * `str`.
+ */
 const word = (draft: Draft, otherwise: string) => {
   const path = draft.has('str') ? text(draft) : undefined;
   return path === undefined ? otherwise : `str($${path})`;
@@ -117,7 +120,7 @@ function number(draft: Draft, otherwise: string): string {
   return path === undefined ? otherwise : `$${path}`;
 }
 
-/** `#if`, with what else the wrapper has of conditions. */
+/** Generates an `#if` block, with `#elif` and `#else` if the wrapper has those features. */
 function branch(draft: Draft, n: number): string[] {
   const lines = [`#if ${condition(draft)}`, `--branch-${n} '${phrase(draft.random, 1, 2)}'`];
   if (draft.has('elif') && (n === 1 || draft.random.next() < 0.4))
@@ -126,14 +129,14 @@ function branch(draft: Draft, n: number): string[] {
   return [...lines, '#end if'];
 }
 
-/** Conditions that the wrapper has and that no branch has had yet come first. */
-const said = new WeakMap<Draft, Set<Feature>>();
+/** The condition kinds already used in each wrapper. Unused kinds are picked first. */
+const usedConditions = new WeakMap<Draft, Set<Feature>>();
 
 function condition(draft: Draft): string {
-  let seen = said.get(draft);
+  let seen = usedConditions.get(draft);
   if (!seen) {
     seen = new Set();
-    said.set(draft, seen);
+    usedConditions.set(draft, seen);
   }
   const possible = CONDITIONS.filter(([feature]) => draft.has(feature));
   const next =
@@ -143,10 +146,10 @@ function condition(draft: Draft): string {
   return next[1](draft);
 }
 
-/** Kinds of conditions that the wrapper has and that stand in no branch yet. */
+/** Returns the wrapper's condition kinds that no branch uses yet. */
 function openConditions(draft: Draft): Feature[] {
   return CONDITIONS.map(([feature]) => feature).filter(
-    (feature) => draft.has(feature) && !said.get(draft)?.has(feature),
+    (feature) => draft.has(feature) && !usedConditions.get(draft)?.has(feature),
   );
 }
 
@@ -185,8 +188,8 @@ function loop(draft: Draft, n: number): string[] {
   return [head ?? '', ...inside, '#end for'];
 }
 
-/** Each parameter on the command line. */
-function use(draft: Draft, path: string, type: string): string[] {
+/** Generates the template lines that pass one parameter on the command line. */
+function passParameter(draft: Draft, path: string, type: string): string[] {
   switch (type) {
     case 'conditional':
     case 'repeat':

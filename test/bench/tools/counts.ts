@@ -1,10 +1,10 @@
 /**
- * How many of 3009 real wrappers use a construct, as it was counted. The generator gives each construct to the same share
- * of its wrappers. How often one wrapper repeats a construct was not counted: inputs.ts and command.ts have ranges of our own for that.
+ * Survey results: how many of 3009 real wrappers use each construct. The generator reproduces these proportions.
+ * Repetitions within a wrapper were not surveyed; inputs.ts and command.ts use our own ranges for those.
  */
 export const SURVEYED = 3009;
 
-/** `<test>`s in all of them. */
+/** Number of surveyed wrappers with tests, and their total number of `<test>` elements. */
 export const TESTS = { tools: 2620, tests: 7273 };
 
 export const COUNTS = {
@@ -125,18 +125,18 @@ export const COUNTS = {
   },
 } as const;
 
-/** Counted, and in no generated wrapper: what a node refuses, and what it takes two files of a kind to show. */
+/** Surveyed constructs that are never generated: nodes reject `<code>`, and `#include` needs a second file. */
 export const LEFT_OUT = { code: 80, include: 2 } as const;
 
 type Aspects = typeof COUNTS;
 export type Feature = { [A in keyof Aspects]: keyof Aspects[A] & string }[keyof Aspects];
 
-/** Every construct with its count. */
+/** Number of surveyed wrappers that use each construct. */
 export const FEATURES: ReadonlyMap<Feature, number> = new Map(
   Object.values(COUNTS).flatMap((aspect) => Object.entries(aspect) as [Feature, number][]),
 );
 
-/** A construct that makes sense only where these are. */
+/** For each construct, the other constructs that it requires. */
 export const WITHIN: Partial<Record<Feature, readonly Feature[]>> = {
   else: ['if'],
   elif: ['if'],
@@ -189,7 +189,7 @@ export const WITHIN: Partial<Record<Feature, readonly Feature[]>> = {
   regex: ['stdio'],
 };
 
-/** Never both in one wrapper. */
+/** Pairs of constructs that never appear in the same wrapper. */
 export const APART: Partial<Record<Feature, Feature>> = {
   aggressive: 'exit_code',
   range: 'enumerate',

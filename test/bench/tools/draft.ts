@@ -1,13 +1,13 @@
-/** A wrapper while it is being made up: what its parts hold, and how they become XML. */
+/** The state of a wrapper during generation, and helpers that write its XML. */
 import type { Feature } from './counts.js';
 import type { Seeded } from './seeded.js';
 
-/** A parameter as templates and tests name it. */
+/** A generated parameter, as templates and tests refer to it. */
 export interface Named {
-  /** `section.name` */
+  /** Dotted path of the parameter, such as `section.name`. */
   path: string;
   type: string;
-  /** One of them, for a test and for a comparison. */
+  /** A valid value of the parameter, for tests and comparisons. */
   value: string;
 }
 
@@ -16,7 +16,7 @@ export interface Draft {
   random: Seeded;
   has(feature: Feature): boolean;
   params: Named[];
-  /** Module → it is imported. */
+  /** Python modules that the template imports. */
   modules: Set<string>;
   head: string[];
   command: string[];
@@ -24,7 +24,7 @@ export interface Draft {
   environment: string[];
   inputs: string[];
   outputs: string[];
-  /** In its own `<macros>`. */
+  /** Lines of the wrapper's own `<macros>` element. */
   tokens: string[];
   requirements: string[];
   stdio: string[];
@@ -49,7 +49,7 @@ export function newDraft(number: number, random: Seeded, features: ReadonlySet<F
   };
 }
 
-/** The first parameter of these types. */
+/** Returns the first parameter that has one of the given types. */
 export function named(draft: Draft, ...types: string[]): Named | undefined {
   return draft.params.find(({ type }) => types.includes(type));
 }

@@ -1,10 +1,9 @@
 /**
- * Wrappers as real ones are, in number and in what they use: suites of tools with a macro file each, every construct in
- * the share of wrappers that was counted (counts.ts). The same seed gives the same files, byte by byte.
- *
- * Exactly as many wrappers as the table says have a construct, drawn by lot among those in which it makes sense; a
- * chance for each wrapper would leave rare constructs out of a small set. Which constructs go together was not counted.
- * Rejected: real wrappers, which are not ours to ship, and which a benchmark cannot make three thousand of.
+ * Generates realistic tool wrappers, deterministically from a seed: suites with one macro file each, using every
+ * construct in the surveyed proportion (counts.ts).
+ * Each construct goes to an exact number of randomly chosen eligible wrappers, because a per-wrapper probability would
+ * omit rare constructs from small sets. Correlations between constructs were not surveyed. Real wrappers are not used
+ * because they are not ours to ship.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -16,7 +15,7 @@ import { Seeded } from './seeded.js';
 import { helpText, phrase } from './words.js';
 
 export interface GeneratedFile {
-  /** Relative. */
+  /** Path relative to the output folder. */
   path: string;
   text: string;
 }
@@ -31,12 +30,12 @@ export interface Generated {
   macros: GeneratedFile[];
 }
 
-/** Tools of one suite, which share macros. */
+/** Range for the number of tools in a suite, which share one macro file. */
 const SUITE = [1, 12] as const;
 
 export function generate(count: number, seed: number): Generated {
   const random = new Seeded(seed);
-  const features = assign(count, random);
+  const features = assignFeatures(count, random);
   const tools: GeneratedTool[] = [];
   const macros: GeneratedFile[] = [];
   for (let suite = 0; tools.length < count; suite++) {
@@ -52,7 +51,7 @@ export function generate(count: number, seed: number): Generated {
   return { tools, macros };
 }
 
-/** Writes them; gives the number of bytes. */
+/** Writes the generated files to `folder` and returns their total size in bytes. */
 export async function writeGenerated({ tools, macros }: Generated, folder: string): Promise<number> {
   let bytes = 0;
   for (const { path, text } of [...macros, ...tools]) {
@@ -63,14 +62,14 @@ export async function writeGenerated({ tools, macros }: Generated, folder: strin
   return bytes;
 }
 
-/** How many of `count` wrappers have a construct that is in `counted` of those surveyed. */
+/** Scales a count from the survey to a set of `count` wrappers. */
 export function share(counted: number, count: number): number {
   return Math.round((counted * count) / SURVEYED);
 }
 
-function assign(count: number, random: Seeded): Set<Feature>[] {
+function assignFeatures(count: number, random: Seeded): Set<Feature>[] {
   const all = Array.from({ length: count }, () => new Set<Feature>());
-  for (const feature of inOrder()) {
+  for (const feature of sortFeatures()) {
     const apart = APART[feature];
     const within = WITHIN[feature] ?? [];
     const fit = all.filter((one) => within.every((outer) => one.has(outer)) && !(apart && one.has(apart)));
@@ -80,8 +79,8 @@ function assign(count: number, random: Seeded): Set<Feature>[] {
   return all;
 }
 
-/** What others stand within comes first. */
-function inOrder(): Feature[] {
+/** Returns all features, sorted so that prerequisites come first. */
+function sortFeatures(): Feature[] {
   const done = new Set<Feature>();
   const visit = (feature: Feature) => {
     if (done.has(feature)) return;
@@ -222,7 +221,7 @@ const PER_TOOL = TESTS.tests / TESTS.tools;
 function testsOf(draft: Draft): string[] {
   const { random } = draft;
   if (!draft.has('tests')) return [];
-  // One, and then more as long as the coin falls so: the mean is that of the table.
+  // Draw the number of tests from a geometric distribution with the surveyed mean.
   let count = 1;
   while (count < 20 && random.next() < 1 - 1 / PER_TOOL) count += 1;
   return block('tests', Array.from({ length: count }, () => testOf(draft)).flat());
@@ -256,7 +255,7 @@ function citations({ number }: Draft): string[] {
   return block('citations', [`<citation type="doi">10.1000/tool.${number}</citation>`]);
 }
 
-/** Templates and texts stand as they are: a directive may not be moved to the right of what it belongs to. */
+/** Indents XML lines, except inside CDATA sections, where white space affects templates and help texts. */
 function withoutIndentInCdata(lines: readonly string[]): string {
   let inside = false;
   return lines

@@ -1,4 +1,4 @@
-/** A process of its own that loads wrappers once and says how long that took: `node load.js FOLDER [CACHE]`. */
+/** Child process that loads wrappers once and prints how long it took: `node load.js FOLDER [CACHE]`. */
 import '../../../protocol/runtime/polyfill.js';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
@@ -12,10 +12,10 @@ const toolbox = await createToolbox(
   { folders: [folder], bundled: false, ...(cache === undefined ? {} : { cache }) },
 );
 const ms = systemClock.monotonic() - from;
-const said = {
+const report = {
   seconds: ms / 1000,
   tools: toolbox.tools().length,
   problems: toolbox.problems().length,
   rssBytes: process.memoryUsage().rss,
 };
-process.stdout.write(`${JSON.stringify(said)}\n`);
+process.stdout.write(`${JSON.stringify(report)}\n`);

@@ -1,4 +1,4 @@
-/** Programs of which one line is awaited: a loading that has ended, a node that is ready. */
+/** Starts a script and times it until its first output line, such as a node's ready line. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { systemClock } from '../../../protocol/runtime/clock.js';
@@ -6,13 +6,13 @@ import { Running } from '../transfer/programs.js';
 
 export interface Begun {
   program: Running;
-  /** The first line that it printed. */
+  /** The first line that the program printed. */
   line: string;
-  /** From its start to that line. */
+  /** Time from the program's start to its first line. */
   seconds: number;
 }
 
-/** Rejects when it ends without a line. */
+/** Starts a script and waits for its first output line. Rejects if the script exits without one. */
 export async function firstLine(script: string, args: readonly string[], signal: AbortSignal): Promise<Begun> {
   signal.throwIfAborted();
   const from = systemClock.monotonic();
@@ -23,7 +23,7 @@ export async function firstLine(script: string, args: readonly string[], signal:
   try {
     const line = await new Promise<string>((resolve, reject) => {
       createInterface({ input: child.stdout }).once('line', resolve);
-      void program.exited.then(() => reject(program.failure('ended before it said anything')));
+      void program.exited.then(() => reject(program.failure('exited without output')));
     });
     return { program, line, seconds: (systemClock.monotonic() - from) / 1000 };
   } finally {

@@ -1,6 +1,6 @@
 /**
- * Jobs of loaded tools, with what their templates see: datasets, choices and tables made up so that every tool's form is
- * filled. A tool's defaults are taken where it has any.
+ * Builds a sample job for each loaded tool. Forms are filled with the tool's defaults, or else with generated datasets,
+ * choices and tables.
  */
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { PyValue } from '../../../node/toolbox/cheetah/values.js';
@@ -28,7 +28,7 @@ export interface MixedJob {
   context: ToolContext;
   names: ReadonlyMap<string, PyValue>;
   rendered: string;
-  /** All that a job needs: names, outputs, configuration files and command. */
+  /** Runs the full job preparation: template variables, outputs, configuration files and command. */
   prepare(): void;
 }
 
@@ -41,7 +41,7 @@ export function renderMix(toolbox: Toolbox, tools: readonly Tool[]): Mix {
   const mix: Mix = { jobs: [], failed: [] };
   for (const tool of tools) {
     try {
-      mix.jobs.push(mixedJob(toolbox, tool as LoadedTool));
+      mix.jobs.push(renderSampleJob(toolbox, tool as LoadedTool));
     } catch (error) {
       mix.failed.push({ tool: tool.id, reason: error instanceof Error ? error.message : String(error) });
     }
@@ -49,7 +49,7 @@ export function renderMix(toolbox: Toolbox, tools: readonly Tool[]): Mix {
   return mix;
 }
 
-function mixedJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
+function renderSampleJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
   const history = new History();
   const inputs = history.fill(tool.inputs);
   const { context } = history;
@@ -68,7 +68,7 @@ function mixedJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
     workFolder: WORK,
   };
   let names: ReadonlyMap<string, PyValue> = new Map();
-  // The names are what prepareCommand gives to the template: taken where it does.
+  // Intercept `render` to capture the variables that `prepareCommand` passes to the template.
   const listening = new Proxy(tool, {
     get: (target, key) => {
       const held: unknown = Reflect.get(target, key);
@@ -96,7 +96,7 @@ function mixedJob(toolbox: Toolbox, tool: LoadedTool): MixedJob {
   };
 }
 
-/** Makes datasets as they are asked for. */
+/** A fake history that creates datasets on demand. */
 class History {
   private readonly datasets = new Map<string, ToolDataset>();
   private readonly collections = new Map<string, ToolCollection>();
@@ -113,7 +113,7 @@ class History {
     };
   }
 
-  /** What a form needs beyond its defaults. */
+  /** Returns values for the parameters that have no usable default. */
   fill(parameters: readonly ToolParameter[]): JsonObject {
     const filled: JsonObject = {};
     for (const parameter of parameters) {
@@ -138,7 +138,7 @@ class History {
       case 'float':
         return parameter.value === undefined ? Math.max(parameter.min ?? 1, 1) : undefined;
       case 'select':
-        // One from a table, or one that has to be chosen.
+        // Only a required multi-select needs a value: its first option, or the data table's row.
         return parameter.multiple && !parameter.optional ? [parameter.options?.[0]?.value ?? 'one'] : undefined;
       case 'data_column':
         return '1';
@@ -207,7 +207,7 @@ class History {
         }
       }
       const hid = this.datasets.size + this.collections.size + 1;
-      const made = {
+      const collection = {
         id: hid.toString(16).padStart(16, 'c'),
         name: `list ${hid}`,
         hid,
@@ -215,8 +215,8 @@ class History {
         elements,
         tree,
       };
-      this.collections.set(made.id, made);
-      return made;
+      this.collections.set(collection.id, collection);
+      return collection;
     };
     return build(type.split(':')).id;
   }

@@ -1,4 +1,4 @@
-/** Chance that is the same on every machine and in every run: a benchmark's wrappers must be. Not for secrets. */
+/** A seeded pseudo-random generator, for reproducible benchmark data. Not cryptographically secure. */
 export class Seeded {
   private state: number;
 
@@ -6,7 +6,7 @@ export class Seeded {
     this.state = seed >>> 0;
   }
 
-  /** From 0 to 1, without 1. */
+  /** Returns a random number in [0, 1). */
   next(): number {
     // A 32-bit mix of a counter (Weyl sequence).
     this.state = (this.state + 0x6d2b79f5) >>> 0;
@@ -16,14 +16,14 @@ export class Seeded {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  /** From `least` to `most`, both included. */
+  /** Returns a random integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number {
     return least + Math.floor(this.next() * (most - least + 1));
   }
 
   pick<T>(from: readonly T[]): T {
     const found = from[this.between(0, from.length - 1)];
-    if (found === undefined) throw new Error('there is nothing to pick from');
+    if (found === undefined) throw new Error('cannot pick from an empty list');
     return found;
   }
 

@@ -1,4 +1,4 @@
-/** Prose without meaning, for labels and help of generated wrappers. */
+/** Generates filler text for the labels and help of generated wrappers. */
 import type { Seeded } from './seeded.js';
 
 const WORDS = [

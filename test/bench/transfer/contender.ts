@@ -1,22 +1,22 @@
-/** What a program must be able to do to be measured beside the others. */
+/** Common interface of the programs that the transfer benchmark compares. */
 import type { Material } from './material.js';
 
 export interface Measured {
   ms: number;
-  /** Processor time of both ends meanwhile, the kernel's included. */
+  /** CPU time (user and system) of sender and receiver during the transfer. */
   cpuSeconds: number;
-  /** The larger process, at its largest. */
+  /** Peak memory of the largest process. */
   peakBytes: number;
-  /** Where the files are now, to be compared with what was sent. */
+  /** Folder with the received files, to compare with the originals. */
   received: string;
 }
 
 export interface Contender {
   readonly name: string;
-  /** Why it cannot be measured here. */
+  /** Returns why the program cannot run on this machine, or undefined if it can. */
   unavailable(): Promise<string | undefined>;
-  /** What is not part of a transfer: taking the files in on the sending side, where it has a store of its own. */
+  /** Untimed setup: imports the files into the sender's store, if the program has one. */
   prepare?(material: Material, folder: string): Promise<void>;
-  /** One transfer into an empty folder; nothing of it runs afterwards. */
+  /** Transfers the files into an empty folder, and stops all its processes before returning. */
   run(material: Material, folder: string): Promise<Measured>;
 }

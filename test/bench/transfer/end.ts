@@ -1,6 +1,6 @@
 /**
- * One end of our own transfer, a process of its own: a libp2p host and a blob store, as a node has them. Does what its
- * parent asks over the channel to it, one call at a time.
+ * Child process that acts as sender or receiver, with a node's libp2p host and blob store. Executes its parent's IPC
+ * calls one at a time.
  */
 
 import { createReadStream } from 'node:fs';
@@ -24,14 +24,14 @@ import { NodeKey } from '../../../protocol/trust/identity.js';
 import { peakOf } from './programs.js';
 
 export interface EndCalls {
-  /** Opens host and store; answers how it is reached. */
+  /** Opens the host and the store, and returns the peer id and addresses. */
   open(folder: string): Promise<{ peer: string; addresses: string[] }>;
-  /** Takes all files of a folder into the store; answers their ids. */
+  /** Imports all files of a folder into the store, and returns their blob ids. */
   take(folder: string): Promise<string[]>;
-  /** From here on it gives others only so many bytes a second. */
+  /** Limits the rate at which this process serves blobs. */
   limit(bytesPerSecond: number): Promise<void>;
   connect(peer: string, addresses: string[]): Promise<void>;
-  /** Pushes everything that is here; resolves once all of it is fsynced and recorded there. */
+  /** Pushes all stored blobs to a peer. Resolves when the peer has fsynced and recorded them. */
   push(peer: string): Promise<{ ms: number }>;
   fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }>;
   cpuSeconds(): Promise<number>;
@@ -43,11 +43,11 @@ export type EndCall = { [Name in keyof EndCalls]: { method: Name; args: Paramete
 export type EndAnswer = { result: unknown } | { error: string };
 
 const CONNECT_MS = 15_000;
-const TAKEN_AT_ONCE = 64;
+const IMPORT_BATCH_SIZE = 64;
 
-class End implements EndCalls {
+class TransferEndpoint implements EndCalls {
   private opened: { host: Host; fastLane: FastTransferChannel; store: Store; blobs: BlobStore } | undefined;
-  private line: Throttle | undefined;
+  private throttle: Throttle | undefined;
 
   async open(folder: string) {
     const key = await NodeKey.generate();
@@ -73,8 +73,8 @@ class End implements EndCalls {
     const { blobs } = this.parts();
     const files = await readdir(folder);
     const ids: string[] = [];
-    for (let start = 0; start < files.length; start += TAKEN_AT_ONCE) {
-      const some = files.slice(start, start + TAKEN_AT_ONCE);
+    for (let start = 0; start < files.length; start += IMPORT_BATCH_SIZE) {
+      const some = files.slice(start, start + IMPORT_BATCH_SIZE);
       const taken = await Promise.all(some.map((name) => blobs.put(createReadStream(join(folder, name)))));
       ids.push(...taken.map(({ blob }) => blob));
     }
@@ -82,7 +82,7 @@ class End implements EndCalls {
   }
 
   async limit(bytesPerSecond: number): Promise<void> {
-    this.line = new Throttle(clock, bytesPerSecond);
+    this.throttle = new Throttle(clock, bytesPerSecond);
   }
 
   async connect(peer: string, addresses: string[]): Promise<void> {
@@ -93,31 +93,31 @@ class End implements EndCalls {
     const { host, fastLane, blobs } = this.parts();
     const refs: BlobRef[] = [];
     for await (const ref of blobs.list()) refs.push(ref);
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     let held = 0;
-    for (const ids of loads(refs)) {
+    for (const ids of splitIntoBatches(refs)) {
       await pushBlobs(
         { host, fastLane, blobs, clock, log },
         {
           peer,
           ids,
           onOutcome: (outcome) => {
-            if (!outcome.held) throw new Error(`${outcome.id} was not taken: ${outcome.reason}`);
+            if (!outcome.held) throw new Error(`${outcome.id} was rejected: ${outcome.reason}`);
             held += 1;
           },
         },
       );
     }
-    const ms = clock.monotonic() - begun;
+    const ms = clock.monotonic() - startedAt;
     if (held !== refs.length) throw new Error(`${held} of ${refs.length} blobs were confirmed`);
     return { ms };
   }
 
   async fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }> {
     const fetcher = new BlobFetcher({ ...this.parts(), clock, log });
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     await fetcher.fetch({ id: blob, sources });
-    const ms = clock.monotonic() - begun;
+    const ms = clock.monotonic() - startedAt;
     await fetcher.stop();
     return { ms };
   }
@@ -140,14 +140,14 @@ class End implements EndCalls {
     await store.close();
   }
 
-  /** The store, whose files are read no faster than `line` allows. */
+  /** Wraps the blob store so that file reads are throttled. */
   private limited(blobs: BlobStore) {
     const openFile = async (id: string): Promise<BlobFile> => {
       const file: BlobFile = await (blobs.open?.(id) ?? open(blobs.path(id), 'r'));
       return {
         close: () => file.close(),
         read: async (buffer, offset, length, position) => {
-          await this.line?.take(length);
+          await this.throttle?.take(length);
           return file.read(buffer, offset, length, position);
         },
       };
@@ -161,13 +161,13 @@ class End implements EndCalls {
   }
 
   private parts() {
-    if (this.opened === undefined) throw new Error('not open');
+    if (this.opened === undefined) throw new Error('the endpoint is not open');
     return this.opened;
   }
 }
 
-/** As much at a time as a node gives one holder. */
-function* loads(refs: readonly BlobRef[]): Generator<string[]> {
+/** Splits blobs into batches of the size that a node pushes to one holder. */
+function* splitIntoBatches(refs: readonly BlobRef[]): Generator<string[]> {
   let ids: string[] = [];
   let bytes = 0;
   for (const { blob, size } of refs) {
@@ -182,7 +182,7 @@ function* loads(refs: readonly BlobRef[]): Generator<string[]> {
   if (ids.length > 0) yield ids;
 }
 
-async function answer(end: End, { method, args }: EndCall): Promise<EndAnswer> {
+async function handleCall(end: TransferEndpoint, { method, args }: EndCall): Promise<EndAnswer> {
   try {
     const call = end[method] as (...given: unknown[]) => Promise<unknown>;
     return { result: await call.apply(end, args) };
@@ -191,9 +191,9 @@ async function answer(end: End, { method, args }: EndCall): Promise<EndAnswer> {
   }
 }
 
-const end = new End();
+const end = new TransferEndpoint();
 process.on('message', (call: EndCall) => {
-  void answer(end, call).then((reply) => process.send?.(reply));
+  void handleCall(end, call).then((reply) => process.send?.(reply));
 });
-// A parent that is gone asks nothing more.
+// Shut down when the parent process disconnects.
 process.on('disconnect', () => void end.close().catch(() => {}));

@@ -1,6 +1,6 @@
 /**
- * One blob fetched from one holder, from three, and from three of which the first is slow. Each holder gives only so much a
- * second, as if by its own line: on one machine they would otherwise share the processors, and three would show nothing.
+ * Measures fetching a blob from one holder, from three, and from three of which one is slow. Each holder's bandwidth is
+ * limited; otherwise the shared CPUs would be the bottleneck and extra holders would not help.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,10 +9,14 @@ import { digestOf, type Material, makeLarge } from './material.js';
 import { EndProcess } from './ours.js';
 
 const MIB_MAX = 256;
-const LINE = 40e6;
-const SLOW_LINE = 2e6;
-/** Bytes a second of each holder. */
-const METRICS = { one: [LINE], three: [LINE, LINE, LINE], one_slow: [SLOW_LINE, LINE, LINE] };
+const BANDWIDTH = 40e6;
+const SLOW_BANDWIDTH = 2e6;
+/** Bandwidth of each holder in bytes per second, by metric. */
+const METRICS = {
+  one: [BANDWIDTH],
+  three: [BANDWIDTH, BANDWIDTH, BANDWIDTH],
+  one_slow: [SLOW_BANDWIDTH, BANDWIDTH, BANDWIDTH],
+};
 const STORES = ['a', 'b', 'c'];
 
 export class Holders {
@@ -43,9 +47,9 @@ export class Holders {
       [a, b, c].map(async (end, at) => ({ end, ...(await end.call('open', join(this.folder, STORES[at] as string))) })),
     );
     const rows: Row[] = [];
-    for (const [metric, lines] of Object.entries(METRICS)) {
-      const used = holders.slice(0, lines.length);
-      for (const [at, { end }] of used.entries()) await end.call('limit', lines[at] as number);
+    for (const [metric, bandwidths] of Object.entries(METRICS)) {
+      const used = holders.slice(0, bandwidths.length);
+      for (const [at, { end }] of used.entries()) await end.call('limit', bandwidths[at] as number);
       const ms = await this.fetch(used.map(({ peer, addresses }) => ({ peer, addresses })));
       rows.push({ case: Holders.NAME, metric, value: this.material.bytes / 1e3 / ms, unit: 'MB/s' });
     }
@@ -60,7 +64,7 @@ export class Holders {
       for (const { peer, addresses } of sources) await fetcher.call('connect', peer, addresses);
       const { ms } = await fetcher.call('fetch', this.blob, sources);
       if ((await digestOf(join(folder, 'blobs'))) === this.material.digest) return ms;
-      throw new Error('the file that was fetched is not the one that the holders have');
+      throw new Error('the fetched file differs from the original');
     } finally {
       await rm(folder, { recursive: true, force: true });
     }

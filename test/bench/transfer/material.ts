@@ -1,4 +1,4 @@
-/** The files that are sent, and the proof that they arrived. */
+/** Creates the files to transfer, and the digests that verify their arrival. */
 import { createHash, randomFillSync } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, open, readdir, writeFile } from 'node:fs/promises';
@@ -15,10 +15,10 @@ export interface Material {
 
 const SMALL_BYTES = 2048;
 const MiB = 1024 * 1024;
-/** What a program keeps beside the files it received. */
+/** Names of the programs' internal folders, which the digest ignores. */
 const NOT_CONTENT = new Set(['tmp', 'partial', 'quarantine', '.stfolder', '.stversions']);
 
-/** Random bytes: nothing of them can be compressed or found twice. */
+/** Creates one large file of random bytes, which cannot be compressed or deduplicated. */
 export async function makeLarge(folder: string, mib: number): Promise<Material> {
   await mkdir(folder, { recursive: true });
   const file = await open(join(folder, 'random.bin'), 'w');
@@ -41,7 +41,7 @@ export async function makeSmall(folder: string, count: number): Promise<Material
   return { name: 'small', folder, files: count, bytes: count * SMALL_BYTES, digest: await digestOf(folder) };
 }
 
-/** A digest of the contents of all files below, whatever their names. */
+/** Hashes the contents of all files under a folder, ignoring their names. */
 export async function digestOf(folder: string): Promise<string> {
   const hashes: string[] = [];
   const walk = async (path: string): Promise<void> => {

@@ -1,4 +1,4 @@
-/** Our own transfer, `/galaxy/blob/1` with its fast lane, between two processes. */
+/** Runs our own transfer (`/galaxy/blob/1` with the fast transfer channel) between two processes. */
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -51,11 +51,11 @@ export class EndProcess implements AsyncDisposable {
   call<Name extends keyof EndCalls>(method: Name, ...args: Parameters<EndCalls[Name]>): ReturnType<EndCalls[Name]> {
     const { child, exited } = this.running;
     const answered = new Promise<unknown>((resolve, reject) => {
-      child.once('message', (answer: EndAnswer) => {
-        if ('error' in answer) reject(new Error(`${this.running.name}: ${answer.error}`));
-        else resolve(answer.result);
+      child.once('message', (response: EndAnswer) => {
+        if ('error' in response) reject(new Error(`${this.running.name}: ${response.error}`));
+        else resolve(response.result);
       });
-      void exited.then(() => reject(this.running.failure('ended too early')));
+      void exited.then(() => reject(this.running.failure('exited unexpectedly')));
       child.send({ method, args } as EndCall);
     });
     return answered as ReturnType<EndCalls[Name]>;
@@ -68,7 +68,7 @@ export class EndProcess implements AsyncDisposable {
   }
 }
 
-/** A profile of each end, for whoever looks for the time: BENCH_PROFILE=folder. */
+/** Returns the Node flags that write a CPU profile to the folder in `BENCH_PROFILE`, if that variable is set. */
 function execArgvOf(name: string): string[] {
   const folder = process.env.BENCH_PROFILE;
   if (folder === undefined) return [];

@@ -1,4 +1,4 @@
-/** Programs that a benchmark starts, ends and weighs. */
+/** Starts and stops a benchmark's child processes, and measures their CPU and memory use. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { accessSync, constants, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -15,7 +15,7 @@ export function programPath(name: string): string | undefined {
       accessSync(join(folder, name), constants.X_OK);
       return join(folder, name);
     } catch {
-      // Not in this folder.
+      // Try the next folder in PATH.
     }
   }
   return undefined;
@@ -23,7 +23,7 @@ export function programPath(name: string): string | undefined {
 
 const all = new Set<Running>();
 
-/** For a benchmark that is interrupted: whoever waits for one of them goes on, and cleans up. */
+/** Sends SIGTERM to all child processes after an interrupt, so that code waiting for them resumes and cleans up. */
 export function endAllPrograms(): void {
   for (const program of all) program.kill('SIGTERM');
 }
@@ -35,7 +35,7 @@ export class Running {
   constructor(
     readonly name: string,
     readonly child: ChildProcess,
-    /** It leads a process group of its own, in which its children are. */
+    /** Whether the child leads its own process group, so that signals also reach its children. */
     private readonly hasGroup = false,
   ) {
     all.add(this);
@@ -68,20 +68,20 @@ export class Running {
     try {
       process.kill(-this.child.pid, signal);
     } catch {
-      // It has ended meanwhile.
+      // The process group has already exited.
     }
   }
 
   failure(what: string): Error {
-    return new Error(`${this.name} ${what}: ${this.errors.join(' | ') || 'it gave no reason'}`);
+    return new Error(`${this.name} ${what}: ${this.errors.join(' | ') || 'no error output'}`);
   }
 
   async done(): Promise<void> {
     const code = await this.exited;
-    if (code !== 0) throw this.failure(`ended with ${code}`);
+    if (code !== 0) throw this.failure(`exited with code ${code}`);
   }
 
-  /** Given time to end by itself, asked, then killed. */
+  /** Waits up to `graceMs` for the process to exit, then sends SIGTERM and finally SIGKILL. */
   async stop(graceMs = 0): Promise<void> {
     if (graceMs > 0) {
       const limit = startDeadline(systemClock, graceMs);
@@ -105,7 +105,7 @@ export function run(path: string, args: readonly string[], environment: NodeJS.P
   return new Running(path, spawn(path, [...args], options), true);
 }
 
-/** One that nobody listens on now; another program may take it first, so a failed start is tried again. */
+/** Returns a currently unused port. Another program may bind it first, so callers should retry a failed start. */
 export async function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
@@ -119,7 +119,7 @@ export async function freePort(): Promise<number> {
   });
 }
 
-/** Polls until it answers true; the limit is for a program that hangs. */
+/** Polls until `isTrue` returns true. Throws after `limitMs`. */
 export async function until(what: string, isTrue: () => Promise<boolean>, limitMs: number, pollMs = 20): Promise<void> {
   const end = systemClock.monotonic() + limitMs;
   while (!(await isTrue())) {
@@ -128,7 +128,7 @@ export async function until(what: string, isTrue: () => Promise<boolean>, limitM
   }
 }
 
-/** The largest process of those given and their children, at its largest. Where there is no /proc: 0. */
+/** Tracks the highest peak memory of any process among the programs and their descendants. Reports 0 without /proc. */
 export class Scales {
   private readonly roots: number[];
   private peak = 0;
@@ -136,17 +136,17 @@ export class Scales {
 
   constructor(...programs: readonly Running[]) {
     this.roots = programs.map(({ pid }) => pid);
-    this.cancel = systemClock.every(SAMPLE_MS, () => this.look());
+    this.cancel = systemClock.every(SAMPLE_MS, () => this.sample());
   }
 
-  /** The peak so far; weighing ends. */
+  /** Stops sampling and returns the peak memory in bytes. */
   end(): number {
-    this.look();
+    this.sample();
     this.cancel();
     return this.peak;
   }
 
-  private look(): void {
+  private sample(): void {
     const children = childrenByParent();
     const pids = [...this.roots];
     for (let pid = pids.pop(); pid !== undefined; pid = pids.pop()) {
@@ -156,7 +156,7 @@ export class Scales {
   }
 }
 
-/** Linux keeps each process's highest mark itself. */
+/** Returns a process's peak resident memory in bytes, as recorded by Linux, or 0 if unavailable. */
 export function peakOf(pid: number | 'self'): number {
   try {
     return Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * 1024;
@@ -168,7 +168,7 @@ export function peakOf(pid: number | 'self'): number {
 /** Linux counts processor time in hundredths of a second, whatever its own tick is. */
 const TICKS_PER_SECOND = 100;
 
-/** Processor time so far of the programs and all below them, ended or not. Where there is no /proc: 0. */
+/** Returns the CPU time of the programs and all their descendants, including exited ones, or 0 without /proc. */
 export function cpuSecondsOf(...programs: readonly Running[]): number {
   const children = childrenByParent();
   const pids = programs.map(({ pid }) => pid);
@@ -181,7 +181,7 @@ export function cpuSecondsOf(...programs: readonly Running[]): number {
   return seconds;
 }
 
-/** Seconds of processor time: fields 14 to 17 in proc_pid_stat(5). */
+/** Returns the CPU seconds of a process and of its exited children (fields 14 to 17 in proc_pid_stat(5)). */
 export function timesOf(pid: number | 'self'): { own: number; endedChildren: number } {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -207,7 +207,7 @@ export function childrenByParent(): Map<number, number[]> {
       const parent = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]);
       children.set(parent, [...(children.get(parent) ?? []), Number(pid)]);
     } catch {
-      // It has ended meanwhile.
+      // The process has exited.
     }
   }
   return children;

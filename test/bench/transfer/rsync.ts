@@ -50,13 +50,17 @@ export class Rsync implements Contender {
     for (let start = 1; ; start++) {
       const port = await freePort();
       const config = join(folder, 'rsyncd.conf');
-      // As root the daemon would change to nobody, who may not write here.
+      // Started as root, the daemon would switch to the user `nobody`, which cannot write to the target folder.
       const user = process.getuid?.() === 0 ? 'uid = 0\ngid = 0\n' : '';
       await writeFile(config, `use chroot = no\n${user}[received]\npath = ${received}\nread only = no\n`);
       const args = ['--daemon', '--no-detach', `--config=${config}`, '--address=127.0.0.1', `--port=${port}`];
       const daemon = run(programPath('rsync') as string, args);
       try {
-        await until('the start of the rsync daemon', async () => !daemon.isRunning || (await answers(port)), START_MS);
+        await until(
+          'the start of the rsync daemon',
+          async () => !daemon.isRunning || (await isListening(port)),
+          START_MS,
+        );
         if (daemon.isRunning) return { daemon, port };
         throw daemon.failure('did not start');
       } catch (error) {
@@ -67,7 +71,7 @@ export class Rsync implements Contender {
   }
 }
 
-function answers(port: number): Promise<boolean> {
+function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     socket.once('connect', () => {

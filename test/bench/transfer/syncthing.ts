@@ -1,7 +1,6 @@
 /**
- * Two Syncthings with folders of their own, known to each other by address alone: no discovery, no relays, no watching.
- * Its scan is not counted: the clock starts when the receiver, who knows nothing yet, is connected to a sender that has
- * scanned. It fsyncs what it receives, as it does by default.
+ * Runs two Syncthing instances with static addresses and no discovery, relays or file watching. The sender's scan is
+ * not timed: the clock starts when the empty receiver connects. The receiver fsyncs, as it does by default.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -35,8 +34,8 @@ export class Syncthing implements Contender {
   async run(material: Material, folder: string): Promise<Measured> {
     const received = join(folder, 'received');
     await mkdir(received, { recursive: true });
-    const sender = await this.makeSide(join(folder, 'sender'), material.folder);
-    const receiver = await this.makeSide(join(folder, 'receiver'), received);
+    const sender = await this.createSide(join(folder, 'sender'), material.folder);
+    const receiver = await this.createSide(join(folder, 'receiver'), received);
     await writeConfig(sender, receiver, 'sendonly');
     await writeConfig(receiver, sender, 'receiveonly');
     const running: Running[] = [];
@@ -65,7 +64,7 @@ export class Syncthing implements Contender {
     }
   }
 
-  private async makeSide(home: string, content: string): Promise<Side> {
+  private async createSide(home: string, content: string): Promise<Side> {
     await mkdir(home, { recursive: true });
     const generate = run(programPath('syncthing') as string, ['generate', `--home=${home}`, '--no-default-folder']);
     await generate.done();
@@ -123,7 +122,7 @@ async function isComplete(side: Side, { bytes, files }: Material): Promise<boole
 async function call({ apiPort, apiKey }: Side, method: string, path: string): Promise<unknown> {
   const response = await fetch(`http://127.0.0.1:${apiPort}${path}`, { method, headers: { 'X-API-Key': apiKey } });
   const text = await response.text();
-  if (!response.ok) throw new Error(`Syncthing answered ${response.status} to ${path}: ${text.slice(0, 200)}`);
+  if (!response.ok) throw new Error(`Syncthing returned ${response.status} for ${path}: ${text.slice(0, 200)}`);
   return text === '' ? undefined : JSON.parse(text);
 }
 
@@ -131,7 +130,7 @@ async function writeConfig(side: Side, other: Side, type: 'sendonly' | 'receiveo
   const device = ({ id, port }: Side) => `<device id="${id}" compression="never">
     <address>tcp://127.0.0.1:${port}</address>
   </device>`;
-  // The lowest priority, its default, would only measure who else works on this machine.
+  // Disable Syncthing's default low priority, which would make the result depend on background load.
   const config = `<configuration version="36">
   <folder id="${FOLDER}" path="${xml(side.content)}" type="${type}" rescanIntervalS="0" fsWatcherEnabled="false">
     <device id="${side.id}"></device>

@@ -1,4 +1,4 @@
-/** Made-up usage records, as a large network would have them: a few tools and users make most of the jobs. */
+/** Generates usage records typical of a large network, where a few tools and users account for most jobs. */
 import {
   type TableName,
   toUtcDateString,
@@ -15,8 +15,8 @@ function change<T extends TableName>(table: T, row: UsageRow<T>): UsageRowChange
   return Object.assign(row, { table });
 }
 
-/** Spreads the bits of a number; different numbers give different ones. */
-function mixed(number: number): number {
+/** A collision-free hash of a 32-bit integer. */
+function hashInteger(number: number): number {
   const once = Math.imul(number ^ (number >>> 16), 0x45d9f3b);
   const twice = Math.imul(once ^ (once >>> 16), 0x45d9f3b);
   return (twice ^ (twice >>> 16)) >>> 0;
@@ -24,21 +24,21 @@ function mixed(number: number): number {
 
 function hex(number: number, digits: number): string {
   const part = (salt: number) =>
-    mixed(number + salt)
+    hashInteger(number + salt)
       .toString(16)
       .padStart(8, '0');
   return (part(0) + part(0x5bd1e995) + part(0x1b873593)).slice(0, digits);
 }
 
-/** The same number gives the same record. */
+/** Generates a usage record deterministically from its number. */
 export function recordOf(number: number, at: number): UsageRowChange {
-  let seed = mixed(number);
-  const chance = () => {
-    seed = mixed(seed + 1);
+  let seed = hashInteger(number);
+  const random = () => {
+    seed = hashInteger(seed + 1);
     return seed / 2 ** 32;
   };
-  const skewed = (count: number) => Math.floor(chance() ** 3 * count);
-  const size = () => Math.floor(10 ** (2 + 7 * chance()));
+  const skewed = (count: number) => Math.floor(random() ** 3 * count);
+  const size = () => Math.floor(10 ** (2 + 7 * random()));
   const [id, day, user_id] = [hex(number, 20), toUtcDateString(at), hex(skewed(USERS), 12)];
   const kind = number % 500;
   if (kind === 0) return change('accounts', { id, day, user_id, event: 'made', happened_at: at, is_visitor: false });
@@ -48,14 +48,14 @@ export function recordOf(number: number, at: number): UsageRowChange {
     return change('workflow_runs', { id, day, user_id, workflow_id, steps, state: 'scheduled', ...times });
   }
   if (kind < 150) {
-    const event = chance() < 0.25 ? 'purged' : 'made';
-    const [datatype, is_copy] = [`type${skewed(150)}`, chance() < 0.1];
+    const event = random() < 0.25 ? 'purged' : 'made';
+    const [datatype, is_copy] = [`type${skewed(150)}`, random() < 0.1];
     return change('storage', { id, day, user_id, event, happened_at: at, datatype, bytes: size(), is_copy });
   }
   const tool = skewed(TOOLS);
-  const [waitMs, runMs] = [Math.floor(10 ** (1 + 5 * chance())), Math.floor(10 ** (2 + 5 * chance()))];
-  const failure = chance() < 0.08 ? (FAILURES[skewed(FAILURES.length)] ?? null) : null;
-  const in_workflow = chance() < 0.4;
+  const [waitMs, runMs] = [Math.floor(10 ** (1 + 5 * random())), Math.floor(10 ** (2 + 5 * random()))];
+  const failure = random() < 0.08 ? (FAILURES[skewed(FAILURES.length)] ?? null) : null;
+  const in_workflow = random() < 0.4;
   return change('jobs', {
     id,
     day,

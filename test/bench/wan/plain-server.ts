@@ -1,4 +1,4 @@
-/** Answers `GET /N` with N MiB of zeros, to measure the line without the product. Arguments: address and port. */
+/** HTTP server that responds to `GET /N` with N MiB of zeros, to measure the raw link. Arguments: address and port. */
 import { createServer } from 'node:http';
 import { Readable } from 'node:stream';
 

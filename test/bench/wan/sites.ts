@@ -1,6 +1,7 @@
 /**
- * Two network namespaces with a long line between them. The user, the coordinator and one node are at the near site, and
- * another node is at the far one. The line delays packets: a relay of TCP connections would hide TCP's own windows.
+ * Two network namespaces joined by a high-latency link. The user, the coordinator and one node are at the near site,
+ * and another node is at the far site. The link delays packets, because a TCP relay would hide the effect of TCP's
+ * windows.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import type { Agent } from 'node:http';
@@ -24,11 +25,14 @@ export interface SitesOptions {
 }
 
 const LOGIN = 'ada@example.org';
-/** The repository holds the only copy, so a new home has none of the files. No cap slows replication down. */
+/**
+ * Node options: only the repository holds a replica, so a new home has none of the files, and replication is not
+ * throttled.
+ */
 const NODE_OPTIONS = ['replication.copies=1', 'replication.busyBytesPerSecond=null'];
 
 export class Sites {
-  /** The user, at the network's address and at the far node's own. */
+  /** The user's client through the network address. `direct` connects to the far node instead. */
   readonly proxied: SimulatedUser;
   readonly direct: SimulatedUser;
   private readonly network: DemoNetwork;
@@ -54,7 +58,7 @@ export class Sites {
     });
   }
 
-  /** Leaves no process, namespace or file behind. */
+  /** Sets up both sites, runs `work`, and removes all processes, namespaces and files. */
   static async run({ roundTripMs, nearPackage, signal }: SitesOptions, work: (sites: Sites) => Promise<void>) {
     const missing = ['python3', 'rsync'].find((name) => programPath(name) === undefined);
     const obstacle = missing === undefined ? Machines.whyNot() : `needs ${missing}`;

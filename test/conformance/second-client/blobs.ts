@@ -1,4 +1,4 @@
-/** Names, fetches and verifies blobs: docs/design/protocol/blob.md. */
+/** Computes blob ids, and fetches and verifies blobs. See docs/design/protocol/blob.md. */
 import assert from 'node:assert/strict';
 import type { Connection } from '@libp2p/interface';
 import { blake3 } from '@napi-rs/blake-hash';
@@ -9,9 +9,9 @@ import { encode, Fields } from './protobuf.js';
 const CHUNK_BYTES = 2 ** 20;
 const HEADER_BYTES = 16;
 const HASH_BYTES = 32;
-/** Up to 16 are allowed; with two, a file of three chunks already takes a second request. */
+/** Chunks per request. The protocol allows 16; with 2, a three-chunk file already exercises a second request. */
 const CHUNKS_PER_GET = 2;
-/** Version 1, `raw`, `blake3`, 32 bytes. */
+/** Prefix of a blob's CID: version 1, codec `raw`, hash `blake3`, 32 bytes. */
 const CID_PREFIX = Buffer.from('01551e20', 'hex');
 
 const REQUEST = { get: 2 };
@@ -20,7 +20,7 @@ const REPLY = { refusal: 1, size: 2, count: 3 };
 const PIECE = { chunk: 2, givenUp: 3 };
 const REFUSAL = { code: 1, reason: 2 };
 
-function headerOf(size: number): Buffer {
+function buildHeader(size: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES);
   header.write('GBM1');
   header.writeBigUInt64BE(BigInt(size), 4);
@@ -28,9 +28,9 @@ function headerOf(size: number): Buffer {
   return header;
 }
 
-/** The one manifest of these bytes. */
+/** Builds the canonical manifest of the content: a header and the hash of each chunk. */
 export function manifestOf(content: Buffer): Buffer {
-  const parts = [headerOf(content.length)];
+  const parts = [buildHeader(content.length)];
   for (let at = 0; at < content.length; at += CHUNK_BYTES) parts.push(blake3(content.subarray(at, at + CHUNK_BYTES)));
   return Buffer.concat(parts);
 }
@@ -40,7 +40,7 @@ export function idOf(manifest: Buffer): string {
   return base32.encode(Buffer.concat([CID_PREFIX, blake3(manifest)]));
 }
 
-/** The request for the chunks from `start` on; the first asks for the manifest too. */
+/** Encodes a request for the chunks from `start`. The first request also asks for the manifest. */
 export function getRequest(id: string, start: number): Buffer {
   const get = encode({
     [GET.id]: Buffer.from(id),
@@ -57,35 +57,38 @@ function throwIfRefused(refusal: Buffer | undefined): void {
   throw new Refusal({ code: `${fields.bytes(REFUSAL.code) ?? ''}`, message: `${fields.bytes(REFUSAL.reason) ?? ''}` });
 }
 
-/** What a fetch needs of a stream. */
+/** The stream methods needed to fetch a blob. */
 export type BlobStream = Pick<Frames, 'read' | 'readRaw' | 'write'>;
 
-async function ask(stream: BlobStream, id: string, start: number): Promise<number> {
+async function requestChunks(stream: BlobStream, id: string, start: number): Promise<number> {
   await stream.write(getRequest(id, start));
   const reply = new Fields(await stream.read());
   throwIfRefused(reply.bytes(REPLY.refusal));
   const size = reply.number(REPLY.size);
   const count = Math.min(CHUNKS_PER_GET, Math.ceil(size / CHUNK_BYTES) - start);
-  assert(reply.number(REPLY.count) === count, 'The reply has another count than was asked for.');
+  assert(reply.number(REPLY.count) === count, 'The chunk count in the reply differs from the request.');
   return size;
 }
 
-/** Gets a blob over an open stream: the manifest is held against the id, each chunk against the manifest. */
+/** Reads a blob from an open stream. Verifies the manifest against the id, and each chunk against the manifest. */
 export async function readBlob(stream: BlobStream, id: string): Promise<Buffer> {
-  const size = await ask(stream, id, 0);
+  const size = await requestChunks(stream, id, 0);
   const count = Math.ceil(size / CHUNK_BYTES);
   const manifest = await stream.readRaw(HEADER_BYTES + HASH_BYTES * count);
-  assert(idOf(manifest) === id, 'The manifest is of another blob.');
-  assert(headerOf(size).equals(manifest.subarray(0, HEADER_BYTES)), 'The manifest is of another size.');
+  assert(idOf(manifest) === id, 'The manifest belongs to another blob.');
+  assert(buildHeader(size).equals(manifest.subarray(0, HEADER_BYTES)), 'The manifest declares another size.');
   const chunks: Buffer[] = [];
   for (let index = 0; index < count; index++) {
-    if (index > 0 && index % CHUNKS_PER_GET === 0) await ask(stream, id, index);
+    if (index > 0 && index % CHUNKS_PER_GET === 0) await requestChunks(stream, id, index);
     const piece = new Fields(await stream.read());
     throwIfRefused(piece.bytes(PIECE.givenUp));
-    assert(piece.number(PIECE.chunk) === index, `Another chunk came in place of ${index}.`);
+    assert(piece.number(PIECE.chunk) === index, `Received another chunk in place of ${index}.`);
     const chunk = await stream.readRaw(Math.min(CHUNK_BYTES, size - index * CHUNK_BYTES));
     const at = HEADER_BYTES + HASH_BYTES * index;
-    assert(blake3(chunk).equals(manifest.subarray(at, at + HASH_BYTES)), `Chunk ${index} has wrong bytes.`);
+    assert(
+      blake3(chunk).equals(manifest.subarray(at, at + HASH_BYTES)),
+      `Chunk ${index} has the wrong bytes: its hash does not match.`,
+    );
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -1,4 +1,7 @@
-/** A member that only reads, written from docs/design/protocol/README.md. Nothing in this folder imports anything of the project. */
+/**
+ * An independent read-only network member, written from docs/design/protocol/README.md. This folder imports no project
+ * code.
+ */
 // libp2p needs Promise.withResolvers, which Node 20 lacks.
 import 'core-js/actual/promise/with-resolvers.js';
 import assert from 'node:assert/strict';
@@ -20,7 +23,7 @@ const CLOCK_SKEW_MS = 60_000;
 
 const joinedSchema = z.object({ credential: z.string(), addresses: z.array(z.string()) });
 
-/** What a join leaves in the joiner's hands. */
+/** The result of joining a network. */
 export interface Membership {
   invitation: Invitation;
   token: string;
@@ -28,7 +31,7 @@ export interface Membership {
   coordinatorAddresses: string[];
 }
 
-/** A host with a new key that listens nowhere. */
+/** Creates a dial-only libp2p host with a new key. */
 export function createHost(): Promise<Libp2p> {
   const streamOptions = { initialStreamWindowSize: 256 * 2 ** 10, maxStreamWindowSize: 2 * 2 ** 20 };
   return createLibp2p({
@@ -39,13 +42,13 @@ export function createHost(): Promise<Libp2p> {
   });
 }
 
-/** Connects to exactly this peer. */
+/** Dials the addresses and verifies the remote peer's id. */
 export async function connect(host: Libp2p, peerId: string, addresses: string[]): Promise<Connection> {
   const connection = await host.dial(
     addresses.map((address) => multiaddr(address)),
     inTime(),
   );
-  assert(connection.remotePeer.toString() === peerId, `Somebody else answers in place of ${peerId}.`);
+  assert(connection.remotePeer.toString() === peerId, `The remote peer is not ${peerId}.`);
   return connection;
 }
 
@@ -55,9 +58,9 @@ export async function join(host: Libp2p, line: string): Promise<Membership> {
   const { network, secret } = invitation;
   const body = { network, secret, version: VERSION, addresses: [], publicUrl: null };
   const lobby = await connect(host, invitation.coordinator, invitation.lobby);
-  // Left open, libp2p would take this for the connection to the members' host, which has the same PeerId.
-  const answer = await call(lobby, '/galaxy/join/1', { call: 'join', body }).finally(() => lobby.close());
-  const joined = joinedSchema.parse(answer);
+  // Close the lobby connection, or libp2p would reuse it for the members' host, which has the same PeerId.
+  const response = await call(lobby, '/galaxy/join/1', { call: 'join', body }).finally(() => lobby.close());
+  const joined = joinedSchema.parse(response);
   const credential = await readCredential(joined.credential, invitation);
   assert(credential.peerId === host.peerId.toString(), 'The credential is for another key.');
   const now = Date.now();

@@ -7,11 +7,11 @@ const FRAME_BYTES_MAX = 8 * 2 ** 20;
 const LENGTH_BYTES_MAX = 4;
 const DEADLINE_MS = 60_000;
 
-/** What the other side says when it will not. */
+/** Schema of the error with which a peer rejects a request. */
 export const refusalSchema = z.object({ code: z.string(), message: z.string() });
-const answerSchema = z.object({ ok: z.unknown().optional(), error: refusalSchema.optional() });
+const responseSchema = z.object({ ok: z.unknown().optional(), error: refusalSchema.optional() });
 
-/** The other side said no, with this code. */
+/** Error thrown when the peer rejects a request. */
 export class Refusal extends Error {
   readonly code: string;
 
@@ -21,12 +21,12 @@ export class Refusal extends Error {
   }
 }
 
-/** The options that end one wait for the other side. */
+/** Returns options with a timeout signal for one network operation. */
 export function inTime(): { signal: AbortSignal } {
   return { signal: AbortSignal.timeout(DEADLINE_MS) };
 }
 
-/** Unsigned LEB128, without shifts: sizes go beyond 32 bits. */
+/** Encodes an unsigned LEB128 integer. Avoids bit shifts, because sizes can exceed 32 bits. */
 export function varint(value: number): Buffer {
   const bytes: number[] = [];
   let rest = value;
@@ -34,7 +34,7 @@ export function varint(value: number): Buffer {
   return Buffer.from([...bytes, rest]);
 }
 
-/** The body behind its length. */
+/** Prefixes a message body with its length. */
 export function frame(body: Uint8Array): Buffer {
   return Buffer.concat([varint(body.length), body]);
 }
@@ -60,9 +60,9 @@ export class Frames {
 
   async read(): Promise<Buffer> {
     let length = 0;
-    for (let place = 0; place < LENGTH_BYTES_MAX; place++) {
+    for (let position = 0; position < LENGTH_BYTES_MAX; position++) {
       const byte = (await this.readRaw(1)).readUInt8();
-      length += (byte % 128) * 128 ** place;
+      length += (byte % 128) * 128 ** position;
       if (byte < 128 && length <= FRAME_BYTES_MAX) return this.readRaw(length);
     }
     throw new Error('A frame is longer than any protocol allows.');
@@ -85,7 +85,7 @@ export class Frames {
   }
 }
 
-/** Makes one call on a stream of its own, and gives what is under `ok`. */
+/** Makes one call on a new stream, and returns the response's `ok` value. */
 export async function call(
   connection: Connection,
   protocol: string,
@@ -94,7 +94,7 @@ export async function call(
   const frames = await Frames.open(connection, protocol);
   try {
     await frames.writeJson(request);
-    const { ok, error } = answerSchema.parse(await frames.readJson());
+    const { ok, error } = responseSchema.parse(await frames.readJson());
     if (error) throw new Refusal(error);
     return ok;
   } finally {

@@ -21,14 +21,14 @@ const pageSchema = z.object({
   next: z.string().optional(),
 });
 
-/** The digest of a list with these tokens, in whatever order they are given. */
+/** Computes the order-independent digest of a member list's tokens. */
 export function digestOf(tokens: string[]): string {
   const hash = createHash('sha256');
   for (const token of [...tokens].sort()) hash.update(`${token}\n`);
   return hash.digest('hex');
 }
 
-/** The version of a list with nothing in it. */
+/** The version of an empty member list. */
 export const EMPTY_LIST = { digest: digestOf([]), members: 0, revocation: 0 };
 
 async function allPages(connection: Connection): Promise<z.infer<typeof pageSchema>> {
@@ -41,10 +41,10 @@ async function allPages(connection: Connection): Promise<z.infer<typeof pageSche
     if (page.next === undefined) return { version: page.version, tokens };
     after = page.next;
   }
-  throw new Error('The member list does not end.');
+  throw new Error('The member list has too many pages.');
 }
 
-/** Asks a member for its whole list; verifies each token, and the version that is claimed for them all. */
+/** Fetches a peer's full member list, and verifies each token and the list's version. */
 export async function fetchMembers(
   connection: Connection,
   invitation: Invitation,

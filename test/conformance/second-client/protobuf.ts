@@ -1,4 +1,4 @@
-/** As much of protobuf as a `get` needs: varints and fields with a length. */
+/** The subset of protobuf that a blob `get` needs: varints and length-delimited fields. */
 import assert from 'node:assert/strict';
 import { reader } from 'protons-runtime';
 import { frame, varint } from './frames.js';
@@ -16,7 +16,7 @@ export function encode(fields: Record<number, number | Buffer>): Buffer {
   return Buffer.concat(parts);
 }
 
-/** The fields of a message by their numbers. */
+/** A decoded protobuf message, with access to its fields by number. */
 export class Fields {
   readonly #values = new Map<number, number | Buffer>();
 
@@ -32,7 +32,7 @@ export class Fields {
 
   number(field: number): number {
     const value = this.#values.get(field) ?? 0;
-    assert(typeof value === 'number', `Field ${field} is no number.`);
+    assert(typeof value === 'number', `Field ${field} is not a number.`);
     return value;
   }
 

@@ -1,4 +1,7 @@
-/** Registers for as long as it takes to learn where the others are: step 4 of docs/design/protocol/README.md. */
+/**
+ * Registers with the coordinator just long enough to learn the peers' addresses: step 4 of
+ * docs/design/protocol/README.md.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Connection } from '@libp2p/interface';
 import { z } from 'zod';
@@ -30,10 +33,10 @@ const downSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.enum(['welcome', 'members', 'reachable', 'beat', 'command']) }),
 ]);
 
-/** How a member is doing, and where it can be dialled. */
+/** A member's state and addresses. */
 export type Peer = z.infer<typeof peerSchema>;
 
-/** The hello of a first start; this client keeps nothing, so it never has a second. */
+/** Builds the `hello` message of a first boot. This client stores no state, so every boot is its first. */
 function hello(credential: string): object {
   return {
     kind: 'hello',
@@ -50,7 +53,10 @@ function hello(credential: string): object {
   };
 }
 
-/** Gives the peers by their PeerIds, once the coordinator has taken a digest and calls this member routable. */
+/**
+ * Registers and returns the peers by PeerId, once the coordinator has accepted a digest and reports this member as
+ * routable.
+ */
 export async function register(coordinator: Connection, { token, credential }: Membership): Promise<Map<string, Peer>> {
   const frames = await Frames.open(coordinator, '/galaxy/register/1');
   const peers = new Map<string, Peer>();
@@ -61,10 +67,10 @@ export async function register(coordinator: Connection, { token, credential }: M
       if (message.kind === 'refused') throw new Refusal(message);
       if (message.kind === 'peers') for (const peer of message.peers) peers.set(peer.peerId, peer);
       if (peers.get(credential.peerId)?.routable) return peers;
-      // The coordinator says something each second, so answering it needs no timer.
+      // The coordinator sends a message every second, so replying to each one replaces a timer.
       await frames.writeJson({ kind: 'digest', state: 'joining', sequence, ...IDLE });
     }
-    throw new Error('The coordinator does not call this member routable.');
+    throw new Error('The coordinator did not report this member as routable.');
   } finally {
     await frames.close();
   }

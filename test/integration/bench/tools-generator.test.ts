@@ -1,4 +1,4 @@
-/** The wrappers that `npm run bench -- tools` loads: that they are what it says of them. */
+/** Checks that the wrappers generated for `npm run bench -- tools` match the surveyed statistics. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,13 +27,13 @@ const having = (name: string, fits: (one: XmlElement) => boolean = () => true) =
   commands.filter(({ root }) => descendants(root, name).some(fits)).length;
 
 describe('the generated wrappers', () => {
-  it('are the same for the same seed, and others for another', () => {
+  it('are identical for the same seed and differ for another', () => {
     const text = (seed: number) => JSON.stringify(generate(60, seed));
     expect(text(7)).toBe(text(7));
     expect(text(7)).not.toBe(text(8));
   });
 
-  it('have every construct of the table in the share that was counted', () => {
+  it('use every construct in the surveyed proportion', () => {
     const short = [...FEATURES].filter(
       ([feature, counted]) =>
         generated.tools.filter(({ features }) => features.has(feature)).length !== share(counted, COUNT),
@@ -43,7 +43,7 @@ describe('the generated wrappers', () => {
     expect(Object.keys(LEFT_OUT).filter((name) => FEATURES.has(name as Feature))).toEqual([]);
   });
 
-  it('have nothing that makes no sense without something else', () => {
+  it('never use a construct without its prerequisites', () => {
     const wrong = generated.tools.flatMap(({ id, features }) =>
       [...features].flatMap((one) =>
         (WITHIN[one] ?? []).filter((outer) => !features.has(outer)).map(() => `${id} ${one}`),
@@ -52,7 +52,7 @@ describe('the generated wrappers', () => {
     expect(wrong).toEqual([]);
   });
 
-  it.each(Object.entries(COUNTS.directives))('use #%s in their texts as often as they say', (name, counted) => {
+  it.each(Object.entries(COUNTS.directives))('use #%s in the surveyed proportion', (name, counted) => {
     expect(using(new RegExp(`^\\s*(?:--one)?#${name}\\b`, 'm'))).toBe(share(counted, COUNT));
   });
 
@@ -61,7 +61,7 @@ describe('the generated wrappers', () => {
       ...COUNTS.functions,
       ...Object.fromEntries(Object.entries(COUNTS.methods).map(([k, v]) => [`.${k}`, v])),
     }),
-  )('call %s( in their texts as often as they say', (name, counted) => {
+  )('call %s( in the surveyed proportion', (name, counted) => {
     const escaped = name.replace('()', '').replaceAll('.', '\\.');
     expect(using(new RegExp(`${name.startsWith('.') ? '' : '(?<![\\w.])'}${escaped}\\(`))).toBe(share(counted, COUNT));
   });
@@ -77,23 +77,23 @@ describe('the generated wrappers', () => {
     'data_column',
     'data_collection',
     'color',
-  ] as const)('have a parameter of type %s at least as often as they say', (type) => {
+  ] as const)('have a parameter of type %s in at least the surveyed proportion', (type) => {
     const found = having('param', ({ attributes }) => attributes.type === type);
     expect(found).toBeGreaterThanOrEqual(share(COUNTS.params[type], COUNT));
   });
 
   it.each(['validator', 'sanitizer', 'conditional', 'section', 'repeat'] as const)(
-    'have <%s> as often as they say',
+    'have <%s> in the surveyed proportion',
     (name) => {
       const wanted = share(COUNTS.params[name], COUNT);
-      // The choices of a table bring a validator of their own.
+      // Ignore the validator that every data table select includes.
       const found = having(name, ({ attributes }) => attributes.type !== 'no_options');
       expect(found).toBe(wanted);
     },
   );
 
   it.each(['stdio', 'regex', 'configfile', 'environment_variables', 'container', 'requirements', 'tests'] as const)(
-    'have <%s> as often as they say',
+    'have <%s> in the surveyed proportion',
     (name) => {
       const counted = FEATURES.get(name) ?? 0;
       const extra = name === 'requirements' ? share(COUNTS.rest.container, COUNT) : 0;
@@ -103,7 +103,7 @@ describe('the generated wrappers', () => {
   );
 
   it.each(['filter', 'discover_datasets', 'collection', 'change_format', 'actions'] as const)(
-    'have <%s> among their outputs as often as they say',
+    'have <%s> among their outputs in the surveyed proportion',
     (name) => {
       const found = commands.filter(({ root }) =>
         childElements(root, 'outputs').some((one) => descendants(one, name).length > 0),
@@ -113,7 +113,7 @@ describe('the generated wrappers', () => {
   );
 });
 
-describe('loaded into a toolbox', () => {
+describe('the generated wrappers in a toolbox', () => {
   let folder: string;
   let toolbox: Toolbox;
   beforeAll(async () => {
@@ -126,12 +126,12 @@ describe('loaded into a toolbox', () => {
   });
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
-  it('each is a tool without a problem', () => {
+  it('all load without problems', () => {
     expect(toolbox.problems()).toEqual([]);
     expect(toolbox.tools().map(({ id }) => id)).toEqual(generated.tools.map(({ id }) => id));
   });
 
-  it('the command of each can be rendered', () => {
+  it('all render a command', () => {
     const { jobs, failed } = renderMix(toolbox, toolbox.tools());
     expect(failed).toEqual([]);
     expect(jobs).toHaveLength(COUNT);

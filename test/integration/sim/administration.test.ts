@@ -7,8 +7,8 @@ import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js'
 import type { NodeMachine } from '../../sim/node-machine.js';
 import type { Web } from '../../sim/web.js';
 
-/** Longer than any node keeps a copy of a log unchecked. */
-const SPREAD_MS = 11_000;
+/** Time for a change to reach all nodes: longer than any node uses its copy of a log without refreshing it. */
+const PROPAGATION_MS = 11_000;
 
 async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = false) {
   const { world } = scene;
@@ -39,8 +39,8 @@ async function setUp(scene: Scene) {
   const [ada, ben] = [await person(scene, 'ada', uppsala), await person(scene, 'ben', uppsala)];
   const host = await person(scene, 'hanna', freiburg, true);
   const role = await admin.ok('POST', '/api/roles', { name: 'lab', description: 'lab', user_ids: [ada.id, ben.id] });
-  const made = await admin.ok<{ id: string; root_folder_id: string }>('POST', '/api/libraries', { name: 'Cohort' });
-  const [library, root] = [`/api/libraries/${made.id}`, made.root_folder_id];
+  const created = await admin.ok<{ id: string; root_folder_id: string }>('POST', '/api/libraries', { name: 'Cohort' });
+  const [library, root] = [`/api/libraries/${created.id}`, created.root_folder_id];
   await admin.ok('POST', `${library}/permissions`, { 'access_ids[]': [role.id], 'add_ids[]': [role.id] });
   const add = async (who: Person, text: string, folder = root) =>
     (await who.ok('POST', `/api/folders/${folder}/contents`, { from_hda_id: await scene.dataset(who.user, text) })).id;
@@ -50,8 +50,8 @@ async function setUp(scene: Scene) {
     return who.ok('POST', '/api/tools/fetch', { history_id: historyOf(who.user), targets });
   };
   const textsFor = async (who: Person) => {
-    await scene.world.pass(SPREAD_MS);
-    expect(await who.ok('GET', '/api/libraries')).toMatchObject([{ id: made.id }]);
+    await scene.world.pass(PROPAGATION_MS);
+    expect(await who.ok('GET', '/api/libraries')).toMatchObject([{ id: created.id }]);
     const texts: string[] = [];
     for (const { id, type } of await who.ok<{ id: string; type: string }[]>('GET', `${library}/contents`)) {
       if (type === 'file') texts.push(await who.ok('GET', `/api/datasets/${id}/display?to_ext=data`));
@@ -61,7 +61,7 @@ async function setUp(scene: Scene) {
   const command = (node: NodeMachine, name: string, args: Record<string, unknown>) =>
     scene.world.until(node.command(name, args));
   const first = await add(admin, 'a\n');
-  await scene.world.pass(SPREAD_MS);
+  await scene.world.pass(PROPAGATION_MS);
   return {
     scene,
     uppsala,
@@ -81,12 +81,12 @@ async function setUp(scene: Scene) {
   };
 }
 
-function play(script: (story: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
+function play(script: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
   return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)) });
 }
 
 describe('an administrator', () => {
-  it('administers her node while her home is elsewhere, and no other node', () =>
+  it('can administer only the node that granted the right, even while hosted on another', () =>
     play(async ({ scene, uppsala, freiburg, admin, ada }) => {
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ada.user, freiburg);
@@ -121,7 +121,7 @@ describe('an administrator', () => {
       expect(await admin.at(uppsala).status('GET', '/api/groups')).toBe(401);
     }));
 
-  it('signs in and out at her node while her home is elsewhere', () =>
+  it('can sign in and out at the administered node while hosted on another', () =>
     play(async ({ scene, uppsala, freiburg, admin, command }) => {
       await scene.rehome(admin.user, freiburg);
       const credentials = { login: 'grace', password: 'a new password' };
@@ -147,7 +147,7 @@ describe('an administrator', () => {
       expect(await send('GET', '/admin/users_list')).toMatchObject({ status: 403 });
     }));
 
-  it("administers her institution's users at their homes, and no other users", () =>
+  it("can manage the institution's users on any home node, but no other users", () =>
     play(async ({ scene, uppsala, freiburg, lyon, admin, ada, host, command }) => {
       await scene.rehome(ada.user, freiburg);
       const onAda = (name: string, args = {}) => command(uppsala, name, { login: 'ada', ...args });
@@ -168,14 +168,14 @@ describe('an administrator', () => {
       const fromLyon = lyon.ask(({ accounts }) => accounts.remote.send(ada.id, { type: 'disable', disabled: true }));
       await expect(scene.world.until(fromLyon)).rejects.toMatchObject({ code: 'accounts/other-institution' });
 
-      await scene.world.pass(SPREAD_MS);
+      await scene.world.pass(PROPAGATION_MS);
       freiburg.kill();
       await scene.world.pass(60_000);
       expect(await onAda('user-revoke')).toMatchObject({ keys: 2 });
       await scene.restart(freiburg);
     }));
 
-  it('sees the users of a quota wherever their homes are, and a host cannot set one', () =>
+  it("sees a quota's users on any home node, while a host cannot set their quota", () =>
     play(async ({ scene, freiburg, admin, ada, ben, command }) => {
       const in_users = [ada.id, ben.id];
       const quota = await admin.ok('POST', '/api/quotas', { name: 'lab', description: '', amount: '1GB', in_users });
@@ -187,7 +187,7 @@ describe('an administrator', () => {
       );
     }));
 
-  it("cannot change a guest's identities by acting as her", () =>
+  it("cannot change a hosted user's external identities through run_as", () =>
     play(async ({ scene, freiburg, admin, ada, ben, host }) => {
       await scene.rehome(ada.user, freiburg);
       for (const [method, path] of [
@@ -195,16 +195,16 @@ describe('an administrator', () => {
         ['DELETE', '/authnz/campus/disconnect'],
       ] as const) {
         expect(await host.status(method, `${path}?run_as=${ada.id}`)).toBe(403);
-        // For a user of her own institution, the request gets as far as the unknown provider.
+        // For a user of the administrator's own institution, the request gets as far as the unknown provider.
         expect(await admin.status(method, `${path}?run_as=${ben.id}`)).toBe(404);
       }
     }));
 });
 
 describe("a host's administrator", () => {
-  const refused = { code: 'accounts/other-institution' };
+  const rejection = { code: 'accounts/other-institution' };
 
-  it("cannot act as a guest, change her account or open her data, until the guest's institution has left", () =>
+  it("cannot impersonate a hosted user, change the account or read its data until the user's institution has left", () =>
     play(async ({ scene, uppsala, freiburg, ada, host, library, command }) => {
       const dataset = await scene.dataset(ada.user);
       await scene.rehome(ada.user, freiburg);
@@ -222,7 +222,7 @@ describe("a host's administrator", () => {
       }
       for (const name of ['user-delete', 'user-passwd', 'user-link', 'user-verify', 'user-revoke']) {
         const args = { login: 'ada', yes: true, password: 'a new password', identities: true };
-        await expect(command(freiburg, name, args), name).rejects.toMatchObject(refused);
+        await expect(command(freiburg, name, args), name).rejects.toMatchObject(rejection);
       }
       await ada.ok('GET', library);
       expect(await host.status('GET', `${library}?run_as=${ada.id}`)).toBe(403);
@@ -231,9 +231,9 @@ describe("a host's administrator", () => {
       const run = <T>(work: () => Promise<T>) => scene.world.until(freiburg.ask(work));
       const { session } = await run(() => accounts.openSession(host.id));
       await expect(run(() => freiburg.services.domain.impersonations.begin(session, ada.id))).rejects.toMatchObject(
-        refused,
+        rejection,
       );
-      // Version 0.2.0 issued such sessions.
+      // Version 0.2.0 issued impersonation sessions for hosted users.
       const actor = { account: host.id, session: session.id, issuedAt: session.issuedAt, impersonation: dataset };
       const { token } = await run(() => accounts.openSession(ada.id, actor));
       expect(await run(() => accounts.sessionOf(token))).toBeUndefined();
@@ -244,7 +244,7 @@ describe("a host's administrator", () => {
       expect(await run(() => accounts.sessionOf(token))).toBeDefined();
     }));
 
-  it('can disable a guest and undo that, but cannot purge her or undo what others decided', () =>
+  it('can disable and re-enable a hosted user, but cannot purge the account or re-enable one that others disabled', () =>
     play(async ({ scene, freiburg, admin, ada, host, command }) => {
       await scene.rehome(ada.user, freiburg);
       const [user, undelete] = [`/api/users/${ada.id}`, `/api/users/deleted/${ada.id}/undelete`];
@@ -258,7 +258,7 @@ describe("a host's administrator", () => {
         for (const who of disablers) await who.ok('DELETE', user);
         expect(await host.status('POST', undelete)).toBe(403);
         await expect(command(freiburg, 'user-disable', { login: 'ada', disabled: false })).rejects.toMatchObject(
-          refused,
+          rejection,
         );
         await admin.ok('POST', undelete);
       }
@@ -266,7 +266,7 @@ describe("a host's administrator", () => {
 });
 
 describe('a library', () => {
-  it('refuses additions at a host once the permission is withdrawn, and keeps the earlier ones', () =>
+  it('rejects additions at a host once the permission is withdrawn, and keeps the earlier ones', () =>
     play(async ({ scene, freiburg, admin, ada, ben, library, root, add, textsFor }) => {
       await scene.rehome(ada.user, freiburg);
       await add(ada, 'b\n');
@@ -286,7 +286,7 @@ describe('a library', () => {
       const folder = await ben.ok('POST', `/api/folders/${root}`, { name: 'inner' });
       const added = await add(ben, 'b\n', folder.id);
       await upload(ben, 'c\n');
-      await scene.world.pass(SPREAD_MS);
+      await scene.world.pass(PROPAGATION_MS);
       await add(ada, 'd\n', folder.id);
       for (const who of [ada, ben, admin]) expect(await textsFor(who)).toBe('a\nb\nc\nd\n');
       expect(await outsider.ok('GET', '/api/libraries')).toEqual([]);
@@ -303,13 +303,13 @@ describe('a library', () => {
       const recordIn = async (log: string, id: string) =>
         (await scene.world.until(uppsala.ask((parts) => parts.log.view(log)))).get('dataset', id);
       expect(await recordIn(institutionLogId('Uppsala'), first)).toMatchObject({ purged: false });
-      const undoObstacles = () => scene.world.until(findLibraryDowngradeBlockers(uppsala.services.core.store));
-      expect(await undoObstacles()).toEqual([]);
+      const downgradeBlockers = () => scene.world.until(findLibraryDowngradeBlockers(uppsala.services.core.store));
+      expect(await downgradeBlockers()).toEqual([]);
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ben.user, lyon);
       expect(await host.status('PATCH', library, { name: 'Ours' })).toBe(403);
       await admin.at(uppsala).ok('PATCH', library, { name: 'Second' });
-      expect(await undoObstacles()).toHaveLength(1);
+      expect(await downgradeBlockers()).toHaveLength(1);
       await admin.at(freiburg).ok('PATCH', library, { name: 'Third' });
       await add(ada, 'b\n');
       await add(ben, 'c\n');
@@ -325,11 +325,11 @@ describe('a library', () => {
       for (const log of [admin.id, institutionLogId('Uppsala')])
         expect(await recordIn(log, first)).toMatchObject({ purged: true });
       const { id } = await admin.at(uppsala).ok('POST', '/api/libraries', { name: 'Open' });
-      await scene.world.pass(SPREAD_MS);
+      await scene.world.pass(PROPAGATION_MS);
       expect(await ben.ok('GET', '/api/libraries')).toMatchObject([{ id }]);
     }));
 
-  it('keeps what is added while its creator is erased, and what an erased user added', () =>
+  it("keeps items added during its creator's erasure, and items added by an erased user", () =>
     play(async ({ scene, uppsala, freiburg, admin, ada, ben, root, add, upload, textsFor, command }) => {
       await scene.rehome(admin.user, freiburg);
       await scene.rehome(ben.user, freiburg);

@@ -19,7 +19,7 @@ async function setUp(scene: Scene) {
   return { scene, world, web: scene.web as Web, uppsala, freiburg, lyon, anna, request, approve, statusAt };
 }
 
-function play(script: (story: Awaited<ReturnType<typeof setUp>>) => Promise<void>, more: Partial<Script> = {}) {
+function play(script: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>, more: Partial<Script> = {}) {
   return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)), ...more });
 }
 
@@ -30,7 +30,7 @@ function routesOf(node: NodeMachine) {
 }
 
 describe('an entrance', () => {
-  it('proxies from its approval until the withdrawal, and a node always proxies for its own users', () =>
+  it('proxies only while approved, whereas any node proxies for its own users', () =>
     play(async ({ scene, world, uppsala, freiburg, lyon, anna, approve, statusAt }) => {
       expect(await statusAt(freiburg)).toBe(410);
       await approve(freiburg);
@@ -45,7 +45,7 @@ describe('an entrance', () => {
       await approve(freiburg, false);
       await scene.rehome(anna, lyon);
       expect([await statusAt(freiburg), await statusAt(uppsala)]).toEqual([410, 200]);
-      // A drained node stays long enough to tell the script that its address ends.
+      // A drained node stays up long enough to respond to the script with 410.
       await scene.drain(uppsala, async () => {
         let status = 200;
         while (status === 200) {
@@ -70,7 +70,7 @@ describe('an entrance', () => {
       expect(await world.until(route)).toEqual({ to: 'here', homeUrl: lyon.key.peerId });
     }));
 
-  it('confers no identity, and neither the home nor the coordinator believes a node that is not approved', () =>
+  it('cannot forge an identity, and the home and the coordinator reject requests from an unapproved node', () =>
     play(async ({ world, web, uppsala, freiburg, lyon, anna, approve, statusAt }) => {
       await approve(freiburg);
       const key = `${anna.account}${'0'.repeat(32)}`;
@@ -88,7 +88,7 @@ describe('an entrance', () => {
       }
     }));
 
-  it('makes each write exactly once while the user moves to it and away from it', () =>
+  it('applies each write exactly once while the account moves to and from it', () =>
     play(async ({ scene, world, web, uppsala, freiburg, lyon, anna, request, approve }) => {
       await approve(freiburg);
       const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
@@ -111,7 +111,7 @@ describe('an entrance', () => {
       expect(histories.flatMap(({ name }) => (name.startsWith('write') ? [name] : [])).sort()).toEqual(sent.sort());
     }));
 
-  it('sends a write on whose account left after the caller was authenticated', () =>
+  it('forwards a write whose account moved after authentication', () =>
     play(async ({ scene, world, web, uppsala, lyon, anna, request }) => {
       const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
       const move = waited();
@@ -126,7 +126,7 @@ describe('an entrance', () => {
       expect(histories.filter(({ name }) => name === 'Ångström')).toHaveLength(1);
     }));
 
-  it('serves while it is cut off from the home or from the coordinator, and after the home has died', () =>
+  it('keeps serving while partitioned from the home or the coordinator, and after the home crashes', () =>
     play(async ({ scene, world, uppsala, freiburg, anna, approve, statusAt }) => {
       await approve(freiburg);
       for (const other of [uppsala, world.coordinator]) {
@@ -151,8 +151,8 @@ describe('an entrance', () => {
       async ({ scene, world, uppsala, freiburg, lyon, anna, request, approve, statusAt }) => {
         await approve(freiburg);
         await approve(lyon);
-        const refusal = { status: 403, body: { err_msg: expect.stringContaining(rule) } };
-        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+        const rejection = { status: 403, body: { err_msg: expect.stringContaining(rule) } };
+        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(rejection);
         expect(await statusAt(lyon)).toBe(200);
 
         const { dataset } = await storeFile(scene, anna, 'reads\n');
@@ -162,21 +162,21 @@ describe('an entrance', () => {
         expect((await bob('GET', `/api/datasets/${dataset}`, lyon)).status).toBe(200);
         expect((await bob('GET', `/api/datasets/${dataset}`, freiburg)).status).toBe(403);
 
-        // The home and the coordinator check too, in case the entrance has not heard of the rule.
+        // The home and the coordinator check too, in case the entrance has not received the rule.
         for (const peer of [uppsala.key.peerId, routesOf(freiburg).coordinator]) {
           vi.spyOn(routesOf(freiburg), 'choose').mockResolvedValueOnce({ to: 'peer', peer });
-          expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+          expect(await request('GET', '/api/histories', freiburg)).toMatchObject(rejection);
         }
         world.coordinator.kill();
         await world.pass(30_000);
-        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(refusal);
+        expect(await request('GET', '/api/histories', freiburg)).toMatchObject(rejection);
         await scene.restart(world.coordinator);
       },
       { setups },
     ),
   );
 
-  it('leaves a local-only account to its own institution, which never relays it to the coordinator', () =>
+  it('rejects a local-only account, which only its own institution proxies, and never through the coordinator', () =>
     play(
       async ({ scene, world, uppsala, freiburg, lyon: sibling, anna, request, approve, statusAt }) => {
         await approve(freiburg);

@@ -8,7 +8,7 @@ import type { User } from '../../sim/user.js';
 const SPECIAL = { id: 'special' };
 const OTHER = { id: 'other' };
 
-/** Anna has a job of the tool `special` at Uppsala, which waits behind a slow one. */
+/** Creates the user Anna at Uppsala, with a job of the tool `special` that waits for a slow job's output. */
 async function withWaitingJob(scene: Scene, before?: (anna: User, input: string) => Promise<unknown>) {
   const uppsala = scene.node('Uppsala');
   const anna = await scene.user('anna', uppsala);
@@ -29,7 +29,7 @@ async function crash(scene: Scene, node: NodeMachine, user: User): Promise<void>
 }
 
 it.each(['drains', 'crashes', 'crashes with the coordinator'])(
-  'open work outweighs recent work when the home %s',
+  'prefers a new home with the tools for unfinished work over one for recent work when the home %s',
   (how) =>
     playScript({
       nodes: 4,
@@ -49,7 +49,7 @@ it.each(['drains', 'crashes', 'crashes with the coordinator'])(
     }),
 );
 
-it('recent work outweighs distance', () =>
+it('prefers a new home with recently used tools over a nearer one', () =>
   playScript({
     nodes: 4,
     setups: {
@@ -67,7 +67,7 @@ it('recent work outweighs distance', () =>
     },
   }));
 
-it('a user whose tool is missing returns at once, and waits longer after a second crash', () =>
+it('fails back immediately if the new home lacks a tool, but waits longer after a second crash', () =>
   playScript({
     nodes: 3,
     setups: { Uppsala: { tools: [SPECIAL] } },
@@ -84,7 +84,7 @@ it('a user whose tool is missing returns at once, and waits longer after a secon
     },
   }));
 
-it('a request for a tool of her own node brings a user back and succeeds', () =>
+it('fails back and runs the job when a user requests a tool that only the preferred node has', () =>
   playScript({
     nodes: 3,
     hasWeb: true,
@@ -108,7 +108,7 @@ it('a request for a tool of her own node brings a user back and succeeds', () =>
     },
   }));
 
-it('a dry run names what only the leaving node has, and others find that node without the coordinator', () =>
+it('lists in a dry run the tools and data that only the draining node has, and finds that node without the coordinator', () =>
   playScript({
     nodes: 3,
     setups: {
@@ -120,14 +120,14 @@ it('a dry run names what only the leaving node has, and others find that node wi
       await scene.user('bert', scene.node('Uppsala'));
       const { uppsala } = await withWaitingJob(scene);
       const need: RunRequirement = { kind: 'tool', id: 'special', version: '1.0' };
-      const answer = await world.until(uppsala.command('drain', { dryRun: true }));
+      const response = await world.until(uppsala.command('drain', { dryRun: true }));
       const unserved = {
         tools: [SPECIAL],
         references: [{ key: 'hg38' }],
         users: [{ username: 'anna', needs: [need] }],
       };
-      expect(answer).toMatchObject({ plan: { unserved } });
-      expect(JSON.stringify(answer)).toContain('anna needs version 1.0 of the tool');
+      expect(response).toMatchObject({ plan: { unserved } });
+      expect(JSON.stringify(response)).toContain('anna needs version 1.0 of the tool');
 
       const { neighbours } = scene.node('Freiburg').services.core;
       const find = () => world.until(neighbours.now.nodesWith([need], new AbortController().signal));
@@ -138,7 +138,7 @@ it('a dry run names what only the leaving node has, and others find that node wi
     },
   }));
 
-it('after a drain a user follows her waiting work to the node that installs its tool, and back to the next tool', () =>
+it("moves a user after a drain to the node that installs a waiting job's tool, and back for the next job's tool", () =>
   playScript({
     nodes: 4,
     setups: { Uppsala: { tools: [SPECIAL, OTHER] }, Delft: { tools: [OTHER] } },

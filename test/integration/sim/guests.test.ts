@@ -9,11 +9,14 @@ interface Outage {
   account: string;
   home: NodeMachine;
   standIn: NodeMachine;
-  /** The job that waited at her home when that died. */
+  /** Id of the job that was queued at the home node when it crashed. */
   earlier: string;
 }
 
-/** Her home dies while the coordinator is away, and she uploads a file at another node. The general checks follow `play`. */
+/**
+ * Kills the coordinator and the user's home, uploads a file at a temporary home, then runs `play` and the invariant
+ * checks.
+ */
 function inOutage(play: (outage: Outage) => Promise<void>): Promise<void> {
   return playScript({
     nodes: 4,
@@ -32,7 +35,7 @@ function inOutage(play: (outage: Outage) => Promise<void>): Promise<void> {
       await scene.upload(anna);
       await world.pass(5000);
       const [standIn, ...more] = serving(scene, account);
-      if (standIn === undefined) throw new Error('nobody stands in');
+      if (standIn === undefined) throw new Error('no node became the temporary home');
       expect(more).toEqual([]);
       await play({ scene, anna, account, home, standIn, earlier });
       if (!world.coordinator.isRunning) await scene.restart(world.coordinator);
@@ -53,8 +56,8 @@ async function jobAt(node: NodeMachine, { scene, account }: Outage, job: string)
   return (await scene.world.until(node.parts.log.view(account))).get('job', job);
 }
 
-describe('a user whose home dies while the coordinator is away', () => {
-  it('works at one stand-in, which raises no epoch and runs only what was submitted to it', () =>
+describe('a user whose home crashes while the coordinator is down', () => {
+  it('gets one temporary home, which keeps the epoch and runs only the jobs submitted to it', () =>
     inOutage(async (outage) => {
       const { scene, anna, account, standIn, earlier } = outage;
       for (let turn = 0; turn < 6; turn++) await scene.world.until(anna.comeBack());
@@ -68,7 +71,7 @@ describe('a user whose home dies while the coordinator is away', () => {
       expect(new Set(segments.map((segment) => segment.split('/')[1])).size).toBe(1);
     }));
 
-  it('goes back to her home when that returns first, and the job that waited at the stand-in runs there', () =>
+  it("fails back if the home returns before the coordinator, and the temporary home's queued job runs there", () =>
     inOutage(async (outage) => {
       const { scene, anna, account, home, standIn } = outage;
       standIn.parts.jobs.lock(true);
@@ -80,7 +83,7 @@ describe('a user whose home dies while the coordinator is away', () => {
       expect(standIn.parts.neighbours.now.facts()?.guests).toBe(0);
     }));
 
-  it('has a job of the stand-in waited for by the home, also one that has not started', () =>
+  it("has a temporary home's job tracked by the returned home, even before it starts", () =>
     inOutage(async (outage) => {
       const { scene, anna, home, standIn } = outage;
       standIn.parts.jobs.lock(true);
@@ -90,38 +93,38 @@ describe('a user whose home dies while the coordinator is away', () => {
       expect(home.parts.jobs.across.elsewhere()).toMatchObject([{ job, peer: standIn.key.peerId }]);
     }));
 
-  it('can cancel an earlier job, which only her home ends', () =>
+  it('can cancel an earlier job, whose outcome only the home writes', () =>
     inOutage(async (outage) => {
       const { scene, anna, account, home, standIn, earlier } = outage;
       await scene.world.until(standIn.parts.jobs.cancel(account, earlier));
       anna.memory.made.clear();
-      const asked = await jobAt(standIn, outage, earlier);
-      expect([asked?.cancelled, asked?.outcome]).toEqual([true, undefined]);
+      const record = await jobAt(standIn, outage, earlier);
+      expect([record?.cancelled, record?.outcome]).toEqual([true, undefined]);
       await scene.restart(home);
       await scene.world.pass(60_000);
       expect((await jobAt(home, outage, earlier))?.outcome?.executor).toBe(home.key.peerId);
     }));
 
-  it('cannot change who gets into her account there', () =>
+  it('cannot change account access at the temporary home', () =>
     inOutage(async ({ scene, account, standIn }) => {
       const deleted = standIn.parts.accounts.setDeleted(account, true);
       await expect(scene.world.until(deleted)).rejects.toMatchObject({ code: 'log/home-only' });
     }));
 
-  it('loses nothing when the stand-in dies too, and a second one gives out the same numbers', () =>
+  it('loses nothing when the temporary home crashes too and a second one assigns the same item numbers', () =>
     inOutage(async ({ scene, anna, home, standIn }) => {
       anna.staysAt = standIn;
-      const mend = scene.cutOff(standIn);
+      const reconnect = scene.cutOff(standIn);
       await scene.upload(anna);
       standIn.kill();
-      mend();
+      reconnect();
       anna.staysAt = undefined;
       await scene.upload(anna);
       await scene.restart(standIn);
       await scene.restart(home);
     }));
 
-  it('gets her unused upload from a stand-in that has restarted', () =>
+  it('recovers an unused upload from a restarted temporary home', () =>
     inOutage(async ({ scene, anna, home, standIn }) => {
       await scene.send(anna);
       standIn.kill();
@@ -130,30 +133,30 @@ describe('a user whose home dies while the coordinator is away', () => {
       await scene.world.pass(30_000);
     }));
 
-  it('loses nothing when the stand-in is drained and her home never returns', () =>
+  it('loses nothing when the temporary home is drained and the home never returns', () =>
     inOutage(async ({ scene, home, standIn }) => {
       scene.lose(home);
       await scene.drain(standIn, () => scene.restart(scene.world.coordinator));
     }));
 });
 
-it('a node that is merely cut off from the coordinator does not stand in', () =>
+it('a node that is only partitioned from the coordinator does not become a temporary home', () =>
   playScript({
     nodes: 3,
     async play(scene) {
       const { world } = scene;
       const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
       const { account = '' } = await scene.user('anna', home);
-      const mend = scene.cutOff(other, [world.coordinator]);
+      const reconnect = scene.cutOff(other, [world.coordinator]);
       home.kill();
       await world.pass(30_000);
       await world.until(other.ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account }, 'anna')));
       expect(other.parts.homes.status(account).at).toBe('elsewhere');
-      mend();
+      reconnect();
     },
   }));
 
-it('a former home that returns while the coordinator is away leads to the newer one', () =>
+it('a former home that restarts while the coordinator is down routes to the current home', () =>
   playScript({
     nodes: 3,
     async play(scene) {
@@ -166,8 +169,8 @@ it('a former home that returns while the coordinator is away leads to the newer 
       world.coordinator.kill();
       await scene.restart(former);
       await world.pass(5000);
-      const way = former.ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account }, 'anna'));
-      expect(await world.until(way)).toBe(newer.key.peerId);
+      const route = former.ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account }, 'anna'));
+      expect(await world.until(route)).toBe(newer.key.peerId);
       await scene.restart(world.coordinator);
     },
   }));

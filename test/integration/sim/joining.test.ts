@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { playScript } from '../../sim/mutations/scene.js';
 
 it.each([
-  ['before its answer', 'join/unreachable', false],
-  ['after its answer', 'join/not-registered', true],
-])('a join whose coordinator loses its power %s says what to do', (_when, code, isAnswered) =>
+  ['before its response', 'join/unreachable', false],
+  ['after its response', 'join/not-registered', true],
+])('a join fails with a specific error if the coordinator loses power %s', (_when, code, isAnswered) =>
   playScript({
     nodes: 1,
     async play(scene) {
@@ -14,14 +14,14 @@ it.each([
       const joined = world.join(node).catch((error: unknown) => error);
       const isMember = () => coordinator.parts.registry.get(node.key.peerId) !== undefined;
       const takesPart = () => node.isServing && !node.parts.neighbours.isAlone;
-      await scene.until('it is time', isAnswered ? takesPart : isMember);
+      await scene.until('the join reaches the fault point', isAnswered ? takesPart : isMember);
       coordinator.cutPower();
       expect(await world.until(joined)).toMatchObject({ code });
     },
   }),
 );
 
-it('a node that dies before it has stored its credential joins with the same invitation', () =>
+it('a node that crashes before storing its credential can join with the same invitation', () =>
   playScript({
     nodes: 1,
     async play(scene) {

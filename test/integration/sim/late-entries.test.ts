@@ -2,22 +2,22 @@ import { describe, expect, it } from 'vitest';
 import { playScript } from '../../sim/mutations/scene.js';
 import { holdersOfLog, localOnly } from '../../support/placement-scene.js';
 
-describe('entries that the repository has', () => {
-  it('reach a home that was down while their writer was drained, though everybody restarted', () =>
+describe('entries stored in the repository', () => {
+  it('reach a home that was down while their writer was drained, even after all machines restart', () =>
     playScript({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
         const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];
         const anna = await scene.user('anna', former);
-        const mend = scene.cutOff(former);
+        const reconnect = scene.cutOff(former);
         anna.staysAt = former;
         await scene.upload(anna);
         await scene.rehome(anna, home);
         await world.pass(40_000);
         home.kill();
         former.kill();
-        mend();
+        reconnect();
         await scene.restart(world.coordinator);
         await scene.restart(former);
         await scene.drain(former);
@@ -39,26 +39,26 @@ describe('entries that the repository has', () => {
         await world.until(
           copy.ask(({ histories }) => histories.create(anna.account as string, { name: 'at the copy' })),
         );
-        // The original registers first. The copy's entries arrive while it is still being found out.
-        const mend = scene.cutOff(copy, world.machines);
+        // The original registers first. The copy's entries arrive before it is detected as a duplicate.
+        const reconnect = scene.cutOff(copy, world.machines);
         await scene.restart(world.coordinator);
         await world.pass(40_000);
-        mend();
+        reconnect();
         copy.onEnd = () => copy.kill();
         await scene.until('the copy is refused', () => !copy.isRunning);
       },
     }));
 
-  it('are merged by a home that dies as soon as it has stored them', () =>
+  it('are merged by a home that crashes right after storing them', () =>
     playScript({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
         const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];
         const anna = await scene.user('anna', former);
-        const mend = scene.cutOff(former);
+        const reconnect = scene.cutOff(former);
         anna.staysAt = former;
-        // This change is stuck on the line, so that all of the upload travels in one piece later.
+        // This change blocks the partitioned connection, so that the upload's entries are later sent in one batch.
         await world.until(anna.newHistory());
         await scene.upload(anna);
         await scene.rehome(anna, home);
@@ -68,7 +68,7 @@ describe('entries that the repository has', () => {
         home.parts.log.onApplied(({ entries }) => entries.some(({ type }) => type === 'job.outcome') && home.kill());
         former.kill();
         await world.pass(60_000);
-        mend();
+        reconnect();
         await scene.restart(former);
         await scene.until('the home has died', () => !home.isRunning);
         await scene.restart(home);
@@ -102,7 +102,7 @@ describe('entries that only the log partners of a lost node have', () => {
     }),
   );
 
-  it('reach the home of a local-only account, and nobody outside', () =>
+  it('reach the home of a local-only account, and no node outside its institution', () =>
     playScript({
       nodes: 4,
       setups: { Freiburg: { institution: 'Uppsala' }, Delft: { institution: 'Uppsala' } },
@@ -128,7 +128,7 @@ describe('entries that only the log partners of a lost node have', () => {
     }));
 });
 
-it('a restored node gives the repository the entries that it wrote after its backup and got back from partners', () =>
+it('a restored node sends the repository the post-backup entries that it recovered from log partners', () =>
   playScript({
     nodes: 3,
     async play(scene) {

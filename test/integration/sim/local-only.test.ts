@@ -11,7 +11,7 @@ import {
   storeFile,
 } from '../../support/placement-scene.js';
 
-/** Delft is a second node of Uppsala. */
+/** The nodes of the institution Uppsala. */
 const INSIDE = ['Delft', 'Uppsala'];
 const play = (script: Script['play'], more: Partial<Script> = {}) =>
   playScript({ nodes: 4, setups: { Delft: { institution: 'Uppsala' } }, play: script, ...more });
@@ -26,7 +26,7 @@ async function localUser(scene: Scene) {
 }
 
 describe('a local-only account', () => {
-  it('is copied to siblings only, counts them, and goes on at one after a crash', () =>
+  it('is replicated only within its institution, counts those copies as safe, and fails over there', () =>
     play(
       async (scene) => {
         const { home, anna, file } = await localUser(scene);
@@ -50,7 +50,7 @@ describe('a local-only account', () => {
       },
     ));
 
-  it("has its outside copies fetched and erased, except other users' files, and can be released again", () =>
+  it("has its outside copies fetched and erased, except other users' files, and can become a normal account again", () =>
     play(async (scene) => {
       const { world } = scene;
       const [home, host, absent] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
@@ -93,7 +93,7 @@ describe('a local-only account', () => {
         const [own, sibling, host] = [scene.node('Uppsala'), scene.node('Delft'), scene.node('Freiburg')];
         const [anna, admin] = [await scene.user('anna', own), await scene.user('bob', sibling)];
         await world.until(sibling.parts.accounts.grantAdmin(admin.account ?? ''));
-        const [hers, admins] = [await requestsOf(scene, anna), await requestsOf(scene, admin)];
+        const [asAnna, admins] = [await requestsOf(scene, anna), await requestsOf(scene, admin)];
         await scene.rehome(anna, host);
         const file = await storeFile(scene, anna, 'stored at the host\n');
         const stranger = scene.node('Lyon').parts.accounts.remote;
@@ -114,14 +114,14 @@ describe('a local-only account', () => {
         expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
 
         expect((await admins('PUT', path, sibling, { localOnly: false })).body).toMatchObject({ localOnly: false });
-        expect(JSON.stringify((await hers('GET', '/api/notifications', own)).body)).toContain('no longer local-only');
+        expect(JSON.stringify((await asAnna('GET', '/api/notifications', own)).body)).toContain('no longer local-only');
         await world.pass(10_000);
         expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
       },
       { hasWeb: true },
     ));
 
-  it("does not leave through an administrator's ordinary account", () =>
+  it('does not leak through an administrator whose account is not local-only', () =>
     play(
       async (scene) => {
         const { home, anna, file } = await localUser(scene);
@@ -150,7 +150,7 @@ describe('a local-only account', () => {
       { nodes: 3, setups: {}, hasWeb: true },
     ));
 
-  it('has copies erased again that a holder without its log passed on in a drain', () =>
+  it('has copies erased again after a draining holder without its log passes them on', () =>
     play(
       async (scene) => {
         const { world } = scene;
@@ -180,7 +180,7 @@ describe('a local-only account', () => {
       { setups: {} },
     ));
 
-  it('lets a node drain only when a sibling has the data', () =>
+  it('lets its home drain only when another node of the institution has the data', () =>
     play(async (scene) => {
       const { world } = scene;
       const { home, anna, file } = await localUser(scene);
@@ -203,7 +203,7 @@ describe('a local-only account', () => {
       await localOnly(scene, sibling, anna, false);
     }));
 
-  it('keeps a sibling from getting a receipt while it has the only reachable copy', () =>
+  it('blocks the drain receipt of a node that has the only reachable copy', () =>
     play(async (scene) => {
       const { world } = scene;
       const { home, anna, file } = await localUser(scene);
@@ -223,13 +223,13 @@ describe('a local-only account', () => {
       async (scene) => {
         const { home, anna } = await localUser(scene);
         const bob = await scene.user('bob', home);
-        const [hers, his] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
+        const [asAnna, asBob] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
         const id = historyOf(anna);
-        await hers('PUT', `/api/histories/${id}/publish`, home, {});
-        await hers('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
+        await asAnna('PUT', `/api/histories/${id}/publish`, home, {});
+        await asAnna('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
         const lists = async () => [
-          (await his('GET', '/api/histories/published', home)).body,
-          (await his('GET', '/api/histories/shared_with_me', home)).body,
+          (await asBob('GET', '/api/histories/published', home)).body,
+          (await asBob('GET', '/api/histories/shared_with_me', home)).body,
         ];
         expect(await lists()).toEqual([[], []]);
         await localOnly(scene, home, bob, true);
@@ -239,7 +239,7 @@ describe('a local-only account', () => {
       { nodes: 3, setups: {}, hasWeb: true },
     ));
 
-  it('has its jobs lent to siblings only, which no list of institutions has to name', () => {
+  it('has its jobs offloaded only within its institution, even if the allow-lists omit that institution', () => {
     const lists = { 'replication.maySendTo': ['Lyon'], 'replication.mayHoldFrom': ['Lyon'] };
     const tools = [{ id: 'caller' }];
     const setups = {
@@ -263,49 +263,49 @@ describe('a local-only account', () => {
     );
   });
 
-  it('is explained to its user, is not proxied or shared, and blocks the way back to 0.2.0', () =>
+  it('is explained to its user, is not proxied or shared, and blocks a downgrade to 0.2.0', () =>
     play(
       async (scene) => {
         const { world } = scene;
         const { home, anna, file } = await localUser(scene);
         const bob = await scene.user('bob', home);
-        const [hers, his] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
-        const told = /stay at Uppsala.*No other node has a copy/;
-        expect((await hers('GET', '/api/node/placement', home)).body).toMatchObject({
+        const [asAnna, asBob] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
+        const explanation = /stay at Uppsala.*No other node has a copy/;
+        expect((await asAnna('GET', '/api/node/placement', home)).body).toMatchObject({
           localOnly: true,
-          explanation: expect.stringMatching(told),
+          explanation: expect.stringMatching(explanation),
         });
-        expect(JSON.stringify((await hers('GET', '/api/notifications', home)).body)).toMatch(told);
-        expect(await hers('GET', '/api/histories')).toMatchObject({
+        expect(JSON.stringify((await asAnna('GET', '/api/notifications', home)).body)).toMatch(explanation);
+        expect(await asAnna('GET', '/api/histories')).toMatchObject({
           status: 403,
           body: { err_msg: expect.stringContaining('local-only') },
         });
-        await hers('PUT', `/api/histories/${historyOf(anna)}/publish`, home, {});
-        expect((await his('GET', `/api/datasets/${file.dataset}`)).status).toBe(403);
-        expect((await his('POST', '/api/histories', home, { history_id: historyOf(anna) })).status).toBe(403);
-        const obstacles = () =>
+        await asAnna('PUT', `/api/histories/${historyOf(anna)}/publish`, home, {});
+        expect((await asBob('GET', `/api/datasets/${file.dataset}`)).status).toBe(403);
+        expect((await asBob('POST', '/api/histories', home, { history_id: historyOf(anna) })).status).toBe(403);
+        const blockers = () =>
           world.until(
             Promise.all([
               findNodeRuleDowngradeBlockers(home.services.core.store),
               coordinatorObstacles(world.coordinator.parts.store),
             ]),
           );
-        expect(await obstacles()).toEqual([
+        expect(await blockers()).toEqual([
           [expect.stringContaining('1 local-only')],
           [expect.stringContaining('1 local-only')],
         ]);
 
-        // Another user's file is copied as usual, although she has the same bytes.
+        // Another user's file is replicated as usual, although the local-only account has the same content.
         await storeFile(scene, bob, 'genome of a patient\n');
         expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
 
         const path = `/api/users/${anna.account}/placement`;
-        expect((await hers('PUT', path, home, { localOnly: false })).status).toBe(403);
+        expect((await asAnna('PUT', path, home, { localOnly: false })).status).toBe(403);
         await world.until(home.parts.accounts.grantAdmin(bob.account ?? ''));
-        expect((await his('PUT', path, home, { localOnly: 'no' })).status).toBe(400);
-        expect((await his('PUT', path, home, { localOnly: false })).body).toMatchObject({ localOnly: false });
+        expect((await asBob('PUT', path, home, { localOnly: 'no' })).status).toBe(400);
+        expect((await asBob('PUT', path, home, { localOnly: false })).body).toMatchObject({ localOnly: false });
         await world.pass(1000);
-        expect(await obstacles()).toEqual([[], []]);
+        expect(await blockers()).toEqual([[], []]);
       },
       { nodes: 3, setups: {}, hasWeb: true },
     ));

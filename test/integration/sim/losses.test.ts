@@ -7,7 +7,7 @@ import { Operator } from '../../sim/operator.js';
 it.each([
   { when: 'before', stays: true },
   { when: 'after', stays: false },
-])('a node dies $when it has recorded its drain, and stays: $stays', ({ stays }) =>
+])('a node that crashes $when recording its drain remains a member: $stays', ({ stays }) =>
   playScript({
     nodes: 5,
     async play(scene) {
@@ -27,7 +27,7 @@ it.each([
   }),
 );
 
-it('a dial to a dead node leaves no unhandled rejection if its caller had already given up', () =>
+it('an already aborted dial to a dead node causes no unhandled rejection', () =>
   playScript({
     nodes: 2,
     async play(scene) {
@@ -39,7 +39,7 @@ it('a dial to a dead node leaves no unhandled rejection if its caller had alread
       await world.pass(60_000);
       const dial = listen.mock.lastCall?.[0].connect(dead.key.peerId, [], AbortSignal.abort());
       await expect(dial).rejects.toThrow();
-      // Vitest fails the run on an unhandled rejection.
+      // No assertion is needed: vitest fails the run on an unhandled rejection.
       await world.pass(1000);
     },
   }));

@@ -1,4 +1,4 @@
-/** Work whose account has moved: the code of its tools, its newer digests, and the homes that it may go to. */
+/** Tests jobs and workflows after their account moves: tool code checks, updated digests, and eligible home nodes. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,7 +18,7 @@ async function installCode(scene: Scene, node: NodeMachine, text: string, part =
   await scene.world.until(node.command('reload-tools'));
 }
 
-/** Makes the coordinator take the node for one of that release. */
+/** Overrides the version that the coordinator has recorded for the node. */
 function setRelease(scene: Scene, node: NodeMachine, version: string): void {
   Object.assign(scene.world.coordinator.parts.registry.get(node.key.peerId)?.record ?? {}, { version });
 }
@@ -35,7 +35,7 @@ it.each(['wrapper', 'script'])('a job and a step wait at a node whose %s differs
       await move();
       await resume();
       await scene.world.pass(10_000);
-      const reason = expect.stringContaining('"scripted", whose wrapper or scripts at this node differ');
+      const reason = expect.stringContaining('"scripted", whose wrapper or scripts on this node differ');
       expect(await api('GET', `/api/jobs/${job}?full=true`)).toMatchObject({ waiting: { reason } });
       expect(await statesOf('scripted')).toEqual(['open']);
       await installCode(scene, freiburg, 'original', part);
@@ -48,23 +48,25 @@ it.each(['wrapper', 'script'])('a job and a step wait at a node whose %s differs
 it.each([
   ['original', 'Lyon'],
   ['other', undefined],
-])('a home with other code offers a job to a lender whose code is the %s one', (code, lender) =>
-  play(
-    { Uppsala: BARE, Freiburg: { ...BARE, options: OFFLOADS }, Lyon: { ...BARE, options: LENDS } },
-    async ({ scene, uppsala, freiburg, hold, run, move, jobOf }) => {
-      await installCode(scene, uppsala, 'original');
-      await installCode(scene, freiburg, 'other');
-      await installCode(scene, scene.node('Lyon'), code);
-      hold();
-      await run('scripted');
-      await move();
-      expect((await jobOf('scripted'))?.attempts[1]?.lender).toBe(lender);
-      await installCode(scene, freiburg, 'original');
-    },
-  ),
+])(
+  "a home with different tool code offloads a job only to a lender with the original code (lender's code: %s)",
+  (code, lender) =>
+    play(
+      { Uppsala: BARE, Freiburg: { ...BARE, options: OFFLOADS }, Lyon: { ...BARE, options: LENDS } },
+      async ({ scene, uppsala, freiburg, hold, run, move, jobOf }) => {
+        await installCode(scene, uppsala, 'original');
+        await installCode(scene, freiburg, 'other');
+        await installCode(scene, scene.node('Lyon'), code);
+        hold();
+        await run('scripted');
+        await move();
+        expect((await jobOf('scripted'))?.attempts[1]?.lender).toBe(lender);
+        await installCode(scene, freiburg, 'original');
+      },
+    ),
 );
 
-it.each(['stays', 'drains'])('work follows a repair of its tool at the accepting node, which %s', (how) =>
+it.each(['stays', 'drains'])('queued work uses a tool repaired at the accepting node, which then %s', (how) =>
   play(
     { Uppsala: BARE, Freiburg: BARE, Lyon: BARE },
     async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
@@ -83,12 +85,12 @@ it.each(['stays', 'drains'])('work follows a repair of its tool at the accepting
   ),
 );
 
-it('work gets the digest of a genome that is hashed after its account has left', () =>
+it('queued work gets the digest of a genome that is hashed after its account has moved', () =>
   play(
     { Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE },
     async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
       const finish = delayHash(uppsala.addGenome('hg38', 'ACGT'));
-      // A drawn duration could outlast the wait below.
+      // Fix the job duration: a random one could outlast the wait below.
       freiburg.runMs = 1000;
       hold();
       await run('mapper', 'hg38');
@@ -107,7 +109,7 @@ it('work gets the digest of a genome that is hashed after its account has left',
   ));
 
 it.each(['is down', 'has only one of the tools'])(
-  'a workflow whose tools are at two nodes finishes while the preferred node %s, past a job that no node can run',
+  'a workflow whose tools are on two nodes finishes while the preferred node %s, despite a job that no node can run',
   (how) =>
     play(
       { Uppsala: COMPLETE, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
@@ -133,7 +135,7 @@ it.each(['is down', 'has only one of the tools'])(
     ),
 );
 
-it('an account whose open work reads a genome waits rather than go to a 0.2.0 node', () =>
+it('an account whose unfinished work reads a genome is not moved to a 0.2.0 node', () =>
   play(
     { Uppsala: COMPLETE, Freiburg: DIFFERENT, Lyon: COMPLETE },
     async ({ scene, anna, uppsala, freiburg, hold, run, api, output }) => {
@@ -142,11 +144,11 @@ it('an account whose open work reads a genome waits rather than go to a 0.2.0 no
       const job = await run('mapper', 'hg38');
       await scene.world.pass(3000);
       for (const node of [freiburg, lyon]) setRelease(scene, node, '0.2.0');
-      await expect(scene.rehome(anna, freiburg)).rejects.toThrow('could use other data');
+      await expect(scene.rehome(anna, freiburg)).rejects.toThrow('could use different data');
       uppsala.kill();
       await scene.world.pass(15_000);
       expect(await api('GET', '/api/histories', undefined, 503)).toMatchObject({
-        err_msg: expect.stringContaining('a node before version 0.3.0 could use other data'),
+        err_msg: expect.stringContaining('a node older than version 0.3.0 could use different data'),
       });
       setRelease(scene, lyon, '0.3.0');
       await api('GET', '/api/histories');

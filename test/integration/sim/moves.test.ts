@@ -5,7 +5,7 @@ import { playScript } from '../../sim/mutations/scene.js';
 import { initialise } from '../../sim/node-machine.js';
 
 describe('an account that moves', () => {
-  it('gets the outcome that a lost home had, from an executor that its next home has stopped waiting for', () =>
+  it('recovers a job outcome lost with its home from the executor, even after the new home has timed the job out', () =>
     playScript({
       nodes: 3,
       async play(scene) {
@@ -29,7 +29,7 @@ describe('an account that moves', () => {
       },
     }));
 
-  it('keeps its unused uploads and takes new ones, at a node that it has left before', () =>
+  it('keeps its unused uploads and accepts new ones when it returns to a former home', () =>
     playScript({
       nodes: 2,
       async play(scene) {
@@ -43,7 +43,7 @@ describe('an account that moves', () => {
       },
     }));
 
-  it('is not held up in a drain by a pause of replication', () =>
+  it('is handed over promptly in a drain although replication is paused', () =>
     playScript({
       nodes: 2,
       async play(scene) {
@@ -58,7 +58,7 @@ describe('an account that moves', () => {
       },
     }));
 
-  it('prefers the node that an operator chose, also for a coordinator that is made anew from its key', () =>
+  it('keeps the preferred node that an operator chose, even after the coordinator is rebuilt from its key', () =>
     playScript({
       nodes: 2,
       async play(scene) {
@@ -67,7 +67,7 @@ describe('an account that moves', () => {
         const [origin, chosen] = [scene.node('Uppsala'), scene.node('Freiburg')];
         const [anna, bob] = [await scene.user('anna', origin), await scene.user('bob', origin)];
         await scene.rehome(anna, chosen);
-        // Bob is there already when the operator chooses it for him.
+        // Bob has already failed over to the node when the operator chooses it for him.
         origin.kill();
         await world.pass(5000);
         await world.until(bob.comeBack());
@@ -86,7 +86,7 @@ describe('an account that moves', () => {
     }));
 });
 
-it('a drain ends though the node has the lease of a sign-up that was cut off, and the coordinator has forgotten it', () =>
+it('a drain completes although the node holds the lease of an interrupted sign-up that the coordinator has lost', () =>
   playScript({
     nodes: 3,
     async play(scene) {
@@ -94,8 +94,8 @@ it('a drain ends though the node has the lease of a sign-up that was cut off, an
       const { coordinator } = world;
       const node = scene.node('Uppsala');
       await world.pass(2000);
-      const wish = { email: 'anna@example.org', username: 'anna', password: 'correct horse' };
-      node.ask(({ accounts }) => accounts.signUp(wish)).catch(() => {});
+      const request = { email: 'anna@example.org', username: 'anna', password: 'correct horse' };
+      node.ask(({ accounts }) => accounts.signUp(request)).catch(() => {});
       await scene.until('the name is claimed', () => coordinator.parts.directory.homes(node.key.peerId) > 0);
       await scene.restart(node);
       await world.pass(10_000);

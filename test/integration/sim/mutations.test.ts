@@ -7,18 +7,19 @@ import { SCRIPTS } from '../../sim/mutations/scripts.js';
 
 const rows = readFileSync('docs/develop/simulator.md', 'utf8').split('\n');
 
-describe.each(MENDS)('the mend $name', (mend) => {
-  it('can be taken out of the source, and the docs say what breaks then', () => {
-    for (const [file, source] of sourcesWithout(mend)) expect(source).not.toBe(readFileSync(file, 'utf8'));
-    const row = rows.find((line) => line.startsWith(`| \`${mend.name}\` |`));
-    expect(row).toContain('test' in mend ? mend.test.title : `| ${mend.breaks} |`);
+describe.each(MENDS)('the mutation $name', (mutation) => {
+  it('applies to the source, and the docs name the check that detects it', () => {
+    for (const [file, source] of sourcesWithout(mutation)) expect(source).not.toBe(readFileSync(file, 'utf8'));
+    const row = rows.find((line) => line.startsWith(`| \`${mutation.name}\` |`));
+    expect(row).toContain('test' in mutation ? mutation.test.title : `| ${mutation.breaks} |`);
   });
 
-  if ('test' in mend) it('has its test', () => expect(readFileSync(mend.test.file, 'utf8')).toContain(mend.test.title));
-  else it('holds in its world', () => playScript(SCRIPTS[mend.name]));
+  if ('test' in mutation)
+    it('names an existing test', () => expect(readFileSync(mutation.test.file, 'utf8')).toContain(mutation.test.title));
+  else it('has a scenario that passes on the unmodified source', () => playScript(SCRIPTS[mutation.name]));
 });
 
-it('an edit that does not fit the source any more is refused by name', () => {
+it('rejects a patch that no longer matches the source, naming the file', () => {
   const edits = [['node/version.ts', 'no such text', '']] as const;
   expect(() => sourcesWithout({ name: 'stop-tail', breaks: '', edits })).toThrow(/0 times in node\/version.ts/);
 });

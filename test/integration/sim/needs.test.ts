@@ -1,18 +1,18 @@
-/** Accepted work runs with the tools and reference data that it was accepted with, at nodes that differ. */
+/** Tests that accepted work keeps its original tool versions and reference data on nodes with different software. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
 import { historyOf } from '../../sim/mutations/scene.js';
 
-it('jobs wait for a tool, a version, a line and its content, say so, and run when these are installed', () =>
+it('jobs wait for a missing tool, version, data table row or reference content, report why, and run once it is installed', () =>
   play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, freiburg, api, hold, run, move, output }) => {
     hold();
     const cases = [
       [await run('special'), 'version 1.0 of the tool "special"', { tool: 'special' }],
       [await run('caller'), 'version 1.0 of the tool "caller"', { version: '1.0' }],
       [await run('mapper', 'mm10'), '"mm10" (all_fasta), which this node does not have', { genome: 'CCCC' }],
-      [await run('mapper', 'hg38'), '"hg38" (all_fasta), whose content at this node differs', { genome: 'ACGT' }],
+      [await run('mapper', 'hg38'), '"hg38" (all_fasta), whose content on this node differs', { genome: 'ACGT' }],
     ] as const;
     await move();
     for (const [{ job, output }, text] of cases) {
@@ -48,7 +48,7 @@ it('a job that its home cannot run goes to a lender with the same tool and conte
     },
   ));
 
-it('a genome that changes while a job is queued holds the job, and the job cache does not reuse across the change', () =>
+it('a changed genome blocks an already queued job and invalidates the job cache', () =>
   play({ Uppsala: { tools: [MAPPER] } }, async ({ scene, anna, uppsala, input, api, hold, run, output, view }) => {
     const path = uppsala.addGenome('hg38', 'ACGT');
     const cached = async () => {
@@ -74,7 +74,7 @@ it('a genome that changes while a job is queued holds the job, and the job cache
     expect(await output(queued)).toMatchObject({ genome: 'ACGT' });
   }));
 
-it('a line that the template looks up by a computed key is fixed too', () =>
+it('a data table row that the template looks up by a computed key is pinned too', () =>
   play(
     { Uppsala: COMPLETE, Freiburg: DIFFERENT },
     async ({ scene, anna, uppsala, freiburg, hold, run, move, output, api }) => {
@@ -117,7 +117,7 @@ it.each(['this release', 'an earlier release'])(
             complete: async () => {},
           });
         const inputs = { reads: 'data' };
-        // Without a version and a genome in the workflow, only the invocation says which were meant.
+        // The workflow names no version or genome, so only the invocation records which ones apply.
         const call = { tool_id: 'caller', ...(isOld && { tool_version: '1.0' }), in: { input1: 'reads' } };
         const steps = {
           pause: { type: 'pause', in: { input: 'reads' } },
@@ -211,7 +211,7 @@ it('a drain waits until the reference data of accepted work is hashed', () =>
     expect(await output(job)).toMatchObject({ genome: 'ACGT' });
   }));
 
-it('after a drain a user follows the steps of a subworkflow from node to node', () =>
+it('after a drain, an account moves between nodes to run each step of a subworkflow', () =>
   play(
     { Uppsala: COMPLETE, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
     async ({ scene, uppsala, invokePaused, jobOf }) => {
@@ -229,7 +229,7 @@ it('after a drain a user follows the steps of a subworkflow from node to node', 
     },
   ));
 
-it('a user stays where she is while one node has the tool of a step and another its genome', () =>
+it("an account does not move while one node has a step's tool and another has its genome", () =>
   play(
     { Uppsala: COMPLETE, Freiburg: { tools: [MAPPER] }, Lyon: { genomes: COMPLETE.genomes } },
     async ({ scene, anna, uppsala, invokePaused, jobOf }) => {
@@ -251,13 +251,13 @@ it('a user stays where she is while one node has the tool of a step and another 
   ));
 
 it.each(['workflow', 'job'])(
-  'a user whose %s of an earlier release waits returns as soon as her node is back',
+  'an account with a waiting %s from an earlier release fails back as soon as its node returns',
   (kind) =>
     play(
       { Uppsala: COMPLETE, Freiburg: { tools: [MAPPER] }, Lyon: { tools: [MAPPER] } },
       async ({ scene, anna, uppsala, invokePaused, hold, run }) => {
         const { workflowNeeds, jobs } = uppsala.services.domain;
-        // Version 0.2.0 recorded no needs.
+        // Imitate version 0.2.0, which recorded no run requirements.
         Object.assign(workflowNeeds, { pin: async () => undefined, complete: async () => {} });
         Object.assign(Reflect.get(jobs, 'submitter').deps, { capabilities: undefined });
         hold();

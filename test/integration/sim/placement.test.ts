@@ -9,7 +9,7 @@ const FORBIDDEN = ['Freiburg', 'Lyon', 'Delft'];
 async function anna(scene: Scene) {
   const user = await scene.user('anna', scene.node('Uppsala'));
   const files = [await storeFile(scene, user, 'reads of anna\n')];
-  /** She reads her first file and stores another. Returns the forbidden nodes that then have anything of hers. */
+  /** Reads Anna's first file and stores another. Returns the forbidden nodes that then hold any of her data. */
   const workAndFindLeaks = async () => {
     expect((await scene.result(user, files[0]?.dataset ?? '')).text).toBe('reads of anna\n');
     files.push(await storeFile(scene, user, `file ${files.length} of anna\n`));
@@ -23,7 +23,7 @@ const play = (script: Script['play'], more: Partial<Script> = {}) =>
   playScript({ nodes: 5, setups: RESTRICTED, play: script, ...more });
 
 describe('replication.maySendTo', () => {
-  it('binds every later home after a drain and a crash, and the copies that they place', () =>
+  it('restricts every later home after a drain and a crash, and the copies that those homes place', () =>
     play(
       async (scene) => {
         const { user, workAndFindLeaks } = await anna(scene);
@@ -44,19 +44,19 @@ describe('replication.maySendTo', () => {
       { nodes: 6 },
     ));
 
-  it("of a host does not keep a guest's data from her own institution", () =>
+  it("on a host does not stop a hosted user's data from reaching the user's own institution", () =>
     play(
       async (scene) => {
         const host = scene.node('Freiburg');
         const { user } = await anna(scene);
         await scene.rehome(user, host);
-        const hers = await storeFile(scene, user, 'stored at the host\n');
+        const annaFile = await storeFile(scene, user, 'stored at the host\n');
         const bob = await scene.user('bob', host);
-        const his = await storeFile(scene, bob, 'reads of bob\n');
+        const bobFile = await storeFile(scene, bob, 'reads of bob\n');
         await scene.world.pass(20_000);
-        expect(holdersOfFile(scene, hers)).toContain('Uppsala');
+        expect(holdersOfFile(scene, annaFile)).toContain('Uppsala');
         expect(host.isAllSafe).toBe(true);
-        expect([...holdersOfFile(scene, his), ...(await holdersOfLog(scene, bob))]).not.toContain('Uppsala');
+        expect([...holdersOfFile(scene, bobFile), ...(await holdersOfLog(scene, bob))]).not.toContain('Uppsala');
       },
       {
         nodes: 3,
@@ -67,7 +67,7 @@ describe('replication.maySendTo', () => {
       },
     ));
 
-  it('does not keep a result from its new home because a restricted user has the same bytes', () =>
+  it('does not withhold a result from its new home because a restricted user has the same content', () =>
     play(
       async (scene) => {
         const former = scene.node('Uppsala');
@@ -113,7 +113,7 @@ describe('replication.maySendTo', () => {
     );
   });
 
-  it('makes the user wait and tells her why, also at a coordinator that was restored from before the rule', () =>
+  it('causes a 503 with the reason if no allowed node is up, even at a coordinator restored from before the rule', () =>
     play(
       async (scene) => {
         const { world } = scene;
@@ -131,7 +131,11 @@ describe('replication.maySendTo', () => {
         await world.pass(120_000);
         expect(await request('GET', '/api/histories')).toMatchObject({
           status: 503,
-          body: { err_msg: expect.stringMatching(/No node that may hold your data.*Uppsala does not allow/) },
+          body: {
+            err_msg: expect.stringMatching(
+              /None of the nodes that are allowed to store your data.*Uppsala does not allow/,
+            ),
+          },
         });
         await scene.restart(uppsala);
         await scene.restart(porto);
@@ -141,7 +145,7 @@ describe('replication.maySendTo', () => {
       { setups: {}, hasWeb: true },
     ));
 
-  it("refuses an operator's move, a preferred node and the reading of shared data at a forbidden node", () =>
+  it("rejects an operator's move, a preferred node and reading shared data at a forbidden node", () =>
     play(
       async (scene) => {
         const { user, files, workAndFindLeaks } = await anna(scene);
@@ -165,7 +169,7 @@ describe('replication.maySendTo', () => {
       { hasWeb: true },
     ));
 
-  it('binds a holder that drains, also if it has the files without their log', () =>
+  it('restricts a draining holder, even one that has the files without their log', () =>
     play(
       async (scene) => {
         const user = await scene.user('anna', scene.node('Uppsala'));
@@ -183,7 +187,7 @@ describe('replication.maySendTo', () => {
       { nodes: 7, setups: { Uppsala: { options: { 'replication.maySendTo': ['Porto', 'Tartu', 'Ghent'] } } } },
     ));
 
-  it('counts no copy that was withheld, and sends it when the rule is lifted', () =>
+  it('does not count a withheld copy, and sends it when the rule is lifted', () =>
     play(async (scene) => {
       const [uppsala, porto] = [scene.node('Uppsala'), scene.node('Porto')];
       const { user, workAndFindLeaks } = await anna(scene);
@@ -200,7 +204,7 @@ describe('replication.maySendTo', () => {
 });
 
 describe('replication.mayHoldFrom', () => {
-  it.each(['Uppsala', 'Lyon'])("lets %s take a hosted user's data from a host whose own users it refuses", (holder) =>
+  it.each(['Uppsala', 'Lyon'])("lets %s accept a hosted user's data from a host whose own users it rejects", (holder) =>
     play(
       async (scene) => {
         const host = scene.node('Freiburg');
@@ -209,19 +213,19 @@ describe('replication.mayHoldFrom', () => {
         await scene.rehome(user, host);
         await scene.world.until(absent.terminate());
         await scene.world.pass(15_000);
-        const hers = await storeFile(scene, user, 'stored at the host\n');
+        const annaFile = await storeFile(scene, user, 'stored at the host\n');
         const bob = await scene.user('bob', host);
-        const his = await storeFile(scene, bob, 'reads of bob\n');
+        const bobFile = await storeFile(scene, bob, 'reads of bob\n');
         await scene.world.pass(90_000);
-        expect(holdersOfFile(scene, hers)).toContain(holder);
+        expect(holdersOfFile(scene, annaFile)).toContain(holder);
         const copy = await scene.world.until(scene.node(holder).parts.log.view(user.account ?? ''));
-        expect(copy.get('dataset', hers.dataset)).toBeDefined();
-        expect([...holdersOfFile(scene, his), ...(await holdersOfLog(scene, bob))]).not.toContain(holder);
+        expect(copy.get('dataset', annaFile.dataset)).toBeDefined();
+        expect([...holdersOfFile(scene, bobFile), ...(await holdersOfLog(scene, bob))]).not.toContain(holder);
         await scene.restart(absent);
       },
       {
         nodes: 4,
-        // Delft, the host's only log partner, may not have her log, which is therefore offered separately.
+        // Delft, the host's only log partner, may not hold Anna's log, so that log is replicated separately.
         setups: {
           Uppsala: { options: { 'replication.maySendTo': ['Freiburg', 'Lyon'], 'replication.mayHoldFrom': [] } },
           Lyon: { options: { 'replication.mayHoldFrom': ['Uppsala'] } },
@@ -230,7 +234,7 @@ describe('replication.mayHoldFrom', () => {
     ),
   );
 
-  it("does not keep a user's work at a stand-in from her own home", () =>
+  it("does not stop work done at a temporary home from returning to the user's home", () =>
     play(
       async (scene) => {
         const { world } = scene;
@@ -258,7 +262,7 @@ describe('a host', () => {
     Delft: { options: { 'replication.mayHoldFrom': ['Lyon'] } },
   };
 
-  it('takes only the users that it names, limits their quota, and gives them up when it changes its mind', () =>
+  it('accepts only users of listed institutions, limits their quota, and hands them over when the list changes', () =>
     play(
       async (scene) => {
         const [uppsala, lyon] = [scene.node('Uppsala'), scene.node('Lyon')];
@@ -278,7 +282,7 @@ describe('a host', () => {
       { nodes: 4, setups },
     ));
 
-  it('does not stand in for a user whom it does not host', () =>
+  it('does not become the temporary home of a user from an unlisted institution', () =>
     play(
       async (scene) => {
         const { world } = scene;
@@ -287,10 +291,10 @@ describe('a host', () => {
         expect(await holdersOfLog(scene, user)).toContain('Freiburg');
         for (const machine of gone) machine.kill();
         await world.pass(60_000);
-        const way = scene
+        const route = scene
           .node('Freiburg')
           .ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account: user.account ?? '' }, 'anna'));
-        await expect(world.until(way)).rejects.toThrow('hosting.institutions');
+        await expect(world.until(route)).rejects.toThrow('hosting.institutions');
         for (const machine of gone) await scene.restart(machine);
       },
       { nodes: 4, setups },

@@ -1,4 +1,4 @@
-/** Roles, groups and quotas follow a user to any node, and only her institution defines them. */
+/** Tests that roles, groups and quotas apply on any node, and that only the user's institution defines them. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
@@ -48,7 +48,10 @@ async function person(scene: Scene, name: string, node: NodeMachine) {
   };
 }
 
-/** At Uppsala, a group has a role and 1 GB, and a colleague's dataset asks for the role. Everybody else has 1 MB. */
+/**
+ * Creates a group at Uppsala with a role and a 1 GB quota, and a dataset that requires the role. The default quota is 1
+ * MB.
+ */
 async function lab(scene: Scene, colleagueAt = 'Uppsala') {
   const uppsala = scene.node('Uppsala');
   const ada = await person(scene, 'ada', uppsala);
@@ -102,7 +105,7 @@ async function nodeWithoutLog(scene: Scene): Promise<NodeMachine> {
 }
 
 it.each(['runs', 'is down'])(
-  'a host applies her rights, and a removal within 10 s, while the coordinator %s',
+  "a host applies a user's permissions, and their removal within 10 s, while the coordinator %s",
   (state) =>
     play(async (scene) => {
       const { uppsala, ada, ben, group, dataset } = await lab(scene);
@@ -138,9 +141,9 @@ it.each(['drained', 'lost', 'revoked'])("roles and quotas outlive the institutio
 
 it.each([
   ['a host', 'Freiburg', 503],
-  ['a sibling', 'Lyon', 200],
+  ['a node of the same institution', 'Lyon', 200],
   ['the host of an institution that has left', 'Porto', 200],
-])('after an hour without any holder, %s (%s) answers %i for roles and libraries', (_who, name, status) =>
+])('after an hour without any holder, %s (%s) returns %i for roles and libraries', (_who, name, status) =>
   play(
     async (scene) => {
       const { uppsala, ada, ben, dataset } = await lab(scene, name === 'Lyon' ? name : 'Uppsala');
@@ -201,7 +204,7 @@ it('another institution gains nothing by reusing the id or the name of a role', 
     expect(await eve.read(dataset)).toBe(403);
     expect(uppsala.parts.accounts.roles.namesOf(eve.id)).toEqual({ roles: [], groups: [] });
 
-    // Uppsala may admit her to its data, but her quota remains Freiburg's.
+    // Uppsala may grant Eve access to its data, but Freiburg still sets her quota.
     await setMembers(uppsala, [ben.id, eve.id]);
     await scene.rehome(eve.user, scene.node('Porto'));
     expect([await eve.read(dataset), await eve.quota()]).toEqual([200, MB]);
@@ -257,7 +260,7 @@ it("the rows of two nodes of an institution are imported without widening anybod
     expect([await ada.quota(), await cleo.quota()]).toEqual([6 * MB, 5 * MB]);
   }, SIBLINGS));
 
-it("a sibling's imported grant stays at that sibling until an administrator assigns it", () =>
+it('an imported quota grant applies only on the importing node until an administrator assigns it', () =>
   play(async (scene) => {
     const [uppsala, lyon] = [scene.node('Uppsala'), scene.node('Lyon')];
     const ada = await person(scene, 'ada', uppsala);
@@ -273,7 +276,7 @@ it("a sibling's imported grant stays at that sibling until an administrator assi
       ['quota', quota('all', MB, { defaultFor: 'registered' })],
       ['quota', quota('extra', GB, { operation: '+', users: [ada.id] })],
     ]);
-    // Her own node has no limit yet, so Lyon's default binds her, and its exception comes along.
+    // Ada's own node has no quota yet, so Lyon's default applies everywhere, together with Lyon's extra grant.
     expect(await herQuotas()).toEqual([GB + MB, GB + MB, GB + MB]);
     await importRows(scene, uppsala, [['quota', quota('all', 2 * MB, { defaultFor: 'registered' })]]);
     expect(await herQuotas()).toEqual([GB + MB, 2 * MB, 2 * MB]);
@@ -284,7 +287,7 @@ it("a sibling's imported grant stays at that sibling until an administrator assi
     expect(await herQuotas()).toEqual([GB + 2 * MB, GB + 2 * MB, GB + 2 * MB]);
   }, SIBLINGS));
 
-it('a standalone node takes its roles and quotas into the network that it joins', () =>
+it('a standalone node keeps its roles and quotas when it joins a network', () =>
   play(async (scene) => {
     const { world } = scene;
     const late = world.addNode();
@@ -313,7 +316,7 @@ it('a standalone node takes its roles and quotas into the network that it joins'
     }
   }));
 
-it("users' entries reach partners that refuse the institution's log, as 0.2.0 does without the coordinator", () =>
+it("users' entries reach log partners that reject the institution's log, as 0.2.0 does without the coordinator", () =>
   play(async (scene) => {
     const { uppsala, ada, ben, setMembers } = await lab(scene);
     const holders = await holdersOfLog(scene);
@@ -344,7 +347,7 @@ it("users' entries reach partners that refuse the institution's log, as 0.2.0 do
     await expectReplicated(UPPSALA);
   }));
 
-it('a stand-in fetches the quota when it admits a user, and keeps it when the holders fail', () =>
+it('a temporary home fetches the quota when it admits a user, and keeps it when the holders fail', () =>
   play(async (scene) => {
     const { world } = scene;
     const { uppsala, ada } = await lab(scene);
@@ -362,7 +365,10 @@ it('a stand-in fetches the quota when it admits a user, and keeps it when the ho
     for (const machine of [world.coordinator, ...holders]) await scene.restart(machine);
   }));
 
-/** Gives the node the account's log alone, as a log partner of one of her former hosts has it. */
+/**
+ * Copies the account's log, without the institution's, to the node. A log partner of a former host would be in this
+ * state.
+ */
 function pullAccount(node: NodeMachine, from: NodeMachine, account: string) {
   const { lanes } = (node.parts.neighbours.now as MemberNetworkClient).network;
   return lanes.pull(from.key.peerId, account, new AbortController().signal);

@@ -1,4 +1,4 @@
-/** Responses wait for a second holder. All times here are simulated. */
+/** Tests that responses to writes wait until a second node holds the data. All times are simulated. */
 import { expect, it } from 'vitest';
 import { blobOf } from '../../sim/executor.js';
 import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
@@ -27,7 +27,7 @@ async function setUp(scene: Scene) {
   return { world, home, anna, api, write, upload, setDisks };
 }
 
-it('an answered write survives the immediate loss of its node, at 150 ms of round trip', () =>
+it('an acknowledged write survives the immediate loss of its node, with a 150 ms round trip', () =>
   play(async (scene) => {
     const { world, home, anna, api, write } = await setUp(scene);
     world.network.delay = () => 75;
@@ -42,11 +42,11 @@ it('an answered write survives the immediate loss of its node, at 150 ms of roun
     expect(tookMs).toBeLessThan(300);
   }));
 
-it('an answered small upload survives the immediate loss of its node', () =>
+it('an acknowledged small upload survives the immediate loss of its node', () =>
   play(async (scene) => {
     const { world, home, anna, upload } = await setUp(scene);
     world.network.delay = () => 75;
-    // The second upload has bytes that holders have confirmed before.
+    // The second upload repeats content that holders have already confirmed.
     for (let count = 0; count < 2; count++) {
       const { tookMs } = await upload('element\n', {
         destination: { type: 'hdca' },
@@ -65,7 +65,7 @@ it('an answered small upload survives the immediate loss of its node', () =>
     expect((await scene.result(anna, id)).text).toBe('ACGT\n');
   }));
 
-it('uploads stop waiting for their files while copying is behind', () =>
+it('uploads stop waiting for a second holder while replication is behind', () =>
   play(async (scene) => {
     const { world, home, upload } = await setUp(scene);
     await world.until(home.command('option', { name: 'replication.maxBytesPerSecond', value: 100_000 }));
@@ -76,7 +76,7 @@ it('uploads stop waiting for their files while copying is behind', () =>
     expect(world.machines.some((one) => one !== home && one.hasBlob(blobOf('later\n')))).toBe(true);
   }));
 
-it('busy holders delay every write up to the bound, and no read', () =>
+it('slow holders delay writes up to the time limit, and do not delay reads', () =>
   play(async (scene) => {
     const { world, home, api, write, setDisks } = await setUp(scene);
     setDisks(4000);
@@ -90,7 +90,7 @@ it('busy holders delay every write up to the bound, and no read', () =>
     setDisks(1);
   }));
 
-it('a command waits too, also while the coordinator is down', () =>
+it('a command waits for a second holder, even while the coordinator is down', () =>
   play(async (scene) => {
     const { world, home, setDisks } = await setUp(scene);
     world.coordinator.kill();
@@ -105,7 +105,7 @@ it('a command waits too, also while the coordinator is down', () =>
     await scene.restart(world.coordinator);
   }));
 
-it.each(['cut off', 'full'])('the node stops waiting while all holders are %s, and says so', (fault) =>
+it.each(['cut off', 'full'])('the node stops waiting while all holders are %s, and reports it in its status', (fault) =>
   play(async (scene) => {
     const { world, home, api, write } = await setUp(scene);
     world.network.delay = () => 75;
@@ -130,7 +130,7 @@ it.each(['cut off', 'full'])('the node stops waiting while all holders are %s, a
   }),
 );
 
-it("an id that waits at an absent node gives 503 with that node's name, to its owner only", () =>
+it("an item that exists only on an unreachable node returns 503 with that node's name, to its owner only", () =>
   play(async (scene) => {
     const { world, home, anna, api, write } = await setUp(scene);
     const other = scene.node('Lyon');
@@ -158,7 +158,7 @@ it("an id that waits at an absent node gives 503 with that node's name, to its o
     expect((await get('/api/datasets/0123456789abcdef')).status).toBe(404);
   }));
 
-it('a hidden library of an absent node gets the same answer as one that does not exist', () =>
+it('a hidden library of an unreachable node gets the same response as a nonexistent one', () =>
   play(async (scene) => {
     const { world, home, anna, api } = await setUp(scene);
     const admin = await scene.user('admin', home);
@@ -172,12 +172,12 @@ it('a hidden library of an absent node gets the same answer as one that does not
       action: 'set_permissions',
       'access_ids[]': [role.body.id],
     });
-    const answerFor = async (id: string) => {
+    const getResponse = async (id: string) => {
       const { status, body } = await api(scene.homeOf(anna), 'GET', `/api/libraries/${id}`);
       return { status, text: JSON.stringify(body).replace(id, 'ID') };
     };
     const expectBoth = async (status: number) =>
-      expect(await answerFor(hidden)).toEqual({ ...(await answerFor(`04${hidden.slice(2)}`)), status });
+      expect(await getResponse(hidden)).toEqual({ ...(await getResponse(`04${hidden.slice(2)}`)), status });
     await expectBoth(404);
     await world.pass(5000);
     scene.lose(home);
@@ -189,7 +189,7 @@ it('a hidden library of an absent node gets the same answer as one that does not
     await expectBoth(404);
   }));
 
-it('the first write after a full disk is answered with what it made', () =>
+it('the first write after a full disk returns the created history', () =>
   play(async (scene) => {
     const { home, api, write } = await setUp(scene);
     for (let round = 0; round < 2; round++) {

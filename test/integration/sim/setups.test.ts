@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { playScript } from '../../sim/mutations/scene.js';
 import { digestOf, parseOutput } from '../../sim/tools.js';
 
-it('each node runs its own version of a tool on its own genome, and siblings share an institution', () =>
+it('each simulated node runs its own tool version on its own genome, and nodes can share an institution', () =>
   playScript({
     nodes: 3,
     setups: {

@@ -44,8 +44,11 @@ async function expectShown(reader: Client, items: readonly Item[], isShown: bool
   }
 }
 
-/** An owner at Uppsala and a reader at each other node, who has read all of her `old` items. Two nodes do not follow her log. */
-async function begin(scene: Scene) {
+/**
+ * Creates an owner at Uppsala, and at each other node a reader who has read all `old` items. Two nodes are not log
+ * partners.
+ */
+async function setUp(scene: Scene) {
   const clients: Client[] = [];
   for (const node of scene.world.nodes) clients.push(await clientAt(scene, node));
   const [owner, ...readers] = clients as [Client, ...Client[]];
@@ -86,10 +89,10 @@ async function begin(scene: Scene) {
 const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 5, hasWeb: true, play: script });
 
 it.each(['home', 'coordinator', 'home, coordinator', 'home, partners', 'home, coordinator, one partner'])(
-  'every kind of item and list is right at every node while these are down: %s',
+  'every node shows the correct shared and published items while these are down: %s',
   (names) =>
     play(async (scene) => {
-      const { home, readers, old, make, withdraw, partners } = await begin(scene);
+      const { home, readers, old, make, withdraw, partners } = await setUp(scene);
       await withdraw();
       const fresh = await make('new');
       const machines = {
@@ -110,10 +113,10 @@ it.each(['home', 'coordinator', 'home, coordinator', 'home, partners', 'home, co
     }),
 );
 
-it('a stale holder is no answer, and the other requests of a reader still work', () =>
+it("shared items return 503 if only a stale holder is up, while the reader's other requests still work", () =>
   play(async (scene) => {
     const { world } = scene;
-    const { home, readers, old, withdraw, partners } = await begin(scene);
+    const { home, readers, old, withdraw, partners } = await setUp(scene);
     const former = partners()[0] as NodeMachine;
     former.kill();
     await world.pass(20_000);
@@ -140,9 +143,9 @@ it('a stale holder is no answer, and the other requests of a reader still work',
     for (const node of down) await scene.restart(node);
   }));
 
-it('a log partner that is cut off answers 503, and a home that hangs is not waited for', () =>
+it('a partitioned log partner returns 503, and other nodes do not wait for an unresponsive home', () =>
   play(async (scene) => {
-    const { home, readers, old, withdraw, partners } = await begin(scene);
+    const { home, readers, old, withdraw, partners } = await setUp(scene);
     const alone = readers.find(({ at }) => partners().includes(at)) as Client;
     const reconnect = [scene.cutOff(alone.at)];
     await withdraw();
@@ -155,9 +158,9 @@ it('a log partner that is cut off answers 503, and a home that hangs is not wait
     for (const connect of reconnect) connect();
   }));
 
-it('a node that may no longer hold the log refuses its items, and lists none of them', () =>
+it("a node that may no longer hold an account's log neither serves nor lists its items", () =>
   play(async (scene) => {
-    const { home, readers, old } = await begin(scene);
+    const { home, readers, old } = await setUp(scene);
     const allowed = ['Freiburg', 'Lyon'];
     await scene.world.until(home.command('option', { name: 'replication.maySendTo', value: allowed }));
     await scene.world.pass(10_000);

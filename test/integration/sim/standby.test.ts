@@ -1,4 +1,7 @@
-/** A coordinator that moves, and one with a standby, in directed worlds. docs/operate/standby.md states what is expected. */
+/**
+ * Scripted simulations of a coordinator that changes address or has a standby. docs/operate/standby.md specifies the
+ * behaviour.
+ */
 import { describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
 import { findStandbyDowngradeBlockers } from '../../../coordinator/directory/seat.js';
@@ -25,7 +28,7 @@ import { MemoryStore } from '../../support/memory-store.js';
 import { localOnly, storeFile } from '../../support/placement-scene.js';
 import { type Stage, staged } from '../../support/standby-stage.js';
 
-/** Makes single calls in the name of a node. */
+/** Returns a function that calls the coordinator with a node's identity. */
 async function callerAs(world: World, { name, key }: NodeMachine, coordinator: CoordinatorMachine) {
   const { clock, signal } = new Process(world.time, { offsetMs: 0 });
   const createHost = world.network.hosts(name, signal, () => true);
@@ -52,7 +55,7 @@ describe('a coordinator at a new address', () => {
   }
 
   it(
-    'is found by the members that it dials, and they tell one that it cannot dial',
+    'is found by the members that it dials, which pass its address to a member that it cannot dial',
     staged(async (stage) => {
       const {
         world,
@@ -80,7 +83,7 @@ describe('a coordinator at a new address', () => {
   );
 
   it(
-    'takes no member from the original, if it is a copy that runs beside it',
+    'attracts no members if it is a copy and the original is still running',
     staged(async (stage) => {
       const copy = await startCopy(stage);
       await stage.world.pass(40_000);
@@ -93,7 +96,7 @@ describe('a coordinator at a new address', () => {
 
 describe('a standby', () => {
   it(
-    'takes over at 150 ms of round trip, and then signs up, admits and drains',
+    'takes over with a 150 ms round trip, and then handles sign-ups, joins and drains',
     staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg] }) => {
       vi.spyOn(world.network, 'delay').mockReturnValue(75);
       const ada = await scene.user('ada', uppsala);
@@ -134,7 +137,7 @@ describe('a standby', () => {
   );
 
   it(
-    'collects what was acknowledged while it was down, even if the home is lost too',
+    'recovers the changes acknowledged while it was down, even if the home is lost too',
     staged(
       async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
         const second = await pair.enrol();
@@ -161,7 +164,7 @@ describe('a standby', () => {
   );
 
   it(
-    'gets from the former coordinator what only that had',
+    'recovers the data that only the former coordinator had when that machine returns',
     staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
       const ada = await scene.user('ada', uppsala);
       const second = await pair.enrol();
@@ -190,7 +193,7 @@ describe('a standby', () => {
   );
 
   it(
-    'that is promoted on the smaller side of a partition decides nothing, and merges afterwards',
+    'has no authority if promoted on the minority side of a partition, and merges afterwards',
     staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
       const second = await pair.enrol();
       const ada = await world.until(done.signUp('ada', lyon));
@@ -204,11 +207,11 @@ describe('a standby', () => {
       });
       await expect(world.until(second.running.removeStandby())).rejects.toMatchObject({ code: 'standby/no-authority' });
       await expect(world.until(lyon.command('user-erase', { login: 'ada', yes: true }))).rejects.toThrow('1 of 3');
-      const ask = await callerAs(world, lyon, second);
-      await expect(ask(handoverCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
+      const call = await callerAs(world, lyon, second);
+      await expect(call(handoverCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
         code: 'standby/no-authority',
       });
-      expect((await ask(mayDeleteCall, { graceMs: 0, blobs: [{ blob: 'unused', keptAt: 0 }] })).late).toContain(
+      expect((await call(mayDeleteCall, { graceMs: 0, blobs: [{ blob: 'unused', keptAt: 0 }] })).late).toContain(
         'the coordinator',
       );
       await world.until(done.changePassword(ada));
@@ -222,7 +225,7 @@ describe('a standby', () => {
   );
 
   it(
-    'is not followed by a member that has stored a higher term, also after a restart',
+    'keeps its higher term against the former coordinator, even after all members restart',
     staged(async ({ world, scene, pair, first }) => {
       const second = await pair.enrol();
       first.kill();
@@ -240,7 +243,7 @@ describe('a standby', () => {
   );
 
   it(
-    'obeys placement rules, local-only accounts and erasures, also those that it missed',
+    'applies placement rules, local-only accounts and erasures, including those that it missed',
     staged(
       async ({ world, scene, pair, first, nodes: [uppsala, freiburg, lyon] }) => {
         const second = await pair.enrol('Basel');
@@ -288,21 +291,21 @@ describe('a standby', () => {
   );
 
   it(
-    'is not promoted without a copy, beside an older member, from a used file or after its removal',
+    'cannot be promoted without a copy, with an outdated member, from a used enrolment file or after its removal',
     staged(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
       const { roster } = await world.until(first.running.addStandby('Basel'));
       await expect(world.until(first.running.addStandby('Graz'))).rejects.toMatchObject({ code: 'standby/exists' });
       const [second, twin] = [pair.machineFor(roster), pair.machineFor(roster)];
       world.coordinators.push(second, twin);
-      const refuses = (machine: CoordinatorMachine, code: string) =>
+      const expectRejection = (machine: CoordinatorMachine, code: string) =>
         expect(world.until(pair.promote(machine))).rejects.toMatchObject({ code });
       const heal = scene.cutOff(second);
       await scene.restart(second);
-      await refuses(second, 'standby/no-copy');
+      await expectRejection(second, 'standby/no-copy');
       heal();
       await pair.untilFollowing();
       await scene.restart(twin);
-      await refuses(twin, 'standby/not-enrolled');
+      await expectRejection(twin, 'standby/not-enrolled');
       twin.kill();
       uppsala.kill();
       const { record } = first.parts.registry.find('Uppsala');
@@ -311,10 +314,10 @@ describe('a standby', () => {
       await world.until(first.parts.registry.admitted(record.peerId, hello, true));
       await pair.untilFollowing();
       expect(statusOf(first)?.olderMembers).toEqual(['Uppsala']);
-      await refuses(second, 'standby/older-members');
+      await expectRejection(second, 'standby/older-members');
       await world.until(first.running.removeStandby());
       await world.pass(2000);
-      await refuses(second, 'standby/not-enrolled');
+      await expectRejection(second, 'standby/not-enrolled');
       expect(statusOf(first)).toBeNull();
     }),
   );
@@ -363,7 +366,7 @@ describe('with etcd', () => {
   );
 
   it(
-    'a sign-up succeeds 20 s after the active machine falls silent, at 150 ms of round trip',
+    'a sign-up succeeds 20 s after the active machine stops responding, with a 150 ms round trip',
     staged(
       async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
         vi.spyOn(world.network, 'delay').mockReturnValue(75);
@@ -381,7 +384,7 @@ describe('with etcd', () => {
   );
 
   it(
-    'the lease alone gives no name, because the other machine may have the majority',
+    'the lease alone does not allow a sign-up, because the other machine may have the majority',
     staged(
       async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
         const second = await pair.enrol();
@@ -400,6 +403,6 @@ describe('with etcd', () => {
   );
 });
 
-it.each([1, 2])('keeps every promise under partitions and mistaken promotions, with seed %i', async (seed) => {
+it.each([1, 2])('keeps all invariants under partitions and mistaken promotions, with seed %i', async (seed) => {
   expect((await simulateTakeovers({ seed, minutes: 1, nodes: 3 })).broken).toBeUndefined();
 });

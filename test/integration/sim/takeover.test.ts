@@ -1,4 +1,4 @@
-/** What users and operators keep across a takeover, also when the standby was away before it. */
+/** Tests that user and operator changes survive a takeover, even if the standby was down before it. */
 import { describe, expect, it, vi } from 'vitest';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
@@ -22,7 +22,7 @@ describe('a request that needs the directory', () => {
         const ada = await world.until(done.signUp('ada', uppsala));
         const ben = await world.until(done.signUp('ben', freiburg));
         await world.pass(60_000);
-        // The fault meets these sign-ups at every stage.
+        // Stagger the sign-ups, so that the fault interrupts one at every stage.
         const requests: Promise<unknown>[] = [];
         for (let count = 0; count < 20; count++) {
           requests.push(done.signUp(`user-${count}`, lyon));
@@ -39,7 +39,7 @@ describe('a request that needs the directory', () => {
   );
 
   it(
-    'is refused if nobody takes over, and then without a long wait',
+    'is rejected if no takeover happens, and later ones fail fast',
     staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
       await pair.enrol();
       first.kill();
@@ -53,7 +53,7 @@ describe('a request that needs the directory', () => {
   );
 });
 
-describe('a standby that was away', () => {
+describe('a standby that was down before its promotion', () => {
   it(
     'has a revocation that was acknowledged only at the second attempt',
     staged(async (stage) => {
@@ -80,7 +80,7 @@ describe('a standby that was away', () => {
   );
 
   it(
-    'has the account that took the name of an erased one',
+    'has the account that reused the name of an erased one',
     staged(async (stage) => {
       const {
         world,
@@ -117,7 +117,7 @@ describe('a standby that was away', () => {
   );
 
   it(
-    "does not bring back an operator's session that was ended",
+    'does not revive an operator session that was signed out',
     staged(async (stage) => {
       const { world, pair, first } = stage;
       const session = { ns: COORDINATOR_STORE_NAMESPACES.operators, key: 'session' };

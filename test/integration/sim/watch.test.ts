@@ -1,4 +1,4 @@
-/** Each check that is made after every step fails when the world is wrong in its way. */
+/** Tests that each per-step invariant check detects a deliberate violation. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
@@ -7,8 +7,8 @@ import { blobOf } from '../../sim/executor.js';
 import { playScript, type Scene } from '../../sim/mutations/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
-/** Anna's node is cut off, and has an upload of hers that nobody else has. */
-function afterLonelyUpload(happen: (scene: Scene, home: NodeMachine, blob: string) => void): Promise<void> {
+/** Partitions Anna's node, uploads a file that no other node gets, and then injects a fault. */
+function afterUnreplicatedUpload(injectFault: (scene: Scene, home: NodeMachine, blob: string) => void): Promise<void> {
   return playScript({
     nodes: 2,
     async play(scene) {
@@ -17,21 +17,21 @@ function afterLonelyUpload(happen: (scene: Scene, home: NodeMachine, blob: strin
       const anna = await scene.user('anna', home);
       scene.cutOff(home);
       anna.staysAt = home;
-      // The store would have the bytes of a smaller one.
+      // Exceed the small-blob limit, or the key-value store would hold a second copy of the content.
       await scene.upload(anna, `${'x'.repeat(SMALL_BLOB_BYTES_MAX)}\n`);
       await world.pass(1000);
       await world.until(anna.look());
       const [upload] = anna.memory.uploads.values();
-      happen(scene, home, blobOf(upload?.text ?? ''));
-      world.trace.step('it has happened');
+      injectFault(scene, home, blobOf(upload?.text ?? ''));
+      world.trace.step('the fault was injected');
       await world.pass(1);
-      throw new Error('the watch has not noticed');
+      throw new Error('the monitor reported no violation');
     },
   });
 }
 
-const CASES: [promise: string, what: string, happen: Parameters<typeof afterLonelyUpload>[0]][] = [
-  ['nothing acknowledged is lost', 'the only disk with an entry burns', (scene, home) => scene.lose(home)],
+const CASES: [promise: string, what: string, happen: Parameters<typeof afterUnreplicatedUpload>[0]][] = [
+  ['nothing acknowledged is lost', 'the only disk with an entry is lost', (scene, home) => scene.lose(home)],
   [
     'no last good copy is deleted',
     'the only file is removed',
@@ -39,13 +39,17 @@ const CASES: [promise: string, what: string, happen: Parameters<typeof afterLone
   ],
   [
     'no last good copy is deleted',
-    'the only file is wrong',
+    'the only file is corrupted',
     ({ world }, home, blob) => world.watch.damage(home, blob, new Chance('a bit')),
   ],
-  ['a drained node holds nothing sole', 'it gets a receipt', ({ world }, home) => world.watch.drained(home)],
+  [
+    'a drained node holds no last copy',
+    'the only holder gets a drain receipt',
+    ({ world }, home) => world.watch.drained(home),
+  ],
   [
     'nothing called safe is lost with a machine',
-    'it calls the upload safe',
+    'the only holder reports the upload as safe',
     ({ world }, home, blob) => world.watch.calledSafe(home, 'the upload', blob, []),
   ],
   [
@@ -57,8 +61,8 @@ const CASES: [promise: string, what: string, happen: Parameters<typeof afterLone
   ],
 ];
 
-describe('the watch', () => {
-  it.each(CASES)('says "%s" is broken when %s', async (promise, _what, happen) => {
-    await expect(afterLonelyUpload(happen)).rejects.toMatchObject({ promise });
+describe('the invariant monitor', () => {
+  it.each(CASES)('reports a violation of "%s" when %s', async (promise, _what, injectFault) => {
+    await expect(afterUnreplicatedUpload(injectFault)).rejects.toMatchObject({ promise });
   });
 });

@@ -19,7 +19,7 @@ async function uploads(world: World, user: User, count: number): Promise<void> {
   }
 }
 
-it('three nodes join, serve and replicate; what a killed one had acknowledged is at the next home, and it comes back', async () => {
+it("three nodes join and replicate, and acknowledged data survives a home's crash and restart", async () => {
   world = await World.create({ seed: 'a first network', nodes: 3 });
   await world.found();
   const anna = new User('anna', world, new Chance('anna'));
@@ -30,13 +30,13 @@ it('three nodes join, serve and replicate; what a killed one had acknowledged is
   await uploads(world, anna, 6);
   await world.pass(60_000);
   await world.until(nothingIsLost(world, anna));
-  await world.until(first?.start() ?? Promise.reject(new Error('nobody was her home')));
+  await world.until(first?.start() ?? Promise.reject(new Error('the user had no home node')));
   await world.pass(60_000);
   await world.until(nothingIsLost(world, anna));
   await world.until(viewsAreEqual(world, anna));
 });
 
-it('equal seeds give equal worlds, others give others', async () => {
+it('the same seed reproduces a simulation, and another seed gives a different one', async () => {
   const play = (seed: number) => simulate({ seed, minutes: 1, nodes: 2, users: 2, roundMs: 30_000 });
   const first = await play(1);
   expect(first.broken).toBeUndefined();
@@ -44,7 +44,7 @@ it('equal seeds give equal worlds, others give others', async () => {
   expect((await play(2)).digest).not.toBe(first.digest);
 });
 
-it('the users of a random world succeed in each activity, so no check passes for lack of cases', async () => {
+it('a random simulation exercises every activity, so no check passes vacuously', async () => {
   const lines: string[] = [];
   const { broken } = await simulate({ seed: 1, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
   expect(broken).toBeUndefined();

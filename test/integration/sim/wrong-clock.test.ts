@@ -1,4 +1,4 @@
-/** A node's clock is a year wrong for a short time, and is then corrected. */
+/** Tests a node whose clock is briefly off by a year and is then corrected. */
 import { expect, it } from 'vitest';
 import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
 import { apiOf } from '../../support/scene-api.js';
@@ -20,16 +20,16 @@ async function setUp(scene: Scene) {
   return { world, home, other, anna, api, expectRecent };
 }
 
-it.each(['runs', 'is stopped'])('no time stays in the future if the clock is corrected while the node %s', (how) =>
+it.each(['runs', 'is stopped'])('no timestamp stays in the future if the clock is corrected while the node %s', (how) =>
   play(async (scene) => {
     const { world, home, other, anna, api, expectRecent } = await setUp(scene);
     const poll = async (since: unknown) =>
       (await api(home, 'GET', `/history/current_history_json?since=${since}`)).body;
     home.calendar.offsetMs = YEAR_MS;
     await world.pass(5000);
-    const made = (await api(home, 'POST', '/api/histories', { name: 'early' })).body;
-    const path = `/api/histories/${made.id}`;
-    expect(msOf(made.update_time)).toBeGreaterThan(other.parts.clock.now() + YEAR_MS / 2);
+    const created = (await api(home, 'POST', '/api/histories', { name: 'early' })).body;
+    const path = `/api/histories/${created.id}`;
+    expect(msOf(created.update_time)).toBeGreaterThan(other.parts.clock.now() + YEAR_MS / 2);
     if (how === 'is stopped') home.kill();
     home.calendar.offsetMs = 0;
     if (how === 'is stopped') await scene.restart(home);
@@ -38,7 +38,7 @@ it.each(['runs', 'is stopped'])('no time stays in the future if the clock is cor
     const shown = (await api(home, 'GET', path)).body;
     expectRecent(shown.update_time);
     expectRecent(shown.create_time);
-    const polled = await poll(made.update_time);
+    const polled = await poll(created.update_time);
     expectRecent(polled.update_time);
     expect(await poll(polled.update_time)).toBeNull();
     expectRecent((await api(home, 'PUT', `/api/histories/${historyOf(anna)}`, { annotation: 'a' })).body.update_time);
@@ -50,7 +50,7 @@ it.each(['runs', 'is stopped'])('no time stays in the future if the clock is cor
     const renamed = (await api(other, 'PUT', path, { name: 'later' })).body;
     expect(renamed.name).toBe('later');
     expectRecent(renamed.update_time);
-    expect(String((await api(other, 'POST', '/api/histories', {})).body.id) > String(made.id)).toBe(true);
+    expect(String((await api(other, 'POST', '/api/histories', {})).body.id) > String(created.id)).toBe(true);
   }),
 );
 
@@ -68,23 +68,25 @@ it('a slow clock does not move changes into the past', () =>
     expect((await api(home, 'GET', `/api/histories/${untouched.id}`)).body.update_time).toBe(untouched.update_time);
   }));
 
-it.each([YEAR_MS, -YEAR_MS])('signing out with a clock off by %d ms ends old sessions, and no later one', (offsetMs) =>
-  play(async (scene) => {
-    const { world, home, anna } = await setUp(scene);
-    const { accounts } = home.parts;
-    const { account = '' } = anna;
-    for (const wrongBy of [offsetMs, 0]) {
-      const { token } = await world.until(accounts.openSession(account));
-      expect(await world.until(accounts.sessionOf(token))).toBeDefined();
-      home.calendar.offsetMs = wrongBy;
-      await world.until(accounts.signOutEverywhere(account));
-      home.calendar.offsetMs = 0;
-      expect(await world.until(accounts.sessionOf(token))).toBeUndefined();
-    }
-  }),
+it.each([YEAR_MS, -YEAR_MS])(
+  'signing out with a clock off by %d ms invalidates existing sessions but not later ones',
+  (offsetMs) =>
+    play(async (scene) => {
+      const { world, home, anna } = await setUp(scene);
+      const { accounts } = home.parts;
+      const { account = '' } = anna;
+      for (const wrongBy of [offsetMs, 0]) {
+        const { token } = await world.until(accounts.openSession(account));
+        expect(await world.until(accounts.sessionOf(token))).toBeDefined();
+        home.calendar.offsetMs = wrongBy;
+        await world.until(accounts.signOutEverywhere(account));
+        home.calendar.offsetMs = 0;
+        expect(await world.until(accounts.sessionOf(token))).toBeUndefined();
+      }
+    }),
 );
 
-it('the last saved revision is the current one, although a node that started with a fast clock makes higher ids', () =>
+it('the last saved revision is current, although a node that started with a fast clock generates higher ids', () =>
   play(async (scene) => {
     const { world, home, other, anna, api } = await setUp(scene);
     home.kill();

@@ -3,7 +3,7 @@ import { playScript } from '../../sim/mutations/scene.js';
 
 const DAY_MS = 86_400_000;
 
-it('members that stay registered for a year have their credentials renewed, and go on working', () =>
+it('members that stay registered for a year have their credentials renewed and keep working', () =>
   playScript({
     nodes: 2,
     async play(scene) {
@@ -21,17 +21,17 @@ it('members that stay registered for a year have their credentials renewed, and 
     },
   }));
 
-it('a coordinator whose date is wrong for a moment issues no credential from the future', () =>
+it('a coordinator whose date is briefly wrong issues no future-dated credential', () =>
   playScript({
     nodes: 2,
     async play({ world }) {
-      const facts = () => world.nodes.map((node) => node.parts.neighbours.now.facts());
-      const before = facts().map((known) => known?.diagnosis?.credential);
+      const getInfo = () => world.nodes.map((node) => node.parts.neighbours.now.facts());
+      const before = getInfo().map((known) => known?.diagnosis?.credential);
       world.coordinator.calendar.offsetMs += 31 * DAY_MS;
       await world.pass(5000);
       world.coordinator.calendar.offsetMs -= 31 * DAY_MS;
       await world.pass(90_000);
-      expect(facts().map((known) => known?.diagnosis?.credential)).toEqual(before);
-      expect(facts().map((known) => known?.registered)).toEqual([true, true]);
+      expect(getInfo().map((known) => known?.diagnosis?.credential)).toEqual(before);
+      expect(getInfo().map((known) => known?.registered)).toEqual([true, true]);
     },
   }));

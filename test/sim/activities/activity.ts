@@ -1,9 +1,9 @@
 import type { Researcher } from '../researcher.js';
 
-/** Something that the users of a random world do, together with the promises about it. */
+/** A kind of user activity in a random simulation, together with its invariant checks. */
 export interface Activity {
-  /** One step of one user, while faults happen. */
+  /** Performs one action for a user during the fault phase. */
   act(user: Researcher): Promise<void>;
-  /** Runs when the network has settled, and reports broken promises to the watch. */
+  /** Checks the activity's invariants after the network has settled, and reports violations to the monitor. */
   check(user: Researcher): Promise<void>;
 }

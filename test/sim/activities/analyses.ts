@@ -25,14 +25,14 @@ interface ShownInvocation {
 }
 
 interface Work {
-  /** By the id of the output dataset. */
+  /** Expected results, by output dataset id. */
   results: Map<string, Result>;
   invocations: Invocation[];
 }
 
 /** The index of the pause in every workflow. */
 const PAUSE = 1;
-/** More jobs than a node has slots, so that some are lent. */
+/** Number of jobs in a batch. It exceeds a node's slots, so that some jobs are offloaded. */
 const BATCH_JOBS = 8;
 
 export class Analyses implements Activity {
@@ -66,10 +66,10 @@ export class Analyses implements Activity {
     await this.readResults(user);
   }
 
-  /** The user notes the bytes of every output that is ok. `at` is a node where she has a page open. */
+  /** Records the blob of each successful output that the user can see, at the home node or at the node `at`. */
   readResults(user: Researcher, at?: NodeMachine): Promise<void> {
     return user.ask(
-      'reads her results',
+      'reads the results',
       async ({ log }, account, node) => {
         const view = await log.view(account);
         for (const [dataset, { step, seen }] of this.workOf(user).results) {
@@ -84,7 +84,7 @@ export class Analyses implements Activity {
     );
   }
 
-  /** Each job reads the output of the one before, which has not ended yet. */
+  /** Submits a chain of jobs, each reading the still unfinished output of the previous one. */
   runChain(user: Researcher): Promise<void> {
     return this.runJobs(user, this.chance.int(1, 4), 'chained');
   }
@@ -103,7 +103,7 @@ export class Analyses implements Activity {
           ...(await submitTool(node, account, { ...step, history, input })),
         };
       });
-      this.world.trace.step(`job ${job} makes ${output} from ${input} with ${JSON.stringify(step)}`);
+      this.world.trace.step(`job ${job} creates ${output} from ${input} with ${JSON.stringify(step)}`);
       this.workOf(user).results.set(output, { history, step, epoch, seen: new Set() });
       if (order === 'chained') input = output;
     }
@@ -119,7 +119,7 @@ export class Analyses implements Activity {
       const isNewest = ({ tool, version }: Step) =>
         node.setup.tools?.findLast(({ id }) => id === tool)?.version === version;
       const named = steps.map((step) => (isNewest(step) && this.chance.is(0.3) ? { ...step, version: '0.9' } : step));
-      const workflow = bodyOf(await user.callAt(node, 'POST', '/api/workflows', { workflow: workflowOf(named) }));
+      const workflow = bodyOf(await user.callAt(node, 'POST', '/api/workflows', { workflow: buildWorkflow(named) }));
       const request = { history_id: history, inputs: { 0: { src: 'hda', id: dataset } }, inputs_by: 'step_index' };
       const { id } = bodyOf(await user.callAt(node, 'POST', `/api/workflows/${workflow.id}/invocations`, request));
       return { id, history, steps, isPaused: true };
@@ -137,7 +137,7 @@ export class Analyses implements Activity {
     invocation.isPaused = false;
   }
 
-  /** Adds the outputs of the invocation to the user's results, which are checked like those of her jobs. */
+  /** Checks a workflow invocation, and adds its outputs to the results that are checked for the user. */
   private async checkInvocation(user: Researcher, { id, history, steps, isPaused }: Invocation): Promise<void> {
     const home = await homeOf(this.world, user);
     const broken = (promise: string, what: string) =>
@@ -169,8 +169,8 @@ export class Analyses implements Activity {
   }
 }
 
-/** An input, a pause, and then the steps, each of which reads the output of the one before. */
-function workflowOf(steps: readonly Step[]): object {
+/** Builds a linear workflow: an input, a pause, and then the given steps. */
+function buildWorkflow(steps: readonly Step[]): object {
   const all = [
     { type: 'data_input', label: 'reads', tool_state: '{}', input_connections: {} },
     { type: 'pause', tool_state: '{}', input_connections: { input: { id: 0, output_name: 'output' } } },

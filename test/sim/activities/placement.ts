@@ -18,7 +18,7 @@ export class Placement {
   /** Makes some accounts local-only. Their institutions have three nodes, or their data could never be safe. */
   async restrictSome(chance: Chance): Promise<void> {
     if (!this.institutions.hasRules) return;
-    // The library of a local-only administrator would be closed to her ordinary colleagues.
+    // Skip administrators: a local-only administrator's library would be inaccessible to ordinary users.
     for (const user of this.users.filter(({ isAdmin }) => !isAdmin)) {
       const siblings = this.world.nodes.filter(({ institution }) => institution === user.institution);
       if (siblings.length < 3 || !chance.is(0.5)) continue;
@@ -29,7 +29,7 @@ export class Placement {
     }
   }
 
-  /** Undefined if the user's institution is unknown, because she tried to sign up at several. */
+  /** Whether placement rules allow the user's data on the machine. Undefined if the user's institution is unknown. */
   allows({ institution, isLocalOnly }: Researcher, machine: Machine): boolean | undefined {
     if (!(machine instanceof NodeMachine)) return !isLocalOnly;
     if (institution === undefined) return undefined;

@@ -14,7 +14,7 @@ export const RESULT_PROMISES = {
   stays: 'a good result stays',
   input: 'a job shows the input that it read',
   accepted: 'work runs with what it was accepted with',
-  lack: 'what a node lacks fails no work',
+  lack: 'missing tools or data fail no work',
   lender: 'a failure at a lender is not final',
   runs: 'work runs or says what it waits for',
 };
@@ -23,9 +23,9 @@ export const RESULT_PROMISES = {
 export interface Step {
   tool: string;
   version: string;
-  /** The key of the genome. */
+  /** Key of the reference genome in the data table `all_fasta`. */
   ref?: string;
-  /** The content that the accepting node had under that key. */
+  /** The genome's content on the node that accepted the job. */
   genome?: string;
 }
 
@@ -48,7 +48,7 @@ export function epochAt(home: NodeMachine, account: string): number | undefined 
   return lease?.standIn === undefined ? lease?.epoch : undefined;
 }
 
-/** Undefined unless the dataset is ok. */
+/** Returns the id of a dataset's blob, or undefined unless the dataset is ok. */
 export function blobOfResult(view: AccountView, dataset: string): string | undefined {
   const record = view.get('dataset', dataset);
   const content = record && getDatasetContent(view, record);
@@ -87,7 +87,7 @@ export async function checkResult(
       ({ id, deleted }) => !deleted && blobOfResult(view, id) === blob,
     );
     if (kept === undefined || blobOf(await read(kept.id)) !== blob)
-      throw broken('stays', `had the bytes ${blob}, which no dataset has now`);
+      throw broken('stays', `had the blob ${blob}, which no dataset has now`);
   }
 
   const shown = bodyOf<{ state: string; inputs: { input1: { id: string } } }>(
@@ -108,10 +108,11 @@ export async function checkResult(
       throw broken('lender', `did not run again at ${home.name}`);
     }
   } else {
-    const made = parseOutput(await read(dataset));
-    if (made.tool !== step.tool || made.version !== step.version || made.genome !== step.genome) {
-      throw broken('accepted', `was made with ${JSON.stringify(made)}`);
+    const output = parseOutput(await read(dataset));
+    if (output.tool !== step.tool || output.version !== step.version || output.genome !== step.genome) {
+      throw broken('accepted', `was produced with ${JSON.stringify(output)}`);
     }
-    if (made.input !== digestOf([await read(input)])) throw broken('input', `was not made from the bytes of ${input}`);
+    if (output.input !== digestOf([await read(input)]))
+      throw broken('input', `was not produced from the content of ${input}`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Each institution has an administrator, a default quota, and a group with a role, a larger quota and a library. The names
- * are the same everywhere. What a user may do must depend on her institution and her group, and never on her home.
+ * Checks that permissions depend on a user's institution and group, never on the home node. Each institution has an
+ * administrator, a default quota, and a group with a role, a larger quota and a library, all under the same names.
  */
 import type { Chance } from '../chance.js';
 import { Broken, homeOf } from '../checks.js';
@@ -14,11 +14,11 @@ import type { Activity } from './activity.js';
 export const MASTER_KEY = 'the-master-key-of-a-simulated-node';
 const RIGHTS = 'a move changes no rights';
 const QUOTA = 'a move changes no quota';
-const ADMIN = 'an administrator has her own node and no other';
+const ADMIN = 'admin rights apply only at the granting node';
 
 interface Lab {
   admin: Researcher;
-  /** The node that made her an administrator. */
+  /** The node that granted the administrator's rights. */
   node: NodeMachine;
   group: string;
   library: string;
@@ -31,9 +31,9 @@ interface Lab {
 
 interface Membership {
   lab: Lab;
-  /** Undefined after a change that got no response. */
+  /** Whether the user is in the group. Undefined after a change that got no response. */
   isInGroup: boolean | undefined;
-  /** A change need not be known everywhere until the network has settled. */
+  /** Whether a membership change may still be propagating. Reset when the network has settled. */
   isChanging: boolean;
 }
 
@@ -130,7 +130,9 @@ export class Rights implements Activity {
     );
   }
 
-  /** `excused` has the statuses that a fault may cause. */
+  /**
+   * Checks the user's quota, library access and admin rights. `excused` lists the HTTP statuses that a fault may cause.
+   */
   private async useRights(user: Researcher, { lab, isInGroup }: Membership, excused: readonly number[]): Promise<void> {
     const denied = [403, 404, ...excused];
     const granted = [200, ...excused];
@@ -149,7 +151,7 @@ export class Rights implements Activity {
       this.expect(RIGHTS, user, own, denied);
     const foreign = this.chance.pick(this.labs.filter((other) => other !== lab));
     const response = foreign && (await user.call('GET', `/api/libraries/${foreign.library}`));
-    // At her own node an administrator reads everything that the node may hold (decision 011).
+    // On the administered node, an administrator can read everything that the node may hold (decision 011).
     const isAdminThere = user === lab.admin && response?.node === lab.node;
     if (response && !isAdminThere) this.expect(RIGHTS, user, response, [...denied, 503]);
     if (user !== lab.admin) return;

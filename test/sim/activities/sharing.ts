@@ -1,6 +1,6 @@
 /**
- * Users share a history with one reader and later end the sharing. Ten seconds after a change has been replicated, the
- * reader's node must follow it or answer 503. Before that, the change may be at a node that nobody can reach.
+ * Users share a history with one reader and later unshare it. Ten seconds after a change is replicated, the reader's
+ * node must apply it or return 503. Before that, the change may exist only on an unreachable node.
  */
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import type { Chance } from '../chance.js';
@@ -21,7 +21,7 @@ interface Share {
   owner: Researcher;
   reader: Researcher;
   history: string;
-  /** The last change. Undefined while its request has no response. */
+  /** The last sharing change. Undefined while its request has no response. */
   change?: { isShared: boolean; replicatedAt?: number };
 }
 
@@ -41,7 +41,7 @@ export class Sharing implements Activity {
     if (chance.is(0.5)) await this.changeOne(user);
   }
 
-  /** Begins or ends one sharing. The returned function waits until the change is due, and lets the reader look. */
+  /** Shares or unshares one history. The returned function waits for propagation, then checks the reader's access. */
   async changeOne(user: Researcher): Promise<(() => Promise<void>) | undefined> {
     const open = this.shares.find(
       ({ owner, change }) => owner === user && change?.isShared && change.replicatedAt !== undefined,
@@ -60,7 +60,7 @@ export class Sharing implements Activity {
   }
 
   private async prepare(owner: Researcher): Promise<Share | undefined> {
-    // An administrator may read histories that are not shared with her.
+    // Exclude administrators, who can also read unshared histories.
     const reader = this.chance.pick(this.users.filter((other) => other !== owner && other.isReady && !other.isAdmin));
     if (reader === undefined) return undefined;
     const { id } = bodyOf(await owner.call('POST', '/api/histories', { name: `for ${reader.name}` }));
@@ -102,12 +102,12 @@ export class Sharing implements Activity {
     const { time, watch } = this.world;
     const { owner, reader, history, change } = share;
     const isDue = isSettled || time.now >= (change?.replicatedAt ?? time.now) + FRESH_MS;
-    const answer = await reader.call('GET', `/api/histories/${history}`);
-    const { status, body, node } = answer;
+    const result = await reader.call('GET', `/api/histories/${history}`);
+    const { status, body, node } = result;
     if (!isDue || change === undefined || change !== share.change) return;
     const mayRead = this.placement.allows(owner, node) === true && (!owner.isLocalOnly || reader.isLocalOnly);
     if (status === 503 && !(isSettled && mayRead)) return;
-    const isDenied = status === 403 || status === 404 || (await reader.isAnsweredAsUnknown(answer, history));
+    const isDenied = status === 403 || status === 404 || (await reader.isAnsweredAsUnknown(result, history));
     if (change.isShared ? status === 200 || (isDenied && !mayRead) : isDenied) return;
     const what = `history ${history} of ${owner.name} is ${change.isShared ? '' : 'no longer '}shared with ${reader.name}`;
     const response = `${node.name} responds ${status} ${status === 200 ? '' : JSON.stringify(body)}`;

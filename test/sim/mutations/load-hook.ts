@@ -1,4 +1,4 @@
-/** Node's module hooks for apply-mutation.ts, which hands in JavaScript by the URL of the module that it replaces. */
+/** Node module hooks that replace modules, by URL, with the JavaScript supplied by apply-mutation.ts. */
 import type { InitializeHook, LoadHook } from 'node:module';
 
 let modules = new Map<string, string>();

@@ -1,25 +1,27 @@
 /**
- * Faults that the product once had, each with the edits that bring it back and with what finds it then. The edits are made
- * to the source as it is loaded (apply-mutation.ts), so the product has no switch for them.
+ * Mutation tests: past bugs, each with the patches that reintroduce it and the check that must detect it. Patches are
+ * applied at load time (apply-mutation.ts), so the product contains no switches for them.
  */
 import type { SCRIPTS } from './scripts.js';
 
-/** `mended` stands exactly once in the file, which is named from the project's root. */
-export type Edit = readonly [file: string, mended: string, faulty: string];
+/**
+ * A text replacement that reintroduces a bug. `fixed` must occur exactly once in `file`, a path from the project root.
+ */
+export type Edit = readonly [file: string, fixed: string, faulty: string];
 
-/** The script of the same name breaks this promise. */
-interface InWorld {
+/** A mutation detected in the simulator: the scenario `name` must violate the invariant `breaks`. */
+interface SimulatedMutation {
   name: keyof typeof SCRIPTS;
   breaks: string;
 }
 
-/** The fault lies in a part that worlds replace by a double: this test of the real part fails. */
+/** A mutation in a component that the simulator replaces with a test double, so a unit test must detect it. */
 export interface BelowDoubles {
   name: string;
   test: { file: string; title: string };
 }
 
-export type Mend = (InWorld | BelowDoubles) & { edits: readonly Edit[] };
+export type Mend = (SimulatedMutation | BelowDoubles) & { edits: readonly Edit[] };
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
@@ -30,7 +32,7 @@ export const MENDS: readonly Mend[] = [
     breaks: LOST,
     edits: [
       ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
-      ['protocol/account/outcome-rank.ts', 'isUnable(outcome) ? UNABLE : ', ''],
+      ['protocol/account/outcome-rank.ts', 'wasUnableToRun(outcome) ? UNABLE_RANK : ', ''],
       ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
       ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
     ],
@@ -53,7 +55,7 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'restored-node',
     breaks: LOST,
-    edits: [['coordinator/members/admission.ts', 'if (isSaid && ', 'if (false && ']],
+    edits: [['coordinator/members/admission.ts', 'if (hasHistory && ', 'if (false && ']],
   },
   {
     name: 'full-node-read',
@@ -63,12 +65,12 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'full-node-upload',
     breaks: LOST,
-    edits: [['node/jobs/dispatch/after-run.ts', 'if (!isNoRoom(error)) {', '{']],
+    edits: [['node/jobs/dispatch/after-run.ts', 'if (!isOutOfSpaceError(error)) {', '{']],
   },
   {
     name: 'write-in-hand-over',
     breaks: SERVED,
-    edits: [['protocol/wire/http-proxy.ts', ' || hadNoEffect(answer)', '']],
+    edits: [['protocol/wire/http-proxy.ts', ' || hadNoEffect(upstreamResponse)', '']],
   },
   {
     name: 'stop-tail',
@@ -87,13 +89,13 @@ export const MENDS: readonly Mend[] = [
         'if (witness !== undefined) await terms.hear(',
         'if (false) await terms.hear(',
       ],
-      ['node/network/homes/assignments.ts', 'await this.remind(held, term);', ';'],
+      ['node/network/homes/assignments.ts', 'await this.resyncDirectory(held, term);', ';'],
     ],
   },
   {
     name: 'restored-revocation',
     breaks: 'a revoked node stays out',
-    edits: [['coordinator/peers/registration.ts', 'bringMembers(this.deps, peer, limit)', 'Promise.resolve()']],
+    edits: [['coordinator/peers/registration.ts', 'fetchMemberList(this.deps, peer, limit)', 'Promise.resolve()']],
   },
   {
     name: 'folder-fsync',
@@ -132,7 +134,7 @@ export const MENDS: readonly Mend[] = [
     name: 'clock-jump',
     test: {
       file: 'test/unit/protocol/runtime/p2p/long-run.test.ts',
-      title: 'is still asked when the clock was set back',
+      title: 'still works after the clock was set back',
     },
     edits: [['protocol/runtime/p2p/libp2p-node.ts', 'time = systemClock.monotonic()', 'time']],
   },
@@ -140,23 +142,30 @@ export const MENDS: readonly Mend[] = [
     name: 'failed-sync',
     test: {
       file: 'test/unit/protocol/runtime/store.test.ts',
-      title: 'says that a batch is saved which is there when it was opened again',
+      title: 'confirms a batch that is found after reopening',
     },
     edits: [
-      ['protocol/runtime/store/store.ts', 'return this.settle(mark, cause);', 'return writeError(this.folder, cause);'],
+      [
+        'protocol/runtime/store/store.ts',
+        'return this.resolveFailedWrite(mark, cause);',
+        'return toStoreWriteError(this.folder, cause);',
+      ],
     ],
   },
   {
     name: 'store-fsync',
     test: {
       file: 'test/unit/protocol/log/crash.test.ts',
-      title: 'has everything that it acknowledged, in its entries and in its views',
+      title: 'has every acknowledged change in its entries and views',
     },
     edits: [['protocol/runtime/store/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
   },
   {
     name: 'stop-a-copy',
-    test: { file: 'test/unit/protocol/runtime/control.test.ts', title: 'is not reached through a copy of the folder' },
-    edits: [['protocol/runtime/data-folder.ts', 'return number === folderNumber(folder);', 'return true;']],
+    test: {
+      file: 'test/unit/protocol/runtime/control.test.ts',
+      title: 'is not reachable through a copy of the data folder',
+    },
+    edits: [['protocol/runtime/data-folder.ts', 'return number === getFolderInode(folder);', 'return true;']],
   },
 ];

@@ -1,4 +1,4 @@
-/** Plays the world of a mend, or runs its test, with the mend and without it. */
+/** Runs each mutation's scenario or unit test, with and without the bug fix. */
 import { execFile } from 'node:child_process';
 import { relative } from 'node:path';
 import { promisify } from 'node:util';
@@ -8,26 +8,26 @@ import type { WorldOptions } from '../world.js';
 import { sourcesWithout, takeOut } from './apply-mutation.js';
 import { type BelowDoubles, MENDS, type Mend } from './mutations.js';
 
-const PROOF_MS = 20 * 60_000;
+const TIMEOUT_MS = 20 * 60_000;
 
 export interface Finding {
-  /** The promise that broke, or the title of the test that failed. Absent when everything held. */
+  /** The violated invariant, or the title of the failed test. Absent if everything passed. */
   broken?: { promise: string; what: string };
 }
 
 export function describeFinding({ broken }: Finding): string {
-  return broken === undefined ? 'everything held' : `${broken.promise}: ${broken.what}`;
+  return broken === undefined ? 'all invariants held' : `${broken.promise}: ${broken.what}`;
 }
 
-/** A process can do this once only without a mend: modules stay as they were loaded. */
-export async function prove(mend: Mend, isOut: boolean, options: Partial<WorldOptions>): Promise<Finding> {
-  if ('test' in mend) return runTest(mend.test, isOut ? sourcesWithout(mend) : new Map());
-  if (isOut) await takeOut(mend);
+/** Runs a mutation's scenario or test. A process can apply only one mutation, because loaded modules are cached. */
+export async function prove(mutation: Mend, isMutated: boolean, options: Partial<WorldOptions>): Promise<Finding> {
+  if ('test' in mutation) return runTest(mutation.test, isMutated ? sourcesWithout(mutation) : new Map());
+  if (isMutated) await takeOut(mutation);
   const { Broken } = await import('../checks.js');
   const { playScript } = await import('./scene.js');
   const { SCRIPTS } = await import('./scripts.js');
   try {
-    await playScript(SCRIPTS[mend.name], options);
+    await playScript(SCRIPTS[mutation.name], options);
     return {};
   } catch (error) {
     if (!(error instanceof Broken)) throw error;
@@ -45,46 +45,52 @@ async function runTest({ file, title }: BelowDoubles['test'], sources: Map<strin
       ...{ root, config: false, watch: false, reporters: [{}], testTimeout: 60_000 },
       ...{ include: [file], testNamePattern: title, setupFiles: ['./protocol/runtime/polyfill.ts'] },
     },
-    { plugins: [{ name: 'without a mend', enforce: 'pre', load: (id) => sources.get(relative(root, id)) }] },
+    { plugins: [{ name: 'apply-mutation', enforce: 'pre', load: (id) => sources.get(relative(root, id)) }] },
   );
   await vitest.close();
   const results = vitest.state
     .getTestModules()
     .flatMap(({ children }) => Array.from(children.allTests(), (test) => test.result()));
   const failed = results.find(({ state }) => state === 'failed');
-  if (failed !== undefined) return { broken: { promise: title, what: failed.errors?.[0]?.message ?? 'it failed' } };
+  if (failed !== undefined)
+    return { broken: { promise: title, what: failed.errors?.[0]?.message ?? 'the test failed' } };
   if (!results.some(({ state }) => state === 'passed')) throw new Error(`${file} ran no test "${title}"`);
   return {};
 }
 
-/** Whether everything holds with each mend, and the named promise breaks without it. `program` is the simulator's own file. */
+/**
+ * Runs all mutation tests. Returns whether each passes with its fix and fails as expected without it. `program` is the
+ * simulator's script.
+ */
 export async function proveAll(program: string, workers: number, print: (line: string) => void): Promise<boolean> {
-  const places = new Semaphore(workers);
-  const shown = await Promise.all(
-    MENDS.map((mend) =>
-      places.run(async () => {
-        const mended = await inProcess([program, '--json', '--with', mend.name]);
-        const faulty = await inProcess([program, '--json', '--without', mend.name]);
-        const expected = 'test' in mend ? mend.test.title : mend.breaks;
-        const isShown = mended.broken === undefined && faulty.broken?.promise === expected;
-        print(`${mend.name}: ${isShown ? 'found' : `NOT SHOWN (without it, and only then, "${expected}" must break)`}`);
-        print(`  with its mend: ${describeFinding(mended)}\n  without: ${describeFinding(faulty)}`);
-        return isShown;
+  const slots = new Semaphore(workers);
+  const detected = await Promise.all(
+    MENDS.map((mutation) =>
+      slots.run(async () => {
+        const fixed = await runInChildProcess([program, '--json', '--with', mutation.name]);
+        const faulty = await runInChildProcess([program, '--json', '--without', mutation.name]);
+        const expected = 'test' in mutation ? mutation.test.title : mutation.breaks;
+        const isDetected = fixed.broken === undefined && faulty.broken?.promise === expected;
+        print(
+          `${mutation.name}: ${isDetected ? 'found' : `NOT DETECTED ("${expected}" must pass with the fix and fail without it)`}`,
+        );
+        print(`  with the fix: ${describeFinding(fixed)}\n  without: ${describeFinding(faulty)}`);
+        return isDetected;
       }),
     ),
   );
-  print(`${shown.filter(Boolean).length} of ${MENDS.length} faults are found when their mend is taken out`);
-  return shown.every(Boolean);
+  print(`${detected.filter(Boolean).length} of ${MENDS.length} bugs are detected when their fix is reverted`);
+  return detected.every(Boolean);
 }
 
-async function inProcess(args: string[]): Promise<Finding> {
-  // A broken promise ends the process with 1, and is an answer all the same.
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: PROOF_MS }).catch(
+async function runInChildProcess(args: string[]): Promise<Finding> {
+  // After a violation the process exits with 1, but still prints a valid result.
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: TIMEOUT_MS }).catch(
     (ended: { stdout: string; stderr: string }) => ended,
   );
   try {
     return JSON.parse(stdout) as Finding;
   } catch {
-    return { broken: { promise: 'it could not be played', what: stderr || stdout || 'its time was over' } };
+    return { broken: { promise: 'the scenario could not be run', what: stderr || stdout || 'timed out' } };
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A directed world: a script says what happens, where a seeded world draws it. What must hold afterwards is left to the same
- * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
+ * Runs scripted scenarios in the simulator, followed by the same invariant checks as random simulations. A script that
+ * cannot reach its intended state throws a plain error, which never counts as a violation.
  */
 import { z } from 'zod';
 import { getDatasetContent } from '../../../protocol/account/records.js';
@@ -20,9 +20,9 @@ const WAIT_MAX_MS = 15 * 60_000;
 
 export interface Script {
   nodes: number;
-  /** By the name of the node: Uppsala, Freiburg, Lyon, Delft, Porto, Tartu, Ghent, Turin. */
+  /** Node setups, by node name: Uppsala, Freiburg, Lyon, Delft, Porto, Tartu, Ghent, Turin. */
   setups?: WorldOptions['setups'];
-  /** With the gateway and the nodes' API. */
+  /** Whether to run the gateway and the nodes' HTTP API. */
   hasWeb?: boolean;
   play(scene: Scene): Promise<void>;
 }
@@ -33,7 +33,7 @@ interface SentFile {
   text: string;
 }
 
-/** Rejects with `Broken` when a promise does not hold. */
+/** Runs a scripted scenario and the final checks. Rejects with `Broken` if an invariant is violated. */
 export async function playScript(script: Script, options: Partial<WorldOptions> = {}): Promise<void> {
   const world = await World.create({ seed: 'directed', setups: script.setups, ...options, nodes: script.nodes });
   try {
@@ -48,7 +48,7 @@ export async function playScript(script: Script, options: Partial<WorldOptions> 
 
 export class Scene {
   private readonly users: User[] = [];
-  /** Files that were acknowledged to their senders, and that no job has taken yet. */
+  /** Acknowledged uploads that no job has used yet. */
   private readonly sent: SentFile[] = [];
   private readonly kept: { user: User; dataset: string; text: string }[] = [];
   private readonly revoked: NodeMachine[] = [];
@@ -60,11 +60,11 @@ export class Scene {
 
   node(name: string): NodeMachine {
     const node = this.world.nodes.find((one) => one.name === name);
-    if (node === undefined) throw new Error(`this world has no node ${name}`);
+    if (node === undefined) throw new Error(`the simulation has no node ${name}`);
     return node;
   }
 
-  /** She signs up at that node and makes a history, of which others get their copies. */
+  /** Signs up a user at the node, creates a history, and allows time for replication. */
   async user(name: string, at: NodeMachine): Promise<User> {
     const { world } = this;
     const user = new User(name, world, new Chance(name));
@@ -84,13 +84,13 @@ export class Scene {
     if (user.account !== undefined) this.world.watch.erased(user.account);
   }
 
-  /** By the coordinator's word. */
+  /** Returns the user's home node according to the coordinator. */
   homeOf({ account = '' }: User): NodeMachine | undefined {
     const home = this.world.coordinator.parts.directory.homeOf(account);
     return this.world.nodes.find(({ key }) => key.peerId === home);
   }
 
-  /** Resolves when she has the answer; the job that makes it a dataset has not ended yet. */
+  /** Uploads a file. Resolves when the request is acknowledged, before the upload job finishes. */
   upload(user: User, text?: string): Promise<void> {
     return this.world.until(user.upload(historyOf(user), text));
   }
@@ -118,7 +118,7 @@ export class Scene {
   async result(user: User, dataset: string): Promise<{ state: string; text: string }> {
     const { world } = this;
     const read = () =>
-      user.ask(`looks at dataset ${dataset}`, async ({ log, datasets }, account) => {
+      user.ask(`reads dataset ${dataset}`, async ({ log, datasets }, account) => {
         const view = await log.view(account);
         const record = view.get('dataset', dataset);
         const content = record && getDatasetContent(view, record);
@@ -129,45 +129,50 @@ export class Scene {
       const result = await world.until(read());
       if (result !== undefined) return result;
     }
-    throw new Error(`the script waited in vain for dataset ${dataset}`);
+    throw new Error(`timed out waiting for dataset ${dataset}`);
   }
 
-  /** Waits for a good result, which must still be there when everything is checked. */
+  /** Waits for a successful result, and requires it to be unchanged in the final checks. */
   async keepResult(user: User, dataset: string): Promise<void> {
     const { state, text } = await this.result(user, dataset);
-    if (state !== 'ok') throw new Error(`the script needs a good result, and dataset ${dataset} is ${state}: ${text}`);
+    if (state !== 'ok')
+      throw new Error(`the script needs a successful result, but dataset ${dataset} is ${state}: ${text}`);
     this.kept.push({ user, dataset, text });
   }
 
-  /** She sends a file by TUS, and uses it only when everything is checked. */
+  /** Sends a file over TUS, and leaves it unused until the final checks. */
   async send(user: User): Promise<void> {
     const text = `sent by ${user.name} at step ${this.world.trace.steps}\n`;
     const sending = user.ask('sends a file', ({ uploads }, account) => sendFile(uploads, account, text));
-    this.sent.push({ user, text, id: await this.promised('everybody is served', user, sending) });
+    this.sent.push({ user, text, id: await this.requireSuccess('everybody is served', user, sending) });
   }
 
-  /** Returns a program of hers that makes a history through the network's address, and repeats nothing. */
+  /** Returns a function that creates a history through the network address, like a user's script without retries. */
   async program(user: User): Promise<() => Promise<void>> {
     const { world, web } = this;
     if (web === undefined) throw new Error('this script needs hasWeb');
     const key = await world.until(
-      user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)),
+      user.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account)),
     );
     return async () => {
       const name = `history ${user.memory.histories.size} of a program`;
-      const answer = await this.promised('everybody is served', user, web.post('/api/histories', key, { name }));
-      user.memory.histories.set(z.object({ id: z.string() }).parse(answer).id, { name });
+      const response = await this.requireSuccess(
+        'everybody is served',
+        user,
+        web.post('/api/histories', key, { name }),
+      );
+      user.memory.histories.set(z.object({ id: z.string() }).parse(response).id, { name });
       world.trace.step(`${user.name} has ${name}`);
     };
   }
 
-  /** How many of her jobs have an outcome at that node. */
+  /** Counts the user's jobs that have an outcome at the node. */
   async endedJobs({ account = '' }: User, node: NodeMachine): Promise<number> {
     const view = await this.world.until(node.ask(({ log }) => log.view(account)));
     return [...view.list('job')].filter(({ outcome }) => outcome !== undefined).length;
   }
 
-  /** An operator gives her another home. */
+  /** Moves the user to another home node, as an operator would, and waits for the move. */
   async rehome(user: User, to: NodeMachine): Promise<void> {
     const { world } = this;
     await world.until(world.coordinator.running.rehome({ login: user.name }, to.key.peerId));
@@ -175,25 +180,25 @@ export class Scene {
   }
 
   untilAt({ name, account = '' }: User, node: NodeMachine): Promise<void> {
-    return this.until(`${name} is at home at ${node.name}`, () => node.parts.homes.status(account).at === 'here');
+    return this.until(`${node.name} is the home of ${name}`, () => node.parts.homes.status(account).at === 'here');
   }
 
-  /** Resolves as soon as the node calls each of her datasets safe. */
+  /** Waits until the node reports all of the user's datasets as safe. */
   async untilSafe({ name, account = '' }: User, node: NodeMachine): Promise<void> {
     const { world } = this;
     const isSafe = () =>
       node.ask(async ({ log, replication }) => {
         const view = await log.view(account);
-        const said = await Promise.all([...view.list('dataset')].map((one) => replication.durability(view, one)));
-        return said.every(({ state }) => state === 'safe');
+        const states = await Promise.all([...view.list('dataset')].map((one) => replication.durability(view, one)));
+        return states.every(({ state }) => state === 'safe');
       });
     for (const end = world.time.now + WAIT_MAX_MS; !(await world.until(isSafe())); await world.pass(100)) {
-      if (world.time.now > end) throw new Error(`the script waited in vain until all of ${name} is safe`);
+      if (world.time.now > end) throw new Error(`timed out waiting until all data of ${name} is safe`);
     }
-    world.trace.step(`${node.name} calls all of ${name} safe`);
+    world.trace.step(`${node.name} reports all data of ${name} as safe`);
   }
 
-  /** Cuts its lines to the others, by default to all. Returns what mends them. */
+  /** Partitions the machine from `others` (by default, all). Returns a function that heals the partition. */
   cutOff(machine: Machine, others: Machine[] = [...this.world.nodes, this.world.coordinator]): () => void {
     const { network, trace } = this.world;
     const names = others.filter((other) => other !== machine).map(({ name }) => name);
@@ -208,7 +213,7 @@ export class Scene {
     return () => set('mend');
   }
 
-  /** Kills it first if it runs. */
+  /** Starts the machine, killing it first if it is running. */
   async restart(machine: Machine & { start(): Promise<void> }): Promise<void> {
     machine.kill();
     this.world.trace.step(`${machine.name} starts`);
@@ -216,13 +221,13 @@ export class Scene {
   }
 
   lose(node: NodeMachine): void {
-    this.world.trace.step(`${node.name} is gone with its disk`);
+    this.world.trace.step(`${node.name} is lost with its disk`);
     node.burn();
     this.world.remove(node);
   }
 
   putBack(machine: Machine, backup: Backup): void {
-    this.world.trace.step(`${machine.name} is put back from its backup`);
+    this.world.trace.step(`${machine.name} is restored from its backup`);
     machine.burn();
     machine.restore(backup);
   }
@@ -233,7 +238,7 @@ export class Scene {
     this.world.trace.step(`${node.name} is revoked`);
   }
 
-  /** Its disk is wiped once it has its receipt. `meanwhile` happens after the drain has begun. */
+  /** Drains the node and wipes its disk after the receipt. `meanwhile` runs once the drain has started. */
   async drain(node: NodeMachine, meanwhile?: () => Promise<void>): Promise<void> {
     const { time, trace } = this.world;
     const ends: (Error | undefined)[] = [];
@@ -242,7 +247,7 @@ export class Scene {
     node.command('drain').catch((error: Error) => ends.push(error));
     await meanwhile?.();
     await time.runUntil(time.now + WAIT_MAX_MS, () => ends.length > 0);
-    if (ends.length === 0) throw new Broken('a drain ends', `${node.name} cannot leave`, [node.name]);
+    if (ends.length === 0) throw new Broken('a drain ends', `${node.name} cannot finish its drain`, [node.name]);
     if (ends[0] !== undefined) throw new Broken('a drain ends well', `${node.name}: ${ends[0].message}`, [node.name]);
     this.lose(node);
   }
@@ -250,16 +255,17 @@ export class Scene {
   async until(what: string, holds: () => boolean): Promise<void> {
     const { time, trace } = this.world;
     await time.runUntil(time.now + WAIT_MAX_MS, holds);
-    if (!holds()) throw new Error(`the script waited in vain until ${what}`);
+    if (!holds()) throw new Error(`timed out waiting until ${what}`);
     trace.step(what);
   }
 
-  /** Everybody comes back by the network's address, the network settles, and every promise is looked at. */
+  /** Reconnects all users through the network address, lets the network settle, and checks all invariants. */
   async check(): Promise<void> {
     const { world, users } = this;
     for (const user of users) user.staysAt = undefined;
-    for (const user of users) await this.promised('everybody has a home', user, user.comeBack());
-    for (const file of this.sent.splice(0)) await this.promised('nothing acknowledged is lost', file.user, use(file));
+    for (const user of users) await this.requireSuccess('everybody has a home', user, user.comeBack());
+    for (const file of this.sent.splice(0))
+      await this.requireSuccess('nothing acknowledged is lost', file.user, useSentFile(file));
     await world.pass(SETTLE_MS);
     for (const { name, key } of this.revoked) {
       const state = world.coordinator.parts.registry.get(key.peerId)?.record.state;
@@ -271,25 +277,27 @@ export class Scene {
       throw new Broken('a good result stays', `dataset ${dataset} of ${user.name} is now ${now.state}: ${now.text}`);
     }
     for (const user of users) {
-      for (const check of USER_CHECKS) await this.promised('everybody is served', user, check(world, user));
+      for (const check of USER_CHECKS) await this.requireSuccess('everybody is served', user, check(world, user));
     }
   }
 
-  /** For what she may count on: a refusal breaks the promise. */
-  private async promised<T>(promise: string, user: User, work: Promise<T>): Promise<T> {
+  /** Awaits a request that must succeed, and reports its failure as a violation of the named invariant. */
+  private async requireSuccess<T>(promise: string, user: User, work: Promise<T>): Promise<T> {
     try {
       return await this.world.until(work);
     } catch (error) {
       if (!isDomainError(error) && !(error instanceof Gone)) throw error;
-      throw new Broken(promise, `${user.name} is told: ${error.message}`, [this.homeOf(user)?.name ?? 'coordinator']);
+      throw new Broken(promise, `${user.name} got the error: ${error.message}`, [
+        this.homeOf(user)?.name ?? 'coordinator',
+      ]);
     }
   }
 }
 
-/** From here on it is an upload like the others that she remembers. */
-async function use({ user, id, text }: SentFile): Promise<void> {
+/** Turns a file sent over TUS into a dataset, and records it among the user's acknowledged uploads. */
+async function useSentFile({ user, id, text }: SentFile): Promise<void> {
   const [history, name] = [historyOf(user), text.trim()];
-  const { outputs } = await user.ask('uses a file that she has sent', async ({ uploads, jobs }, account) => {
+  const { outputs } = await user.ask('uses a previously sent file', async ({ uploads, jobs }, account) => {
     const file = await uploads.claim(account, id);
     const asItIs = {
       extension: 'txt',

@@ -1,19 +1,19 @@
-/** The situations in which faults were found, each as short as it can be. A script says what happens, and judges nothing. */
+/** Minimal scenarios that reproduce past bugs. They contain no assertions; the invariant checks detect the bugs. */
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { NodeMachine } from '../node-machine.js';
 import { historyOf, type Scene, type Script } from './scene.js';
 
-/** Three nodes, and anna at home on the first. */
-function withAnna(play: (scene: Scene, cast: Awaited<ReturnType<typeof castOf>>) => Promise<void>): Script {
-  return { nodes: 3, play: async (scene) => play(scene, await castOf(scene)) };
+/** Builds a scenario with three nodes and the user Anna, whose home is the first. */
+function withAnna(play: (scene: Scene, fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<void>): Script {
+  return { nodes: 3, play: async (scene) => play(scene, await createFixture(scene)) };
 }
 
-async function castOf(scene: Scene) {
+async function createFixture(scene: Scene) {
   const [home, second, third] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
   return { world: scene.world, anna: await scene.user('anna', home), home, second, third };
 }
 
-/** Starts the node as a supervisor does, again after each end. False when it has given up. */
+/** Starts the node up to three times, as a service manager would. Returns false if it keeps exiting. */
 async function supervise(scene: Scene, node: NodeMachine): Promise<boolean> {
   node.onEnd = () => node.kill();
   for (let starts = 0; starts < 3; starts++) {
@@ -29,14 +29,15 @@ export const SCRIPTS = {
     home.runMs = 5000;
     await scene.upload(anna);
     await world.pass(2000);
-    // Others know of the job. Its outcome is on the home's disk alone, for longer than the next home waits.
-    const mend = scene.cutOff(home);
+    // Other nodes know the job, but its outcome stays only on the home's disk until the next home has timed the job
+    // out.
+    const reconnect = scene.cutOff(home);
     await world.pass(5000);
     home.kill();
     await scene.rehome(anna, second);
     await scene.restart(second);
     await world.pass(11 * 60_000);
-    mend();
+    reconnect();
     await scene.restart(home);
   }),
 
@@ -46,10 +47,10 @@ export const SCRIPTS = {
     await world.until(anna.newHistory());
     anna.staysAt = undefined;
     await scene.rehome(anna, second);
-    // On this disk, some upload is always being accepted until the merge is over. None ends before the restart.
+    // With a slow disk, some upload is being accepted throughout the merge. No upload job finishes before the restart.
     second.diskMs = { min: 50, max: 50 };
     second.runMs = 60_000;
-    // An upload that starts at once is not affected, so these take all slots.
+    // Fill all job slots, because the bug does not affect an upload that starts immediately.
     for (let count = 0; count < 8; count++) await scene.upload(anna);
     let isMerging = false;
     second.parts.log.onApplied(({ own }) => {
@@ -108,11 +109,11 @@ export const SCRIPTS = {
     };
     await scene.upload(anna);
     await run();
-    // The second run makes bytes that have their copies already, and entries that have none.
-    const mend = scene.cutOff(home);
+    // The second job's output blob is already replicated, but its log entries are not.
+    const reconnect = scene.cutOff(home);
     anna.staysAt = home;
     await world.until(anna.runTool(historyOf(anna)));
-    world.time.after(2000, () => home.isRunning && mend());
+    world.time.after(2000, () => home.isRunning && reconnect());
     await scene.untilSafe(anna, home);
     scene.lose(home);
     await world.pass(30_000);
@@ -124,9 +125,9 @@ export const SCRIPTS = {
   }),
 
   'drain-race': withAnna(async (scene, { world, home, second, third }) => {
-    const mend = scene.cutOff(world.coordinator, [second, third]);
+    const reconnect = scene.cutOff(world.coordinator, [second, third]);
     await scene.restart(world.coordinator);
-    await scene.drain(home, () => world.pass(20_000).then(mend));
+    await scene.drain(home, () => world.pass(20_000).then(reconnect));
   }),
 
   'restored-node': withAnna(async (scene, { world, anna, home }) => {
@@ -145,7 +146,7 @@ export const SCRIPTS = {
     await scene.upload(anna);
     await world.pass(5000);
     home.isFull = true;
-    // The change is refused, and the disk is still full when she looks at what she has.
+    // This write is rejected, and the disk is still full when the final checks read the account.
     await world.until(Promise.allSettled([anna.newHistory()]));
   }),
 
@@ -169,7 +170,7 @@ export const SCRIPTS = {
   },
 
   'stop-tail': withAnna(async (_scene, { world, anna, home }) => {
-    // The second change is answered while the first is still on its way to the log partners.
+    // The second write is acknowledged while the first is still in transit to the log partners.
     anna.staysAt = home;
     await world.until(anna.newHistory());
     await world.until(anna.newHistory());
@@ -200,14 +201,14 @@ export const SCRIPTS = {
   }),
 
   'folder-fsync': withAnna(async (scene, { world, anna, home }) => {
-    const mend = scene.cutOff(home);
+    const reconnect = scene.cutOff(home);
     anna.staysAt = home;
     await scene.upload(anna);
-    // A small file comes back from the store, whatever became of its folder.
+    // Also upload a larger file: a small one is recovered from the store even if its folder was not synced.
     await scene.upload(anna, `${'x'.repeat(SMALL_BLOB_BYTES_MAX)}\n`);
     await world.pass(2000);
     home.cutPower();
-    mend();
+    reconnect();
     await scene.restart(home);
   }),
 
@@ -217,7 +218,7 @@ export const SCRIPTS = {
     await world.pass(1000);
     await scene.rehome(anna, second);
     await world.pass(10_000);
-    // An executor that registers anew repeats what it has delivered.
+    // An executor that registers again resends the outcomes that it has already delivered.
     await scene.restart(home);
   }),
 
@@ -229,7 +230,8 @@ export const SCRIPTS = {
     await world.until(anna.runTool(historyOf(anna)));
     await world.pass(1000);
     await scene.drain(home, async () => {
-      // The accounts have gone and the run is waited for, when a move takes effect that was decided before the drain.
+      // A move decided before the drain takes effect late: after the accounts were handed over, while the drain waits
+      // for a job.
       await world.pass(10_000);
       const { directory, homes } = world.coordinator.parts;
       await world.until(directory.find('bob').then((bob) => bob && homes.move(bob, home.key.peerId, 'it was nearest')));

@@ -1,4 +1,4 @@
-/** Changes of the directory at any node, and the check that the active coordinator has each one that was acknowledged. */
+/** Makes directory changes through any node, and checks that the active coordinator has every acknowledged one. */
 
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
@@ -10,7 +10,7 @@ import type { NodeMachine } from '../node-machine.js';
 import { PASSWORD } from '../user.js';
 import type { World } from '../world.js';
 
-interface Signed {
+interface TrackedAccount {
   name: string;
   account: string;
   node: NodeMachine;
@@ -20,32 +20,32 @@ interface Signed {
 }
 
 export class Acknowledgements {
-  readonly accounts: Signed[] = [];
+  readonly accounts: TrackedAccount[] = [];
   private readonly revoked: Pick<NodeMachine, 'name' | 'key'>[] = [];
 
   constructor(private readonly world: World) {}
 
-  async signUp(name: string, node: NodeMachine): Promise<Signed> {
+  async signUp(name: string, node: NodeMachine): Promise<TrackedAccount> {
     const request = { email: `${name}@example.org`, username: name, password: PASSWORD };
     const { account } = await node.ask(({ accounts }) => accounts.signUp(request));
-    const signed = { name, account, node, formerHashes: [], revokedKeys: [] };
-    this.accounts.push(signed);
+    const tracked = { name, account, node, formerHashes: [], revokedKeys: [] };
+    this.accounts.push(tracked);
     this.world.trace.step(`${name} signs up at ${node.name}`);
-    return signed;
+    return tracked;
   }
 
-  /** Each hash has a new salt, so the same password will do. */
-  async changePassword({ name, account, node, formerHashes }: Signed): Promise<void> {
+  /** Changes the password hash. The same password suffices, because each hash has a new salt. */
+  async changePassword({ name, account, node, formerHashes }: TrackedAccount): Promise<void> {
     const former = await node.ask(async ({ accounts, log }) => {
       const hash = (await log.view(account)).get('account', account)?.passwordHash;
       await accounts.changePassword(account, { password: PASSWORD });
       return hash;
     });
     if (former !== undefined) formerHashes.push(former);
-    this.world.trace.step(`${name} changes her password`);
+    this.world.trace.step(`${name} changes the password`);
   }
 
-  async revokeKey({ name, account, node, revokedKeys }: Signed): Promise<void> {
+  async revokeKey({ name, account, node, revokedKeys }: TrackedAccount): Promise<void> {
     const key = await node.ask(({ accounts }) => accounts.keys.create(account));
     await node.ask(({ accounts }) => accounts.keys.revokeAll(account));
     revokedKeys.push(hashApiKey(key));
@@ -76,7 +76,9 @@ export class Acknowledgements {
   }
 }
 
-/** Compares the disks of the two machines, and checks that the members have been released from their deposits. */
+/**
+ * Checks that the standby's disk matches the coordinator's, and that no member still stores changes for the standby.
+ */
 export function checkStandbyCopy({ coordinator, nodes }: World, standby: CoordinatorMachine): void {
   const { accounts, emails, usernames, homes, keys, members, receipts } = COORDINATOR_STORE_NAMESPACES;
   const broken = (what: string) => new Broken('the standby has everything', what, [coordinator.name, standby.name]);
@@ -87,7 +89,8 @@ export function checkStandbyCopy({ coordinator, nodes }: World, standby: Coordin
   }
   for (const [key, endedAt] of Object.entries(coordinator.rowsOf(LOG_NAMESPACE.blob))) {
     const [blob = ''] = key.split('/');
-    if (endedAt === '' && coordinator.hasBlob(blob) !== standby.hasBlob(blob)) throw broken(`only one has ${blob}`);
+    if (endedAt === '' && coordinator.hasBlob(blob) !== standby.hasBlob(blob))
+      throw broken(`only one coordinator machine has ${blob}`);
   }
   const holder = nodes.find((node) => node.isRunning && Object.keys(node.rowsOf(NODE_NAMESPACE.deposits)).length > 0);
   if (holder !== undefined) throw broken(`${holder.name} still holds deposits`);

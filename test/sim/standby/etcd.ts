@@ -1,4 +1,4 @@
-/** One key with a lease, as etcd keeps it. Lines to the machine `etcd` can be cut like any other. */
+/** Simulates etcd with one leased key. The machine `etcd` can be partitioned like any other. */
 import type { LeaderKey, LeaderRecord } from '../../../coordinator/standby/election.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -20,7 +20,7 @@ export class SimulatedEtcd {
       await sleep(clock, arrives ? network.delay() : 2000, signal);
       if (!arrives) throw standbyErrors('etcd', { reason: 'no answer' });
     };
-    const ask = async <T>(signal: AbortSignal, work: () => T): Promise<T> => {
+    const request = async <T>(signal: AbortSignal, work: () => T): Promise<T> => {
       await travel(machine, this.name, signal);
       if (this.record !== undefined && this.record.expiresAt <= time.now) this.record = undefined;
       const result = work();
@@ -28,9 +28,9 @@ export class SimulatedEtcd {
       return result;
     };
     return {
-      read: (signal) => ask(signal, () => this.record),
+      read: (signal) => request(signal, () => this.record),
       hold: (value, seen, signal) =>
-        ask(signal, () => {
+        request(signal, () => {
           if (seen?.revision !== this.record?.revision) return false;
           if (value !== this.record?.value) this.revision += 1;
           this.record = { value, revision: String(this.revision), expiresAt: time.now + leaseMs };

@@ -1,6 +1,6 @@
 /**
- * A coordinator and its standby in a simulated world. It watches what the machines write: no number may be issued by two of them,
- * and no member's term may fall. The network's address follows the machine that began the highest term.
+ * A simulated coordinator and its standby. Monitors store writes: no term, node number or receipt number may be issued
+ * twice, and no member's term may decrease. The network address follows the machine with the highest term.
  */
 import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
@@ -22,9 +22,9 @@ export class CoordinatorPair {
   private readonly issuers = new Map<string, string>();
   private readonly active = new Set<CoordinatorMachine>();
   private term = 1;
-  private made = 0;
+  private createdCount = 0;
 
-  /** With etcd, it must be made before the coordinator starts. */
+  /** With etcd, the pair must be constructed before the coordinator starts. */
   constructor(
     private readonly world: World,
     hasEtcd = false,
@@ -37,11 +37,11 @@ export class CoordinatorPair {
 
   get standby(): CoordinatorMachine {
     const standby = this.world.coordinators.find((one) => one !== this.world.coordinator);
-    if (standby === undefined) throw new Error('this world has no standby');
+    if (standby === undefined) throw new Error('the simulation has no standby');
     return standby;
   }
 
-  /** `standby add`, `init --standby` and `start`. */
+  /** Adds a standby (`standby add`, `init --standby`, `start`) and waits until it has caught up. */
   async enrol(institution = 'Basel'): Promise<CoordinatorMachine> {
     const { world } = this;
     const machine = this.machineFor((await world.until(world.coordinator.running.addStandby(institution))).roster);
@@ -53,12 +53,12 @@ export class CoordinatorPair {
 
   machineFor(enrolment: string): CoordinatorMachine {
     const { world } = this;
-    const name = `standby-${++this.made}`;
+    const name = `standby-${++this.createdCount}`;
     const { seed, coordinatorOptions } = world.options;
     const chance = new Chance(`${seed} ${name}`);
     const machine = new CoordinatorMachine(
       name,
-      `10.0.2.${this.made}`,
+      `10.0.2.${this.createdCount}`,
       world.coordinator.key,
       world,
       chance,
@@ -76,13 +76,13 @@ export class CoordinatorPair {
 
   lose(machine: CoordinatorMachine): void {
     const { coordinators, trace } = this.world;
-    trace.step(`${machine.name} is gone with its disk`);
+    trace.step(`${machine.name} is lost with its disk`);
     machine.burn();
     this.active.delete(machine);
     coordinators.splice(coordinators.indexOf(machine), 1);
   }
 
-  /** Waits until exactly one machine is active, and the other has everything. */
+  /** Waits until exactly one machine is active and the standby has caught up. */
   async untilFollowing(): Promise<void> {
     const { world } = this;
     let status: StandbyStatus | null | undefined;
@@ -104,11 +104,11 @@ export class CoordinatorPair {
         ops.flatMap((op) => (op.ns === ns && (key ?? op.key) === op.key && 'value' in op ? [String(op.value)] : []));
       for (const row of written(COORDINATOR_STORE_NAMESPACES.meta, 'seat'))
         this.active[JSON.parse(row).isActive ? 'add' : 'delete'](machine);
-      // A standby only copies the numbers of the other machine.
+      // A standby issues no numbers; it only copies those of the active machine.
       if (!this.active.has(machine)) return;
       for (const row of written(COORDINATOR_STORE_NAMESPACES.meta, 'counters')) {
         const { term, nodeNumber }: Counts = JSON.parse(row);
-        // Every epoch and revocation number begins with the term.
+        // Epochs and revocation numbers are prefixed with the term, so checking the term covers them.
         this.issued(`term ${term}`, machine.name);
         for (const invitation of written(COORDINATOR_STORE_NAMESPACES.invitations))
           this.issued(`node number ${nodeNumber}`, JSON.parse(invitation).used.peerId);
@@ -128,7 +128,9 @@ export class CoordinatorPair {
     const first = this.issuers.get(number) ?? owner;
     this.issuers.set(number, first);
     if (first !== owner)
-      this.world.watch.report(new Broken('no number is issued twice', `${number} is of ${first} and ${owner}`));
+      this.world.watch.report(
+        new Broken('no number is issued twice', `${number} belongs to both ${first} and ${owner}`),
+      );
   }
 
   private watchMember(node: NodeMachine): void {
@@ -139,7 +141,9 @@ export class CoordinatorPair {
       for (const op of ops) {
         if (op.ns !== NODE_NAMESPACE.roster || !('value' in op)) continue;
         if (termIn(String(op.value)) >= termIn(node.rowsOf(op.ns)[op.key])) continue;
-        this.world.watch.report(new Broken('a member keeps the highest term', `${node.name} goes back`, [node.name]));
+        this.world.watch.report(
+          new Broken('a member keeps the highest term', `${node.name} stored a lower term`, [node.name]),
+        );
       }
     };
   }

@@ -101,7 +101,7 @@ class TakeoverRun {
     const { notice } = world.coordinator.running.status();
     if (notice?.includes('restored'))
       throw new Broken('only a promotion begins a term', notice, [world.coordinator.name]);
-    world.trace.step('all promises were checked');
+    world.trace.step('all invariants were checked');
   }
 
   private async replace(): Promise<void> {
@@ -129,7 +129,7 @@ class TakeoverRun {
     }
   }
 
-  /** The coordinators are on different sides. Any other machine is on one of them, or still reaches both. */
+  /** Partitions the coordinators from each other. Every other machine joins one side or still reaches both. */
   private partition(): void {
     const { world, pair, chance } = this;
     const sides: { name: string }[][] = world.coordinators.map((one) => [one]);
@@ -161,11 +161,11 @@ class TakeoverRun {
 
   private changeCredentials(): void {
     const { acknowledged, chance } = this;
-    const signed = chance.pick(acknowledged.accounts);
-    if (signed === undefined || signed.isBusy) return;
-    signed.isBusy = true;
-    const change = chance.is(0.5) ? acknowledged.changePassword(signed) : acknowledged.revokeKey(signed);
-    this.attempt(change.finally(() => Object.assign(signed, { isBusy: false })));
+    const account = chance.pick(acknowledged.accounts);
+    if (account === undefined || account.isBusy) return;
+    account.isBusy = true;
+    const change = chance.is(0.5) ? acknowledged.changePassword(account) : acknowledged.revokeKey(account);
+    this.attempt(change.finally(() => Object.assign(account, { isBusy: false })));
   }
 
   /** Each coordinator is asked to admit a node and to revoke it again. The node never registers, so no majority changes. */
@@ -183,7 +183,7 @@ class TakeoverRun {
     for (const machine of world.coordinators) this.attempt(join(machine));
   }
 
-  /** A fault may make any request fail. */
+  /** Runs a request in the background, ignoring the errors that a fault can cause. */
   private attempt(work: Promise<unknown>): void {
     this.operator.watch(
       work.catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** The lock file, and what an installation has that differs from it. */
+/** Reads package-lock.json and compares an installation with it. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
@@ -16,10 +16,10 @@ export interface Locked {
 
 export const readJson = <T>(file: string): T => JSON.parse(readFileSync(file, 'utf8')) as T;
 
-/** By path; the package itself is at ''. */
+/** The lock file's packages, by path. The root package has the empty path. */
 export const LOCK = readJson<{ packages: Record<string, Locked> }>(join(packageRoot(), 'package-lock.json')).packages;
 
-/** What is installed without the development packages. */
+/** The locked packages, excluding development dependencies. */
 export const RUNTIME = Object.entries(LOCK).filter(([path, { dev }]) => path !== '' && !dev);
 
 export const nameOf = (path: string) => path.replace(/^.*node_modules\//, '');

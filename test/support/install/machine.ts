@@ -25,7 +25,7 @@ export class TestMachine {
     private readonly scratch: { remove(): void },
   ) {}
 
-  /** A machine shares the loopback network of its `neighbour`. */
+  /** Starts a test machine. If `neighbour` is given, both share one loopback network. */
   static async start(neighbour?: TestMachine): Promise<TestMachine> {
     const scratch = scratchFolder('galaxy-machine-');
     const script = ['bash', join(import.meta.dirname, 'machine.sh'), scratch.path, packageRoot(), process.execPath];

@@ -1,4 +1,4 @@
-/** A registry of npm on loopback. It has what it is given and nothing else, so an installation that asks for more fails. */
+/** An npm registry on loopback. It serves only the given packages, so an installation that needs others fails. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ export interface Published {
   archive: Buffer;
 }
 
-/** An installed package as an archive again. It is not compressed, which npm takes as well. */
+/** Repacks an installed package as an uncompressed tar archive, which npm also accepts. */
 export function fromFolder(folder: string): Published {
   const archive = execFileSync('tar', ['-c', '-C', folder, '--transform', 's,^\\.,package,', '.'], {
     maxBuffer: 2 ** 29,
@@ -21,23 +21,23 @@ export function fromFolder(folder: string): Published {
 }
 
 export async function startRegistry(packages: readonly Published[]): Promise<{ url: string; close(): void }> {
-  const answers = new Map<string, Buffer | string>();
+  const responses = new Map<string, Buffer | string>();
   const server = createServer((request, response) => {
-    const body = answers.get(decodeURIComponent(request.url ?? ''));
+    const body = responses.get(decodeURIComponent(request.url ?? ''));
     response.writeHead(body === undefined ? 404 : 200).end(body ?? '{}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const known = new Map<string, Record<string, object>>();
-  // The last version of a name is its latest.
+  // The last version listed for a package gets the `latest` tag.
   for (const { manifest, archive } of packages) {
     const { name, version } = manifest;
     const path = `/${name}/-/${version}.tgz`;
     const dist = { tarball: url + path, integrity: `sha512-${createHash('sha512').update(archive).digest('base64')}` };
     const versions = { ...known.get(name), [version]: { ...manifest, dist } };
     known.set(name, versions);
-    answers.set(path, archive);
-    answers.set(`/${name}`, JSON.stringify({ name, 'dist-tags': { latest: version }, versions }));
+    responses.set(path, archive);
+    responses.set(`/${name}`, JSON.stringify({ name, 'dist-tags': { latest: version }, versions }));
   }
   return { url, close: () => server.close().closeAllConnections() };
 }

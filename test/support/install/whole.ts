@@ -1,6 +1,7 @@
 /**
- * `npm run test:install`: the ways to install that take minutes and need a registry, each from the last commit. Run it as root on Debian;
- * it changes nothing outside a temporary folder and npm's cache. With a word (`git`, `deb`) only the checks that have it run.
+ * `npm run test:install` tests the slow installation methods that need a registry, using the last commit. Run it as
+ * root on Debian; it changes only a temporary folder and npm's cache. An argument (`git`, `deb`) selects the checks
+ * whose name contains it.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -13,15 +14,15 @@ import { differencesFromLock, LOCK } from './lock.js';
 const STEP_MS = 20 * 60_000;
 const scratch = scratchFolder('galaxy-install-');
 const at = (...parts: string[]) => join(scratch.path, ...parts);
-// What `npm run` tells its scripts would be taken for settings by the npm that is tested.
+// Drop the variables that `npm run` sets, which the npm under test would read as configuration.
 const env = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^npm_(?!config_(registry|cache)$)/.test(name)),
 );
 
 function run([program = '', ...args]: string[], cwd = scratch.path): { stdout: string; stderr: string } {
-  const ended = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: STEP_MS, maxBuffer: 2 ** 26 });
-  assert.equal(ended.status, 0, `${program} ${args.join(' ')}\n${ended.error ?? ''}${ended.stdout}${ended.stderr}`);
-  return ended;
+  const result = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: STEP_MS, maxBuffer: 2 ** 26 });
+  assert.equal(result.status, 0, `${program} ${args.join(' ')}\n${result.error ?? ''}${result.stdout}${result.stderr}`);
+  return result;
 }
 
 function installFromGit(...flags: string[]): void {
@@ -32,7 +33,7 @@ function installFromGit(...flags: string[]): void {
   const builtIn = readFileSync(join(installed, 'dist/bundled/program/LICENSES.txt'), 'utf8');
   for (const name of ['libp2p', 'fastify', 'p-retry']) {
     const [, locked] = Object.entries(LOCK).find(([path]) => path.endsWith(`node_modules/${name}`)) ?? [];
-    assert.ok(builtIn.includes(`\n${name} ${locked?.version} (`), `${name} is built in as it is locked`);
+    assert.ok(builtIn.includes(`\n${name} ${locked?.version} (`), `${name} is bundled at its locked version`);
   }
   run([at('prefix/bin/galaxy-coordinator'), '--version']);
   run([process.execPath, join(installed, 'dist/node/node.js')]);
@@ -59,7 +60,7 @@ function debianPackage(): void {
 
 const CHECKS: Record<string, () => void> = {
   'from a git URL into an empty prefix, with --omit=dev': () => installFromGit('--omit=dev'),
-  'from a git URL over what is installed': () => installFromGit(),
+  'from a git URL over an existing installation': () => installFromGit(),
   'a clone builds the deb, which is installed, run, upgraded and purged': debianPackage,
 };
 

@@ -1,7 +1,6 @@
 /**
- * Machines of a network on this one: each is a network namespace with an address of its own, on a switch that leads nowhere
- * else. Lines between them can be cut, also in one direction, and one machine may sit behind a router that lets out and
- * nobody in. For root on Linux, with iproute2 and nftables.
+ * Simulates machines as network namespaces, each with its own address on an isolated bridge. Links can be cut in one or
+ * both directions, and one machine can be behind NAT. Needs root on Linux, iproute2 and nftables.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { Agent, type ClientRequestArgs } from 'node:http';
@@ -16,7 +15,7 @@ import { NOT_ALLOWED } from '../stages/stage-count.js';
 
 const PROGRAMS = ['ip', 'nft', 'nsenter'];
 const NET = '10.77.0';
-/** Behind the router. */
+/** Prefix of the subnet behind the NAT router. */
 const INNER = '10.78.0';
 
 export class Machines {
@@ -25,14 +24,14 @@ export class Machines {
   private readonly relays: ChildProcess[] = [];
   private readonly undo = () => this.remove();
 
-  /** `folder`: for sockets. */
+  /** @param folder Folder for the relays' Unix sockets. */
   constructor(private readonly folder: string) {
     process.once('exit', this.undo);
-    this.make('switch');
+    this.createNamespace('switch');
     this.ip('switch', 'link add br0 type bridge', 'link set br0 up');
   }
 
-  /** Why there can be none here, in words for the name of a skipped test; undefined when there can. */
+  /** Returns why network namespaces are unavailable, worded for a skipped test's title, or undefined if they work. */
   static whyNot(): string | undefined {
     const missing = PROGRAMS.filter((name) => programPath(name) === undefined);
     if (missing.length > 0) return `needs ${missing.join(', ')}`;
@@ -48,30 +47,30 @@ export class Machines {
       try {
         run('ip', 'netns', 'del', name);
       } catch {
-        // It was never made.
+        // The namespace was never created.
       }
     }
   }
 
-  /** A machine on the switch; gives its address. */
+  /** Adds a machine to the bridge and returns its address. */
   add(name: string): string {
-    this.make(name);
+    this.createNamespace(name);
     const address = `${NET}.${this.addresses.size + 1}`;
     this.plug(name, 'switch', address);
     this.ip('switch', `link set ${portOf(name)} master br0`);
-    // Where others would look for what is behind the router; it lets nobody in.
+    // Route the inner subnet to the router, which drops incoming connections.
     if (name !== 'router') this.ip(name, `route add ${INNER}.0/24 via ${NET}.254`);
     return address;
   }
 
-  /** One that can only dial out. */
+  /** Adds a machine behind NAT, which can only dial out, and returns its private address. */
   addBehindRouter(name: string): string {
-    this.make('router');
+    this.createNamespace('router');
     this.plug('router', 'switch', `${NET}.254`);
     this.ip('switch', `link set ${portOf('router')} master br0`);
-    this.make(name);
+    this.createNamespace(name);
     this.plug(name, 'router', `${INNER}.2`);
-    // What others see of it.
+    // Other machines see the router's address.
     this.addresses.set(name, `${NET}.254`);
     this.ip('router', `addr add ${INNER}.1/24 dev ${portOf(name)}`);
     this.ip(name, `route add default via ${INNER}.1`);
@@ -88,13 +87,13 @@ export class Machines {
     return `${INNER}.2`;
   }
 
-  /** Before a program, so that it runs there. */
+  /** Returns the command prefix that runs a program on the named machine. */
   launcher(name: string): readonly string[] {
     return ['nsenter', `--net=/run/netns/${this.namespace(name)}`];
   }
 
-  /** Packets are lost without a word: both ways, or only what `from` sends to `to`. */
-  cut(from: string, to: string, way: 'both' | 'one' = 'both'): void {
+  /** Silently drops packets between two machines: in both directions, or only from `from` to `to`. */
+  cut(from: string, to: string, direction: 'both' | 'one' = 'both'): void {
     const address = this.addressOf(to);
     this.nft(
       from,
@@ -102,16 +101,16 @@ export class Machines {
       'add chain inet cut in { type filter hook input priority 0; }',
       'add chain inet cut out { type filter hook output priority 0; }',
       `add rule inet cut out ip daddr ${address} drop`,
-      ...(way === 'both' ? [`add rule inet cut in ip saddr ${address} drop`] : []),
+      ...(direction === 'both' ? [`add rule inet cut in ip saddr ${address} drop`] : []),
     );
   }
 
-  /** All that was cut at this machine. */
+  /** Removes all packet filters that `cut` installed on the machine. */
   mend(name: string): void {
     this.nft(name, 'delete table inet cut');
   }
 
-  /** Gives all traffic of the machine this round trip. It needs python3. */
+  /** Adds a round-trip delay to all of the machine's traffic. Needs python3. */
   async delay(name: string, roundTripMs: number): Promise<void> {
     const [inner, outer, bridge] = [`in-${name}`, `out-${name}`, `br-${name}`];
     const script = join(packageRoot(), 'test/support/machines/delay.py');
@@ -125,7 +124,7 @@ export class Machines {
     );
   }
 
-  /** For requests that leave from that machine. */
+  /** Returns an HTTP agent whose connections originate on the named machine. */
   async agent(name: string, { keepAlive = false } = {}): Promise<Agent> {
     const socket = join(this.folder, `${name}.sock`);
     await this.startRelay(name, process.execPath, join(packageRoot(), 'dist/test/support/machines/relay.js'), socket);
@@ -138,11 +137,11 @@ export class Machines {
     this.relays.push(relay);
     await new Promise<void>((resolve, reject) => {
       createInterface({ input: relay.stdout }).once('line', () => resolve());
-      relay.once('exit', (code) => reject(new Error(`the relay ended (${code})`)));
+      relay.once('exit', (code) => reject(new Error(`the relay exited (${code})`)));
     });
   }
 
-  /** What still runs on them goes on without a network. */
+  /** Deletes all namespaces and relays. Processes on the machines keep running without a network. */
   remove(): void {
     process.off('exit', this.undo);
     for (const relay of this.relays.splice(0)) relay.kill('SIGKILL');
@@ -150,14 +149,14 @@ export class Machines {
       run('ip', 'netns', 'del', last);
   }
 
-  private make(name: string): void {
+  private createNamespace(name: string): void {
     const namespace = `galaxy-${process.pid}-${name}`;
     run('ip', 'netns', 'add', namespace);
     this.namespaces.push(namespace);
     this.ip(name, 'link set lo up');
   }
 
-  /** A cable: `eth0` here, a port named after the machine there. */
+  /** Connects a machine to the namespace `into` with a veth pair, whose machine-side end is `eth0`. */
   private plug(name: string, into: string, address: string): void {
     this.addresses.set(name, address);
     this.ip(into, `link add ${portOf(name)} type veth peer name eth0 netns ${this.namespace(name)}`);
@@ -191,7 +190,7 @@ export class Machines {
   }
 }
 
-/** Names of network devices have 15 characters at most. */
+/** Returns the name of a machine's bridge port, within the 15-character limit for network devices. */
 function portOf(name: string): string {
   return `to-${name.slice(0, 12)}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Runs on a machine of `Machines` and takes connections from outside it, by a socket in a folder: the first line says where
- * to (`ADDRESS PORT`), everything after it is passed on.
+ * Relays connections from a Unix socket into a network namespace. The first line names the target (`ADDRESS PORT`), and
+ * the rest is forwarded.
  */
 import { connect, createServer, type Socket } from 'node:net';
 

@@ -8,7 +8,7 @@ import type { Listing } from './interface.js';
 type Rows = [subject: string, names: string[]][];
 
 const MODULE = /^(bin|coordinator|node|protocol)\/.*\.js$/;
-/** Importing an entry point would run it, so only its path is listed. */
+/** Matches entry points. Importing one would run it, so only its path is listed. */
 const ENTRY_POINT = /-main\.js$|^bin\/(demo|galaxy-\w+|build\/(deb|fetch-client|read-tools))\.js$/;
 
 const [aspect, packageFolder = ''] = process.argv.slice(2);
@@ -51,13 +51,13 @@ async function listCommands(): Promise<Rows> {
 }
 
 async function listOptions(): Promise<Rows> {
-  const { environmentName } = await load('protocol/runtime/config/config.js');
+  const { toEnvironmentVariableName } = await load('protocol/runtime/config/config.js');
   const rows: Rows = [];
   for (const kind of ['node', 'coordinator']) {
     const module = await load(`${kind}/options.js`);
     const prefix = module[`${kind.toUpperCase()}_ENVIRONMENT_PREFIX`];
     for (const option of Object.keys(module[`${kind.toUpperCase()}_OPTIONS`]))
-      rows.push([`galaxy-${kind} ${option}`, [environmentName(prefix, option)]]);
+      rows.push([`galaxy-${kind} ${option}`, [toEnvironmentVariableName(prefix, option)]]);
   }
   return rows;
 }

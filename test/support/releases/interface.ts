@@ -10,7 +10,7 @@ import { packageRoot } from '../../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../deadlines.js';
 import { runProgram, scratchFolder } from '../processes.js';
 
-/** A subject, such as `node/node.js` or `galaxy-node start`, with the names that it offers. */
+/** The public names (exports, flags or methods) of each subject, such as `node/node.js` or `galaxy-node start`. */
 export type Listing = Record<string, string[]>;
 
 export const RECORDS = join(packageRoot(), 'test/data/releases');
@@ -78,7 +78,7 @@ export async function describeRoutes(packageFolder: string): Promise<Listing> {
     }
     for (const line of program.output.filter((one) => one.startsWith('route '))) {
       const [, path = '', ...methods] = line.split(' ');
-      // A client never sees the name of a path parameter.
+      // Normalise path parameter names, which clients never see.
       const subject = `${name} ${path.replaceAll(/:\w+/g, ':id')}`;
       routes[subject] = [...(routes[subject] ?? []), ...methods];
     }

@@ -12,11 +12,13 @@ mkdirSync(join(RECORDS, version), { recursive: true });
 for (const [aspect, describe] of Object.entries(DESCRIBERS)) {
   const listing = await describe(checkout);
   const record = formatRecord(aspect === 'modules' ? supportedPart(listing) : listing);
-  // A release's record is a promise, so an existing file is never replaced.
+  // A release's record is its compatibility contract, so an existing file is never replaced.
   writeFileSync(join(RECORDS, version, `${aspect}.tsv`), record, { flag: 'wx' });
 }
 
-/** A new release promises only the modules of docs/reference/embedding.md, without the members that the source declares private. */
+/**
+ * Restricts a listing to the supported interface: the modules in docs/reference/embedding.md, without private members.
+ */
 function supportedPart(modules: Listing): Listing {
   const manual = readFileSync(join(checkout, 'docs/reference/embedding.md'), 'utf8');
   const supported = Object.entries(modules).filter(([path]) => manual.includes(`\`dist/${path}\``));

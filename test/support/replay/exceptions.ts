@@ -1,4 +1,4 @@
-/** Changes against a release that are intended. An exception that matches no change fails the replay. */
+/** Intended API changes since earlier releases. An exception that matches no change fails the replay. */
 
 export interface Change {
   caller: string;
@@ -19,7 +19,7 @@ export function covers(exception: Exception, { caller, request, change }: Change
   return exception.callers.includes(caller) && exception.request.test(request) && exception.change.test(change);
 }
 
-/** Version 0.2.0 changed these on purpose. No response suits programs of both releases, so the later one holds. */
+/** Intended API changes in 0.2.0. No response suits clients of both releases, so the later behaviour applies. */
 const SINCE_0_2_0: Omit<Exception, 'releases'>[] = [
   {
     callers: ['owner', 'other', 'admin'],
@@ -55,19 +55,20 @@ const SINCE_0_2_0: Omit<Exception, 'releases'>[] = [
     callers: ['anonymous'],
     request: /^GET \/api\/notifications$/,
     change: /^denied access is allowed/,
-    reason: 'The web client asks before anybody has signed in. The list is empty.',
+    reason: 'The web client requests this before sign-in. The list is empty.',
   },
   {
     callers: ['anonymous'],
     request: /^GET \/$/,
     change: /^status 302 became 200$/,
-    reason: 'A stand-alone node on a loopback address does not send visitors to the sign-in page (`requireLogin`).',
+    reason:
+      'A standalone node on a loopback address does not redirect anonymous users to the sign-in page (`requireLogin`).',
   },
   {
     callers: ['anonymous'],
     request: /^GET \/api\/remote_files\/plugins$/,
     change: /^status 200 became 403$/,
-    reason: 'The list was always empty in 0.1.0. It now names file sources, and 0.2.0 denies it to visitors.',
+    reason: 'The list was always empty in 0.1.0. It now names file sources, and 0.2.0 denies it to anonymous users.',
   },
   {
     callers: ['owner', 'other'],
@@ -85,7 +86,7 @@ const SINCE_0_2_0: Omit<Exception, 'releases'>[] = [
     callers: ['anonymous', 'other', 'admin'],
     request: /dataset|contents|jobs|tools/,
     change: /^status 404 became 403$/,
-    reason: "Another user's item is still refused, with Galaxy's status.",
+    reason: "Access to another user's item is still denied, with Galaxy's status.",
   },
 ];
 

@@ -41,8 +41,8 @@ function shapeOf(value: unknown, path = '', shape: Shape = new Map()): Shape {
 type Element = { history_content_type?: string; plugin?: string; name?: string } | null;
 
 /**
- * The elements of a list share one path, unless they are of different kinds: a collection's field must not stand in for
- * a dataset's, and each job metric is a field in its own right.
+ * Returns the label that distinguishes a list element's path. Datasets, collections and each job metric get separate
+ * paths, so that one kind's fields cannot hide another's missing ones.
  */
 function kindAt(list: Element[], index: number): string {
   const { history_content_type: contentType, plugin, name } = list[index] ?? {};
@@ -51,7 +51,10 @@ function kindAt(list: Element[], index: number): string {
   return earlier === 0 ? name : `${name}#${earlier + 1}`;
 }
 
-/** New fields, a value where there was null, and a request that is no longer refused as invalid break no program. */
+/**
+ * Lists the breaking differences between two responses. New fields, values replacing null, and newly valid requests are
+ * not breaking.
+ */
 export function breakingChanges(recorded: Outcome, current: Outcome, mayReadPrivateText: boolean): string[] {
   const statuses = `${recorded.status} became ${current.status}`;
   if (DENIED.includes(recorded.status) && current.status < 400) return [`denied access is allowed: ${statuses}`];
@@ -64,7 +67,7 @@ export function breakingChanges(recorded: Outcome, current: Outcome, mayReadPriv
 function shapeChanges(recorded: Shape, current: Shape): string[] {
   const changes = new Map<string, string>();
   for (const [path, before] of recorded) {
-    // A parent precedes its fields, and its change explains theirs.
+    // Skip the fields of a parent that has already been reported as changed.
     if ([...changes.keys()].some((parent) => path.startsWith(`${parent}.`) || path.startsWith(`${parent}[`))) continue;
     const now = current.get(path) ?? ofAnyKind(current, path);
     if (now === undefined) changes.set(path, 'is missing');
@@ -75,7 +78,7 @@ function shapeChanges(recorded: Shape, current: Shape): string[] {
   return Array.from(changes, ([path, change]) => `${path || 'the body'} ${change}`);
 }
 
-/** Elements that did not state their kind in a release may do so now. */
+/** Returns a path's types across all element kinds, because elements that had no kind in a release may have one now. */
 function ofAnyKind(shape: Shape, path: string): Set<string> | undefined {
   const matching = [...shape].filter(([other]) => other.replaceAll(/\[\w+\]/g, '[]') === path);
   return matching.length === 0 ? undefined : new Set(matching.flatMap(([, types]) => [...types]));

@@ -1,4 +1,7 @@
-/** Sends steps to real processes of one version: a stand-alone node, and a coordinator with one member. */
+/**
+ * Replays recorded requests against real processes of one version: a standalone node, and a coordinator with one
+ * member.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
@@ -28,7 +31,7 @@ export class Player {
 
   constructor(private readonly options: PlayerOptions) {}
 
-  /** The processes run until `endAllPrograms`. */
+  /** Starts the standalone node and the network. Their processes run until `killAllPrograms`. */
   async start(): Promise<void> {
     await Promise.all([this.startNode(), this.startNetwork()]);
   }
@@ -39,15 +42,15 @@ export class Player {
     return used.filter((name) => !this.variables.has(name));
   }
 
-  /** Returns the outcome for each caller. */
+  /** Sends a step's request as each of its callers, and returns the response summaries by caller. */
   async play(step: Step): Promise<Map<string, Outcome>> {
     const outcomes = new Map<string, Outcome>();
     for (const caller of step.callers) {
-      const answer = await (step.until.length > 0 ? this.poll(caller, step) : this.send(caller, step));
-      outcomes.set(caller, outcomeOf(answer.status, answer.headers['content-type'], answer.body.toString()));
+      const response = await (step.until.length > 0 ? this.poll(caller, step) : this.send(caller, step));
+      outcomes.set(caller, outcomeOf(response.status, response.headers['content-type'], response.body.toString()));
       if (caller !== step.callers.at(-1)) continue;
       for (const [variable, field] of step.saves) {
-        const value = fieldOf(answer, field);
+        const value = fieldOf(response, field);
         if (value !== undefined) this.variables.set(variable, value);
       }
     }
@@ -56,9 +59,9 @@ export class Player {
 
   private poll(caller: string, step: Step): Promise<ApiClientResponse> {
     return eventually(step.text, async () => {
-      const answer = await this.send(caller, step);
-      if (step.until.every(([field, value]) => fieldOf(answer, field) === value)) return answer;
-      throw new Error(answer.body.toString());
+      const response = await this.send(caller, step);
+      if (step.until.every(([field, value]) => fieldOf(response, field) === value)) return response;
+      throw new Error(response.body.toString());
     });
   }
 
@@ -84,7 +87,7 @@ export class Player {
     const folder = join(this.options.folder, 'node');
     const args = startArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
     const { url } = await runProgram('galaxy-node', args, { packageFolder }).ready;
-    // A new client for each request keeps no visitor's cookie.
+    // Use a new client for each request, so that no anonymous session cookie persists.
     this.clients.set('anonymous', () => new ApiClient(url));
     for (const name of ['owner', 'other', 'admin']) {
       const browser = new SimulatedUser(url);
@@ -135,13 +138,15 @@ export class Player {
   }
 }
 
-/** `location` is the last part of that header. In an HTML page, a field is looked up in the embedded JSON. */
-function fieldOf(answer: ApiClientResponse, field: string): string | undefined {
-  if (field === 'location') return answer.headers.location?.split('/').at(-1);
-  if (!answer.headers['content-type']?.includes('json')) {
-    return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(answer.body.toString())?.[1];
+/**
+ * Extracts a field from a JSON response or an HTML page's embedded JSON. `location` is the last segment of that header.
+ */
+function fieldOf(response: ApiClientResponse, field: string): string | undefined {
+  if (field === 'location') return response.headers.location?.split('/').at(-1);
+  if (!response.headers['content-type']?.includes('json')) {
+    return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(response.body.toString())?.[1];
   }
-  let value: unknown = answer.json();
+  let value: unknown = response.json();
   for (const key of field.split('.')) value = (value as Record<string, unknown> | undefined)?.[key];
   return value == null ? undefined : String(value);
 }

@@ -48,7 +48,7 @@ try {
 
 writeExchanges(release, exchanges);
 const { served, onlyRefused, notRequested } = coverageOf(release, exchanges);
-for (const route of onlyRefused) console.log(`only refused: ${route}`);
+for (const route of onlyRefused) console.log(`always rejected: ${route}`);
 for (const route of notRequested) console.log(`not requested: ${route}`);
 const requested = routes.length - notRequested.length;
 console.log(

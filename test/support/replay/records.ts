@@ -7,7 +7,7 @@ import { parseStep, type Step } from './steps.js';
 
 export interface Exchange {
   step: Step;
-  /** By caller. */
+  /** Response summaries, by caller. */
   outcomes: Map<string, Outcome>;
 }
 
@@ -54,7 +54,7 @@ function parseShape(fields: string[]): Shape {
 }
 
 function writeTable(release: string, file: string, rows: string[][]): void {
-  // A release's record is a promise, so an existing file is never replaced.
+  // A release's record is its compatibility contract, so an existing file is never replaced.
   writeFileSync(join(RECORDS, release, file), rows.map((row) => `${row.join('\t')}\n`).join(''), { flag: 'wx' });
 }
 

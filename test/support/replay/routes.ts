@@ -1,19 +1,19 @@
-/** Relates steps to the route table of a release. */
+/** Matches replay steps to the route table of a release. */
 import { readRecord } from '../releases/interface.js';
 import { COORDINATOR_CALLERS } from './player.js';
 import type { Exchange } from './records.js';
 import type { Step } from './steps.js';
 
-/** The framework adds the other methods to routes by itself. */
+/** The HTTP methods to cover. The framework adds the others automatically. */
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
 
 export interface Route {
-  /** For example `GET galaxy-node /api/jobs/:id`. */
+  /** Method, program and path, such as `GET galaxy-node /api/jobs/:id`. */
   name: string;
   pattern: RegExp;
 }
 
-/** Routes are sorted as the router tries them: fixed parts, then parameters, then wildcards. */
+/** Returns a release's routes in the router's matching order: fixed segments, then parameters, then wildcards. */
 export function routesOf(release: string): Route[] {
   const rank = (name: string) => name.replaceAll(':id', '}').replaceAll('*', '~');
   return Object.entries(readRecord(release, 'routes'))
@@ -31,7 +31,7 @@ export function routeOf(routes: readonly Route[], { callers, method, path }: Ste
   return routes.find(({ pattern }) => pattern.test(request))?.name;
 }
 
-/** Sorts a release's routes by the best response that was recorded for each. */
+/** Groups a release's routes by whether recorded requests succeeded, were all rejected, or never reached them. */
 export function coverageOf(release: string, exchanges: readonly Exchange[]) {
   const routes = routesOf(release);
   const reachedBy = (some: readonly Exchange[]) => new Set(some.map(({ step }) => routeOf(routes, step)));

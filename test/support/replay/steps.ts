@@ -18,7 +18,9 @@ export interface Step {
   since: string | undefined;
 }
 
-/** The caller who is expected to succeed comes last, so that the others meet the state before her change. */
+/**
+ * Named groups of callers. The one expected to succeed comes last, so that the others see the state before its change.
+ */
 const GROUPS: Record<string, string[]> = {
   all: ['anonymous', 'other', 'admin', 'owner'],
   users: ['anonymous', 'other', 'owner'],
@@ -49,17 +51,20 @@ export function parseStep(text: string): Step {
   };
 }
 
-/** A scenario may also have comments, indented continuation lines, and alternatives such as `<GET|PUT>`. */
+/**
+ * Parses a request scenario, which may have comments, indented continuation lines, and alternatives such as
+ * `<GET|PUT>`.
+ */
 export function parseScenario(text: string): Step[] {
   const lines = text.replaceAll(/\n +/g, ' ').split('\n');
   return lines
     .filter((line) => line !== '' && !line.startsWith('#'))
-    .flatMap(expand)
+    .flatMap(expandAlternatives)
     .map(parseStep);
 }
 
-function expand(line: string): string[] {
+function expandAlternatives(line: string): string[] {
   const [group, choices] = /<([^<>]*)>/.exec(line) ?? [];
   if (group === undefined || choices === undefined) return [line];
-  return choices.split('|').flatMap((choice) => expand(line.replace(group, () => choice.trim())));
+  return choices.split('|').flatMap((choice) => expandAlternatives(line.replace(group, () => choice.trim())));
 }

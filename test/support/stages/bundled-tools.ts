@@ -1,18 +1,17 @@
 /**
- * The stage that runs the tests in the wrappers of the tools that this product brings, on a node of its own, by the command
- * that a wrapper's author uses. A tool whose program this machine lacks is skipped by name, whatever its tests say: a test
- * that expects a failure would pass for the wrong reason.
+ * Test stage that runs the bundled wrappers' tests with `galaxy-node tool test`. A tool whose program is not installed
+ * is reported as skipped, because a test that expects a failure would pass for the wrong reason.
  *
- *   node dist/test/support/stages/bundled-tools.js --count=FILE
+ * node dist/test/support/stages/bundled-tools.js --count=FILE
  */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { z } from 'zod';
 import type { StageCount } from './stage-count.js';
 
-/** Below the stage's own deadline: what a hang leaves is then said here. */
+/** Command timeout. Shorter than the stage's deadline, so that this script can report a hang. */
 const RUN_MS = 450_000;
-const ANSWER_BYTES_MAX = 256 * 2 ** 20;
+const OUTPUT_BYTES_MAX = 256 * 2 ** 20;
 const TOOLS = 'node/toolbox/tools';
 
 const toolList = z.object({ tools: z.array(z.object({ id: z.string(), missing: z.array(z.string()) })) });
@@ -31,8 +30,8 @@ const results = z.object({
 
 function main(): number {
   const countFile = process.argv.find((argument) => argument.startsWith('--count='))?.slice('--count='.length);
-  const needs = new Map(answer(['list'], toolList).tools.map(({ id, missing }) => [id, missing]));
-  const { tests } = answer(['test', TOOLS], results);
+  const needs = new Map(runToolCommand(['list'], toolList).tools.map(({ id, missing }) => [id, missing]));
+  const { tests } = runToolCommand(['test', TOOLS], results);
   const total: StageCount = { passed: 0, failed: 0, skipped: [] };
   for (const { data } of tests) {
     const name = `bundled tool ${data.tool_id}, test ${data.test_index + 1}`;
@@ -47,18 +46,18 @@ function main(): number {
   return total.failed === 0 && total.passed + total.skipped.length > 0 ? 0 : 1;
 }
 
-/** What `galaxy-node tool … --json` printed; its progress is this stage's own. */
-function answer<T>(words: readonly string[], schema: z.ZodType<T>): T {
-  const command = ['dist/bin/galaxy-node.js', 'tool', ...words, '--json'];
-  const ended = spawnSync(process.execPath, command, {
+/** Runs `galaxy-node tool … --json` and parses its output. Progress goes to this stage's stderr. */
+function runToolCommand<T>(args: readonly string[], schema: z.ZodType<T>): T {
+  const command = ['dist/bin/galaxy-node.js', 'tool', ...args, '--json'];
+  const result = spawnSync(process.execPath, command, {
     cwd: new URL('../../../../', import.meta.url).pathname,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'inherit'],
-    maxBuffer: ANSWER_BYTES_MAX,
+    maxBuffer: OUTPUT_BYTES_MAX,
     timeout: RUN_MS,
   });
-  if (ended.error) throw ended.error;
-  return schema.parse(JSON.parse(ended.stdout));
+  if (result.error) throw result.error;
+  return schema.parse(JSON.parse(result.stdout));
 }
 
 process.exitCode = main();

@@ -1,8 +1,8 @@
 /**
- * Proves that what was built runs on another major of Node than the one at hand: the parts that stand on native modules
- * and on Node itself, and real nodes that join, serve and restart. Node comes as the npm package `node`, by npx.
+ * Test stage that checks the build on another major version of Node, fetched with npx. It runs the tests that depend on
+ * native modules or Node itself, and real nodes that join, serve and restart.
  *
- *   node dist/test/support/stages/majors.js 22 --count=FILE
+ * node dist/test/support/stages/majors.js 22 --count=FILE
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { countOf, type StageCount } from './stage-count.js';
 const FETCH_MS = 300_000;
 const RUN_MS = 600_000;
 
-/** level, argon2, BLAKE3, libp2p over TCP, streams, child processes, the Web APIs of Node. */
+/** Test paths that exercise level, argon2, BLAKE3, libp2p over TCP, streams, child processes and Node's Web APIs. */
 const IN_PROCESS = [
   'protocol/runtime/',
   'protocol/log/',
@@ -27,8 +27,8 @@ const IN_PROCESS = [
   'node/remote/client-asset.test.ts',
 ];
 const E2E = ['test/e2e/members.test.ts', 'test/e2e/process.test.ts'];
-/** What runs of the last one: an upload, jobs, passwords and keys over a restart and a crash. */
-const E2E_NAMES = 'takes its node number|invitation that was used|keeps sessions, API keys';
+/** Title filter for the end-to-end tests: joining, and data and credentials across a restart and a crash. */
+const E2E_NAMES = 'admits node number|invitation that was used|keeps sessions, API keys';
 
 function main(): number {
   // vitest ignores a filter that matches nothing, so a moved file would silently drop out.
@@ -41,7 +41,7 @@ function main(): number {
   const total: StageCount = { passed: 0, failed: 0, skipped: [] };
   const scratch = mkdtempSync(join(tmpdir(), 'galaxy-majors-'));
   try {
-    const program = programOf(major);
+    const program = fetchNode(major);
     if (program === undefined) total.failed += 1;
     else
       for (const [project, args] of [
@@ -50,7 +50,7 @@ function main(): number {
         ['e2e', [...E2E, '-t', E2E_NAMES]],
       ] as const) {
         const report = join(scratch, `${project}.json`);
-        const ended = spawnSync(
+        const result = spawnSync(
           program,
           [
             ...['node_modules/vitest/vitest.mjs', 'run', '--project', project, ...args],
@@ -63,10 +63,10 @@ function main(): number {
             killSignal: 'SIGTERM',
           },
         );
-        const count = countOf(report, ended.status ?? 1);
+        const count = countOf(report, result.status ?? 1);
         total.passed += count.passed;
         total.failed += count.failed;
-        // What a name leaves out was not meant to run here.
+        // Skipped tests are not counted, because the title filter excludes them deliberately.
         process.stdout.write(`Node ${major}, ${project}: ${count.passed} passed, ${count.failed} failed\n`);
       }
   } finally {
@@ -76,9 +76,9 @@ function main(): number {
   return total.failed === 0 && total.passed > 0 ? 0 : 1;
 }
 
-/** The path of that Node, fetched when it is not there yet. */
-function programOf(major: number): string | undefined {
-  const asked = spawnSync(
+/** Returns the path of the Node executable for a major version, downloading it if necessary. */
+function fetchNode(major: number): string | undefined {
+  const result = spawnSync(
     'npx',
     ['-y', '-p', `node@${major}`, 'node', '-p', 'process.version + " " + process.execPath'],
     {
@@ -86,13 +86,13 @@ function programOf(major: number): string | undefined {
       timeout: FETCH_MS,
     },
   );
-  const [version = '', path = ''] = (asked.stdout ?? '').trim().split('\n').at(-1)?.split(' ') ?? [];
+  const [version = '', path = ''] = (result.stdout ?? '').trim().split('\n').at(-1)?.split(' ') ?? [];
   if (version.startsWith(`v${major}.`) && existsSync(path)) {
     process.stdout.write(`Node ${version}\n`);
     return path;
   }
   process.stdout.write(
-    `Node ${major} could not be had from npm: ${(asked.stderr ?? '').trim().split('\n').at(-1) ?? ''}\n`,
+    `Node ${major} could not be fetched from npm: ${(result.stderr ?? '').trim().split('\n').at(-1) ?? ''}\n`,
   );
   return undefined;
 }

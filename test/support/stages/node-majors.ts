@@ -1,2 +1,2 @@
-/** The majors of Node that the package promises to run on (package.json, `engines`; README). */
+/** The supported major versions of Node (see `engines` in package.json, and the README). */
 export const MAJORS = [20, 22, 24];

@@ -1,6 +1,6 @@
 /**
- * Runs one stage in a process group of its own. Everything that the stage starts inherits a mark in the environment, by which
- * leftover processes are found and killed.
+ * Runs one test stage in its own process group. Its descendants inherit a marker variable, by which leftover processes
+ * are found and killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -15,7 +15,7 @@ const LOWEST_PRIORITY = 19;
 /** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 8000;
 
-/** @returns the exit code, which is never 0 after `abort`. */
+/** Runs a test stage and resolves with its exit code, which is never 0 after `abort`. */
 export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: string) => void): Promise<number> {
   const mark = randomUUID();
   const child = spawn(process.execPath, stage.args, {
@@ -32,7 +32,7 @@ export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: stri
     killTimer = setTimeout(() => {
       signal(child, 'SIGKILL');
       // A process that left the group keeps the pipes open.
-      endLeftovers(mark);
+      killLeftovers(mark);
     }, GRACE_MS);
   };
   abort.addEventListener('abort', terminate);
@@ -41,7 +41,7 @@ export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: stri
     child.once('close', (code) => {
       clearTimeout(killTimer);
       abort.removeEventListener('abort', terminate);
-      const killed = endLeftovers(mark);
+      const killed = killLeftovers(mark);
       if (killed > 0) onOutput(`${killed} ${LEFTOVERS}\n`);
       if (abort.aborted) onOutput(`The stage was stopped: ${abort.reason}.\n`);
       resolve(abort.aborted ? 1 : (code ?? 1));
@@ -49,12 +49,12 @@ export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: stri
   });
 }
 
-/** Leaves a stage only the processor time that the others do not use. */
+/** Gives a stage the lowest CPU priority. */
 function lowerPriority({ pid }: ChildProcess): void {
   if (pid === undefined) return;
   try {
     setPriority(pid, LOWEST_PRIORITY);
-    // Linux may share time out among sessions first, and each stage is a session.
+    // Linux may divide CPU time among sessions first (autogroups), and each stage is its own session.
     writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY));
   } catch {
     // This system has no autogroups, or the stage has ended already.
@@ -65,23 +65,23 @@ function signal(child: ChildProcess, name: NodeJS.Signals): void {
   try {
     if (child.pid !== undefined) process.kill(-child.pid, name);
   } catch {
-    // The group is gone.
+    // The process group has already exited.
   }
 }
 
 /** Kills the processes that carry a stage's mark (Linux only), and returns their number. */
-function endLeftovers(mark: string): number {
-  let ended = 0;
+function killLeftovers(mark: string): number {
+  let killed = 0;
   for (const pid of pids()) {
     try {
       if (!readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(`${MARK}=${mark}`)) continue;
       process.kill(pid, 'SIGKILL');
-      ended += 1;
+      killed += 1;
     } catch {
-      // Gone, or another user's.
+      // The process has exited or belongs to another user.
     }
   }
-  return ended;
+  return killed;
 }
 
 function pids(): number[] {

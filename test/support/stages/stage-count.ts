@@ -1,13 +1,15 @@
-/** How many checks a stage of `npm test` passed, failed and skipped, by what it wrote down. */
+/** Reads the numbers of passed, failed and skipped tests from a stage's report. */
 import { existsSync, readFileSync } from 'node:fs';
 
-/** In the name of a skipped test: what it needs is a right that no package gives, so that it fails nowhere. */
+/**
+ * Phrase in a skipped test's title that marks a missing privilege. Unlike a missing program, this does not fail in CI.
+ */
 export const NOT_ALLOWED = 'this machine does not allow';
 
 export interface StageCount {
   passed: number;
   failed: number;
-  /** By name. */
+  /** Names of the skipped tests. */
   skipped: string[];
 }
 
@@ -17,7 +19,7 @@ interface VitestReport {
   testResults: { status: string; assertionResults: { status: string; fullName: string }[] }[];
 }
 
-/** Counts in vitest's JSON report. A run that was ended at its deadline leaves none: one failure. */
+/** Reads the counts from vitest's JSON report. A missing report, as after a timeout, counts as one failure. */
 export function countOf(report: string, exitCode: number): StageCount {
   if (!existsSync(report)) return { passed: 0, failed: 1, skipped: [] };
   const result = JSON.parse(readFileSync(report, 'utf8')) as VitestReport;
@@ -33,7 +35,7 @@ export function countOf(report: string, exitCode: number): StageCount {
   return { passed: result.numPassedTests, failed: failed === 0 && exitCode !== 0 ? 1 : failed, skipped };
 }
 
-/** Counts in a file that the stage wrote itself. */
+/** Reads the counts from a file that the stage wrote. A missing file counts as one failure. */
 export function countIn(file: string): StageCount {
   return existsSync(file)
     ? (JSON.parse(readFileSync(file, 'utf8')) as StageCount)

@@ -18,15 +18,21 @@ export interface Stage {
   group: Group;
   /** Arguments of `node`. */
   args: string[];
-  /** Only catches a hang: at least four times what the stage takes on two cores, unless the stage limits its own time. */
+  /**
+   * Timeout to catch hangs: at least four times the stage's duration on two cores, unless the stage limits its own
+   * time.
+   */
   deadlineMinutes: number;
-  /** Runs at the lowest priority beside the stages that follow. Its last line, which says how much it got done, is shown. */
+  /**
+   * Whether the stage runs at the lowest priority, concurrently with later stages. Its last output line is shown as a
+   * summary.
+   */
   inBackground?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => StageCount;
 }
 
-/** @param scratch a folder for the stages' reports. */
+/** Returns all test stages in run order. `scratch` is the folder for their reports. */
 export function listStages(scratch: string): Stage[] {
   const vitest = (tier: Tier) => {
     const report = join(scratch, `${tier}.json`);

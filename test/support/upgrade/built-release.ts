@@ -1,7 +1,7 @@
 /**
- * A built copy of a release, taken from this clone's history and kept in .cache. It runs on today's node_modules, which
- * is faithful as long as every package that it names is pinned as it was; building refuses otherwise.
- * `@fastify/formbody` is a development dependency only for this reason.
+ * Builds an earlier release from git history and caches it in .cache. It uses the current node_modules, so it is
+ * rejected if any of its dependencies is now pinned differently. `@fastify/formbody` is a development dependency only
+ * for this reason.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
@@ -21,13 +21,13 @@ const BUILD = { timeout: PROCESS_HANG_MS, maxBuffer: 256 * 2 ** 20 };
 const root = packageRoot();
 const folderOf = (release: Release) => join(root, '.cache', `release-${COMMITS[release].slice(0, 7)}`);
 
-/** False in a shallow clone, in an unpacked archive, and without git. */
+/** Whether the release is cached or can be built. It cannot be built in a shallow clone or without git. */
 export function hasRelease(release: Release): boolean {
   if (existsSync(folderOf(release))) return true;
   return spawnSync('git', ['cat-file', '-e', `${COMMITS[release]}^{commit}`], { cwd: root, ...BUILD }).status === 0;
 }
 
-/** The folder of the release's package. */
+/** Returns the release's package folder, building it if necessary. */
 export function builtRelease(release: Release): string {
   if (!hasRelease(release)) throw new Error(`this clone lacks commit ${COMMITS[release]}: run git fetch --unshallow`);
   const folder = folderOf(release);
@@ -41,7 +41,7 @@ export function builtRelease(release: Release): string {
   return folder;
 }
 
-/** What is bundled into today's programs stands among the development packages. */
+/** Reads a package.json. Packages that the current build bundles are listed under `devDependencies`. */
 function packageOf(path: string): Record<'dependencies' | 'devDependencies', Record<string, string>> {
   return JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'));
 }
@@ -53,7 +53,7 @@ function build(commit: string, folder: string): void {
     const input = execFileSync('git', ['archive', commit, ...PARTS], { cwd: root, ...BUILD });
     execFileSync('tar', ['-x'], { cwd: aside, input, ...BUILD });
     symlinkSync('../../node_modules', join(aside, 'node_modules'));
-    // It pins the same web client, and would fetch it again.
+    // Share the cached web client: the release pins the same version and would download it again.
     mkdirSync(join(aside, '.cache'));
     symlinkSync('../../galaxy-client', join(aside, '.cache', 'galaxy-client'));
     const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd: aside, ...BUILD });

@@ -22,16 +22,16 @@ export function mixedNetwork(release: Release, folder: string) {
   });
 
   const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
-  const ask = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
-  const listing = async () => (await ask('coordinator', 'peers')) as PeerListing;
-  const statusOf = async (id: Id) => (await ask(id, 'status')) as NodeReport & { text: string[] };
+  const control = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
+  const listing = async () => (await control('coordinator', 'peers')) as PeerListing;
+  const statusOf = async (id: Id) => (await control(id, 'status')) as NodeReport & { text: string[] };
   const command = (id: Id, ...args: string[]) =>
     runJsonCommand(programOf(id), [...args, '--data', network.folderOf(id)]);
   const text = async (id: Id, name: string) =>
     (await runProgramToExit(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
   const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
   const move = (user: User, to: (typeof NODES)[number]) =>
-    ask('coordinator', 'rehome', { login: user.name, from: null, to: DEMO_INSTITUTIONS[to].name });
+    control('coordinator', 'rehome', { login: user.name, from: null, to: DEMO_INSTITUTIONS[to].name });
 
   async function start(id: Id, version: 'old' | 'new'): Promise<void> {
     if (version === 'old') old.add(id);
@@ -45,10 +45,10 @@ export function mixedNetwork(release: Release, folder: string) {
     });
   }
 
-  /** Safe needs the repository and the other node, whichever versions they run. */
+  /** Waits until both nodes report all data safe, which requires replication to the repository and the other node. */
   async function allSafe(): Promise<void> {
     for (const id of NODES) {
-      await eventually(`all of ${id} is safe`, async () => {
+      await eventually(`all data of ${id} is safe`, async () => {
         const { accepted, atRisk, logEntriesAtRisk } = (await statusOf(id)).copies;
         return accepted.objects > 0 && atRisk.objects === 0 && logEntriesAtRisk === 0;
       });

@@ -1,6 +1,6 @@
 /**
- * A stand-alone node's data folder as version 0.1.0 wrote it, kept as one file: its files, the rows of its store, and what its
- * user saw. Its key was made for this file and opens nothing else. `UPDATE_FIXTURE=1` has the upgrade drill write it anew.
+ * A standalone node's data folder from version 0.1.0, stored as one fixture file with its files, store rows and
+ * expected user data. Its key is used nowhere else. With `UPDATE_FIXTURE=1` the upgrade test regenerates it.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -9,17 +9,17 @@ import { openLevel } from '../../../protocol/runtime/store/store.js';
 import type { Belongings } from './user.js';
 
 const FILE = join(packageRoot(), 'test/data/folder-of-format-1.json');
-const KEPT = /^(folder\.json|node\.key|sealing\.key|blobs\/.*)$/;
+const SAVED_FILES = /^(folder\.json|node\.key|sealing\.key|blobs\/.*)$/;
 
 interface StoredFolder {
   user: { name: string; key: string };
   belongings: Belongings;
-  /** Both as base64. */
+  /** File contents by path, in base64. `rows` is encoded the same way. */
   files: Record<string, string>;
   rows: Record<string, string>;
 }
 
-/** Key, with its namespace → value as base64. The store is closed. */
+/** Reads all rows of a store that is not in use, as base64 values by namespaced key. */
 export async function rowsOf(folder: string): Promise<Record<string, string>> {
   const db = await openLevel(join(folder, 'store'));
   try {
@@ -34,7 +34,7 @@ export async function storeFolder(folder: string, seen: Pick<StoredFolder, 'user
   const names = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => relative(folder, join(entry.parentPath, entry.name)))
-    .filter((name) => KEPT.test(name));
+    .filter((name) => SAVED_FILES.test(name));
   const files = Object.fromEntries(names.map((name) => [name, readFileSync(join(folder, name), 'base64')]));
   const stored: StoredFolder = { ...seen, files, rows: await rowsOf(folder) };
   writeFileSync(FILE, `${JSON.stringify(stored, null, 1)}\n`);

@@ -1,11 +1,14 @@
-/** A user who lives through upgrades: she works in ways that every version knows, and notes all that she has. */
+/**
+ * A user for upgrade tests, who uses only API calls that every version supports and keeps a snapshot of the resulting
+ * data.
+ */
 import { expect } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { eventually, passwordOf } from '../stand-alone.js';
 
-type Thing = Record<string, unknown> & { id: string };
+type Resource = Record<string, unknown> & { id: string };
 
-/** By `kind id`: the fields that every version answers with. */
+/** A user's resources, keyed by `kind id`, with the fields that every version returns. */
 export type Belongings = Record<string, Record<string, unknown>>;
 
 const FIELDS = {
@@ -17,13 +20,13 @@ const FIELDS = {
   job: ['tool_id', 'state', 'exit_code', 'history_id', 'create_time'],
 };
 
-function fieldsOf(thing: Thing, ...kinds: (keyof typeof FIELDS)[]): Record<string, unknown> {
-  return Object.fromEntries(kinds.flatMap((kind) => FIELDS[kind]).map((name) => [name, thing[name] ?? null]));
+function fieldsOf(resource: Resource, ...kinds: (keyof typeof FIELDS)[]): Record<string, unknown> {
+  return Object.fromEntries(kinds.flatMap((kind) => FIELDS[kind]).map((name) => [name, resource[name] ?? null]));
 }
 
 export class User {
   readonly script: SimulatedUser;
-  /** As it was after her last work. */
+  /** Snapshot of the user's data after the last change. */
   noted: Belongings = {};
 
   constructor(
@@ -35,7 +38,7 @@ export class User {
     this.script.apiKey = key;
   }
 
-  /** She signs up at `home`, and her script talks to `url`. */
+  /** Signs up a user at the URL `home`. Later API requests go to `url`. */
   static async signUp(name: string, home: string, url = home): Promise<User> {
     const visitor = new SimulatedUser(home);
     await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
@@ -43,11 +46,14 @@ export class User {
     return new User(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
   }
 
-  /** A history with uploads, a tool's output, a list, a tag and a purged file. What she had before must be as it was. */
+  /**
+   * Checks that earlier data is unchanged, then creates a history with uploads, a tool output, a list, a tag and a
+   * purged file.
+   */
   async work(name: string): Promise<void> {
     const { script } = this;
     await this.expectUnchanged();
-    const { id: history } = await script.api<Thing>('/api/histories', { method: 'POST', json: { name } });
+    const { id: history } = await script.api<Resource>('/api/histories', { method: 'POST', json: { name } });
     const text = `${this.name}\t${name}\n`;
     const kept = await script.paste(history, text, { name: 'kept', ext: 'tabular' });
     const purged = await script.paste(history, `not ${text}`, { name: 'purged', ext: 'txt' });
@@ -63,17 +69,17 @@ export class User {
     await this.note();
   }
 
-  /** After she has added something. */
+  /** Updates the snapshot, checking that data was added and none was changed. */
   async note(): Promise<void> {
-    const now = await this.belongings();
+    const now = await this.takeSnapshot();
     expect(now).toMatchObject(this.noted);
     expect(Object.keys(now).length).toBeGreaterThan(Object.keys(this.noted).length);
     this.noted = now;
   }
 
-  /** She waits until she is served; the first answers must then be whole. */
+  /** Waits until the user is served, and checks that the first successful responses match the snapshot. */
   async expectUnchanged(): Promise<void> {
-    const found = await eventually(`${this.name} is served`, () => this.belongings());
+    const found = await eventually(`${this.name} is served`, () => this.takeSnapshot());
     if (Object.keys(this.noted).length > 0) expect(found).toEqual(this.noted);
   }
 
@@ -83,23 +89,23 @@ export class User {
     expect((await visitor.whoAmI()).username).toBe(this.name);
   }
 
-  private async belongings(): Promise<Belongings> {
+  private async takeSnapshot(): Promise<Belongings> {
     const { script } = this;
-    const user = await script.api<Thing>('/api/users/current');
+    const user = await script.api<Resource>('/api/users/current');
     const found: Belongings = { [`user ${user.id}`]: fieldsOf(user, 'user') };
-    for (const { id } of await script.api<Thing[]>('/api/histories')) {
-      found[`history ${id}`] = fieldsOf(await script.api<Thing>(`/api/histories/${id}`), 'history');
-      for (const item of await script.api<Thing[]>(`/api/histories/${id}/contents?v=dev`)) {
+    for (const { id } of await script.api<Resource[]>('/api/histories')) {
+      found[`history ${id}`] = fieldsOf(await script.api<Resource>(`/api/histories/${id}`), 'history');
+      for (const item of await script.api<Resource[]>(`/api/histories/${id}/contents?v=dev`)) {
         if (item.history_content_type !== 'dataset') {
           found[`collection ${item.id}`] = fieldsOf(item, 'item', 'collection');
           continue;
         }
-        const details = await script.api<Thing>(`/api/datasets/${item.id}`);
+        const details = await script.api<Resource>(`/api/datasets/${item.id}`);
         const bytes = details.purged ? {} : await script.download(item.id);
         found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), ...bytes };
       }
     }
-    for (const job of await script.api<Thing[]>('/api/jobs')) found[`job ${job.id}`] = fieldsOf(job, 'job');
+    for (const job of await script.api<Resource[]>('/api/jobs')) found[`job ${job.id}`] = fieldsOf(job, 'job');
     return found;
   }
 }

@@ -15,48 +15,45 @@ import { scratchFolder } from '../../support/processes.js';
 
 const row = (name: string, metric: string, value: number) => ({ case: name, metric, value, unit: 'ms' });
 
-describe('the benchmark of growth', () => {
-  it.runIf(process.platform === 'linux')(
-    'measures each of its parts at a node on a folder that it has made',
-    async () => {
-      const scratch = scratchFolder();
-      const dataFolder = join(scratch.path, 'node');
-      const owners = await makeFolder(dataFolder, (maker) => maker.crowd(3, 7));
-      const flags = { dataFolder, listen: '127.0.0.1:0', logLevel: 'silent', 'storage.minFreeBytes': 0 };
-      const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NONE_', flags });
-      const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
-        ...systemRuntime(options),
-        ...{ bundledTools: false, visualizations: false, followsUsage: false },
-        createExecutor: () => ({
-          slots: () => 1,
-          free: () => 1,
-          run: () => false,
-          cancel() {},
-          onFree: () => () => {},
-        }),
-      });
-      onTestFinished(() => node.stop().finally(scratch.remove));
-      await node.start();
+describe('the grow benchmark', () => {
+  it.runIf(process.platform === 'linux')('records every metric against a node on a generated data folder', async () => {
+    const scratch = scratchFolder();
+    const dataFolder = join(scratch.path, 'node');
+    const owners = await makeFolder(dataFolder, (maker) => maker.crowd(3, 7));
+    const flags = { dataFolder, listen: '127.0.0.1:0', logLevel: 'silent', 'storage.minFreeBytes': 0 };
+    const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NONE_', flags });
+    const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
+      ...systemRuntime(options),
+      ...{ bundledTools: false, visualizations: false, followsUsage: false },
+      createExecutor: () => ({
+        slots: () => 1,
+        free: () => 1,
+        run: () => false,
+        cancel() {},
+        onFree: () => () => {},
+      }),
+    });
+    onTestFinished(() => node.stop().finally(scratch.remove));
+    await node.start();
 
-      const measured = { url: node.describe().url, pid: process.pid, signal: new AbortController().signal };
-      const metrics: string[] = [];
-      const note = (metric: string, _unit: string, value: number) => {
-        expect(value, metric).toBeGreaterThanOrEqual(0);
-        metrics.push(metric);
-      };
-      await measureLookUps(measured, owners, note);
-      await measurePages(measured, owners, { runs: 1, rounds: 2, pollMs: 10 }, note);
-      await measureHistory(measured, { owner: owners[0] as Owner, other: owners[1] as Owner, calls: 2 }, note);
-      expect(metrics).toEqual([
-        ...['foreign_id', 'unknown_id', 'rss'],
-        ...['p50', 'p99', 'poll', 'rss'],
-        ...['first_request', 'first_request_wait', 'page', 'poll', 'change_and_poll', 'get_history', 'rss'],
-        ...['detailed', 'detailed_wait', 'tags', 'tags_wait', 'purge', 'purge_wait', 'rss_peak'],
-      ]);
-    },
-  );
+    const measured = { url: node.describe().url, pid: process.pid, signal: new AbortController().signal };
+    const metrics: string[] = [];
+    const note = (metric: string, _unit: string, value: number) => {
+      expect(value, metric).toBeGreaterThanOrEqual(0);
+      metrics.push(metric);
+    };
+    await measureLookUps(measured, owners, note);
+    await measurePages(measured, owners, { runs: 1, rounds: 2, pollMs: 10 }, note);
+    await measureHistory(measured, { owner: owners[0] as Owner, other: owners[1] as Owner, calls: 2 }, note);
+    expect(metrics).toEqual([
+      ...['foreign_id', 'unknown_id', 'rss'],
+      ...['p50', 'p99', 'poll', 'rss'],
+      ...['first_request', 'first_request_wait', 'page', 'poll', 'change_and_poll', 'get_history', 'rss'],
+      ...['detailed', 'detailed_wait', 'tags', 'tags_wait', 'purge', 'purge_wait', 'rss_peak'],
+    ]);
+  });
 
-  it('names the aims that are missed, and compares the largest case with the smallest', () => {
+  it('lists missed targets, comparing the largest case with the smallest', () => {
     const rows = [
       ...[row('history-50000', 'page', 6.2), row('history-500', 'page', 2), row('history-5000', 'page', 3)],
       ...[row('history-500', 'poll', 1), row('history-50000', 'poll', 3)],
@@ -64,9 +61,9 @@ describe('the benchmark of growth', () => {
       ...[row('pages-100', 'p99', 20), row('pages-1000', 'p99', 21)],
     ];
     expect(missedAims(rows)).toEqual([
-      'Missed: page of history-50000 is 3.1 × that of history-500; the aim is 3 ×.',
-      'Missed: purge_wait of history-500 is 51 ms; the aim is 50 ms.',
-      'Missed: p99 of pages-1000 is 21 ms; the aim is 20 ms.',
+      'Missed: page of history-50000 is 3.1 × that of history-500; the target is 3 ×.',
+      'Missed: purge_wait of history-500 is 51 ms; the target is 50 ms.',
+      'Missed: p99 of pages-1000 is 21 ms; the target is 20 ms.',
     ]);
   });
 

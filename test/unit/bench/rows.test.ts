@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { probesOf, probeTable } from '../../bench/probes.js';
 import { Figures, percentile, table } from '../../bench/rows.js';
 
-describe('the figures of a benchmark', () => {
-  it('are the medians of what each run measured, in the order in which they came', () => {
+describe('benchmark results', () => {
+  it('are the medians of all runs, in insertion order', () => {
     const figures = new Figures();
     for (const value of [300.4, 100, 200.2]) figures.add({ case: 'ours', metric: 'large', value, unit: 'MB/s' });
     figures.add({ case: 'ours', metric: 'rss', value: 7.2749, unit: 'MB' });
@@ -13,7 +13,7 @@ describe('the figures of a benchmark', () => {
     ]);
   });
 
-  it('show as a table with cases down and metrics across, and a dash for what was not measured', () => {
+  it('print as one row per case and one column per metric, with a dash for missing values', () => {
     const rows = [
       { case: 'ours', metric: 'large', value: 200, unit: 'MB/s' },
       { case: 'ours', metric: 'small', value: 1500, unit: 'files/s' },
@@ -26,7 +26,7 @@ describe('the figures of a benchmark', () => {
     ]);
   });
 
-  it('show single jobs with both probes since the first submission, and the difference of what is printed', () => {
+  it('print job probe times relative to the first submission, with the difference of the rounded values', () => {
     const times = [
       { submitted: 5000, pickedUp: 5900.5 },
       { submitted: 6200.04, pickedUp: 6204.26 },
@@ -38,7 +38,7 @@ describe('the figures of a benchmark', () => {
     ]);
   });
 
-  it('take a percentile of any number of values', () => {
+  it('compute a percentile of any number of values', () => {
     const values = Array.from({ length: 100 }, (_, index) => 99 - index);
     expect([percentile(values, 0.5), percentile(values, 0.99), percentile([3], 0.99)]).toEqual([50, 99, 3]);
     expect(percentile([], 0.5)).toBe(0);

@@ -6,7 +6,9 @@ import { JobBook, jain, tally } from '../../bench/thousand/tally.js';
 
 const job = (id: string, state: string, update_time = 'noon') => ({ id, state, update_time });
 
-/** A user whose jobs were all sent at 1000, and ended well after these waits. */
+/**
+ * Builds the observations of a user whose jobs were submitted at time 1000, started after these waits, and succeeded.
+ */
 function served(...waits: number[]): JobBook {
   const book = new JobBook();
   for (const [number, wait] of waits.entries()) {
@@ -17,14 +19,14 @@ function served(...waits: number[]): JobBook {
   return book;
 }
 
-describe('the tally of many users', () => {
-  it('takes the Jain index over the mean wait of each user, and percentiles over all jobs', () => {
+describe('the load test summary', () => {
+  it("computes the Jain index over each user's mean wait, and percentiles over all jobs", () => {
     expect(tally([served(10, 90), served(50, 50)])).toMatchObject({ finished: 4, jain: 1, waitP99Ms: 90 });
     expect(tally([served(10, 10), served(30, 30)]).jain).toBeCloseTo(0.8);
     expect([jain([7, 0, 0, 0]), jain([0, 0]), jain([])]).toEqual([0.25, 1, 0]);
   });
 
-  it('counts an end once as changed when it becomes another, comes again, is taken back or is gone', () => {
+  it('reports a final state once if it changes, repeats, reverts or disappears', () => {
     const book = served(1, 1, 1, 1, 1);
     const later = [job('j0', 'ok'), job('j1', 'error'), job('j2', 'ok', 'night'), job('j3', 'queued')];
     book.saw(later);
@@ -38,7 +40,7 @@ describe('the tally of many users', () => {
     ]);
   });
 
-  it('tells finished, failed, lost and surplus jobs apart', () => {
+  it('distinguishes finished, failed, lost and surplus jobs', () => {
     const book = new JobBook();
     for (const id of ['good', 'empty', 'bad', 'stuck', 'gone']) book.accepted.set(id, 0);
     book.lastWords.set('good', { startedAt: 5, hasOutput: true }).set('empty', { startedAt: 5, hasOutput: false });
@@ -47,7 +49,7 @@ describe('the tally of many users', () => {
     expect(tally([book])).toMatchObject({
       accepted: 5,
       finished: 1,
-      failed: ['empty is ok without its output or its start', 'bad ended as error'],
+      failed: ['empty is ok but has no output or start time', 'bad ended as error'],
       lost: ['gone is not listed', 'stuck is still queued'],
       doubleEnds: [],
       surplus: 1,
@@ -55,7 +57,7 @@ describe('the tally of many users', () => {
   });
 });
 
-it('a submission that broke off at the node counts as unanswered, and one that never got there as refused', () => {
+it('classifies a submission interrupted at the node as unanswered, and one that reached no node as refused', () => {
   const replyTo = (error: Error) => {
     const { status, body, retryAfter } = toGatewayErrorResponse(error, 3000);
     return replyOf(status, JSON.stringify(body), String(retryAfter));

@@ -20,7 +20,7 @@ const REPORT = `<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite nam
 <testcase classname="usr.lib.python3.dist-packages.bioblend._tests.TestGalaxyToolInputs" name="test_d" time="0.1"><error message="in tear-down"/></testcase>
 </testsuite></testsuites>`;
 
-it('a report is read as one verdict per test, the worst of several', () => {
+it('parses a report into one result per test, keeping the worst', () => {
   expect(parseReport(REPORT)).toEqual({
     'TestGalaxyJobs.TestGalaxyJobs::test_a': 'passed',
     'TestGalaxyJobs.TestGalaxyJobs::test_b': 'failed',
@@ -29,17 +29,17 @@ it('a report is read as one verdict per test, the worst of several', () => {
   });
 });
 
-it('a report that is no XML is refused', () => {
+it('rejects a report that is not XML', () => {
   expect(() => parseReport('<testsuites><testcase')).toThrow();
 });
 
-it('the folder in which Python keeps BioBlend is not part of a name', () => {
+it("omits BioBlend's installation path from test ids", () => {
   const here = testId('bioblend._tests.TestGalaxyJobs.TestGalaxyJobs', 'test_a');
   expect(testId('home.x.lib.bioblend._tests.TestGalaxyJobs.TestGalaxyJobs', 'test_a')).toBe(here);
   expect(testId('TestGalaxyJobs.TestGalaxyJobs', 'test_a')).toBe(here);
 });
 
-it('only what passed before can be lost, and a test that is gone is lost', () => {
+it('reports a regression for a previously passing test that now fails or is missing', () => {
   const known = { a: 'passed', b: 'passed', c: 'failed', d: 'skipped', e: 'passed' } as const;
   expect(compareVerdicts(known, { a: 'passed', b: 'failed', c: 'passed', d: 'failed', f: 'passed' })).toEqual({
     lost: ['b', 'e'],
@@ -48,13 +48,13 @@ it('only what passed before can be lost, and a test that is gone is lost', () =>
   });
 });
 
-it('a test whose verdict says nothing of the node is neither lost nor gained', () => {
+it('excludes flaky tests from the comparison', () => {
   const known = { a: 'passed', b: 'failed' } as const;
   const none = { lost: [], kept: [], gained: [] };
   expect(compareVerdicts(known, { a: 'failed', b: 'passed' }, ['a', 'b'])).toEqual(none);
 });
 
-it('tests that prove nothing are counted apart', () => {
+it('counts vacuous tests separately', () => {
   const verdicts = { 'M.C::a': 'passed', 'M.C::b': 'passed', 'M.C::c': 'failed', 'N::d': 'skipped' } as const;
   expect(countByModule(verdicts, ['M.C::b', 'M.C::c'])).toEqual([
     { module: 'M', passed: 1, vacuous: 1, failed: 1, skipped: 0 },
@@ -62,7 +62,7 @@ it('tests that prove nothing are counted apart', () => {
   ]);
 });
 
-it('the file is the same whatever the order of the run', () => {
+it('writes the same baseline regardless of test order', () => {
   const one = renderKnown({
     bioblend: '1',
     tests: { b: 'passed', a: 'failed' },
@@ -81,14 +81,14 @@ it('the file is the same whatever the order of the run', () => {
   );
 });
 
-it('each test of BioBlend that does not pass has its reason in the file', () => {
+it('has a recorded reason for every BioBlend test that does not pass', () => {
   const file = join(packageRoot(), 'test/conformance/bioblend.json');
   const known = JSON.parse(readFileSync(file, 'utf8')) as KnownVerdicts;
   const rest = Object.keys(known.tests).filter((id) => known.tests[id] !== 'passed' && !known.unsteady[id]);
   expect(rest.filter((id) => reasonOf(known, id) === undefined)).toEqual([]);
 });
 
-it('the most exact reason counts', () => {
+it('uses the reason with the longest matching prefix', () => {
   const reasons = { 'M.': 'of all', 'M.C::a': 'its own' };
   expect(['M.C::a', 'M.C::b', 'N::a'].map((id) => reasonOf({ reasons }, id))).toEqual(['its own', 'of all', undefined]);
 });
