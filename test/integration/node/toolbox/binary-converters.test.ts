@@ -1,4 +1,4 @@
-/** The binary formats that the node writes itself, read back by independent programs. */
+/** Tests the binary formats that the node writes by reading them back with independent programs. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -54,9 +54,9 @@ describe('wiggle', () => {
     ['c 5 1 1', 'The end must be'],
     ['c 0 1 x', 'not a number'],
     ['fixedStep chrom=c step=1', 'The start must be'],
-  ])('refuses %j', (text, reason) => expect(() => items(text)).toThrow(reason));
+  ])('rejects %j', (text, reason) => expect(() => items(text)).toThrow(reason));
 
-  it('refuses overlaps, and says how to supply missing lengths', () => {
+  it('rejects overlaps, and explains how to supply missing lengths', () => {
     const write = (input: string, out: LineWriter) => writeBigWig(input, out, LENGTHS, DEFAULTS);
     expect(() => converted('c\t0\t5\t1\nc\t4\t6\t1\n', write)).toThrow('Base 5 of "c"');
     expect(() => readChromosomeLengths('')).toThrow('Custom Builds');

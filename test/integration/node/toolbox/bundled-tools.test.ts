@@ -30,21 +30,21 @@ const NEEDED = [
 const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
 const table = 'b\t2\t1e2\na\t10\t5\nc\t1\t1e1\n';
 
-describe('the tools that this product brings', () => {
-  it('all load, and no version of a tool is there twice', () => {
+describe('bundled tools', () => {
+  it('all load, with no duplicate versions', () => {
     expect(toolbox.problems()).toEqual([]);
     const ids = toolbox.tools().map((tool) => `${tool.id} ${tool.version}`);
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  it("are those that Galaxy's client, BioBlend and the phage pipeline need", () => {
+  it("include those that Galaxy's client, BioBlend and the phage pipeline need", () => {
     const known = new Set(toolbox.tools().map((tool) => tool.id));
     expect(NEEDED.filter((id) => !known.has(id))).toEqual([]);
   });
 
-  it('have tests of their own, but for what the node itself carries out', () => {
+  it('have their own tests, except those that the node runs internally', () => {
     const untested = toolbox.tools().filter((tool) => asLoadedTool(tool).tests.length === 0);
-    // Operations on collections: test/unit/node/jobs/collection-ops.
+    // Collection operations are tested in test/unit/node/jobs/collection-ops.
     const operations = untested.filter(({ action }) => action === 'operation').map((tool) => tool.id);
     expect([...new Set(operations)].sort()).toEqual([...COLLECTION_OPERATION_IDS].sort());
     const others = untested.filter(({ action }) => action !== 'operation');
@@ -55,7 +55,7 @@ describe('the tools that this product brings', () => {
     ]);
   });
 
-  it('have only tests that can be understood, and test data that is there', () => {
+  it('have valid tests whose test data exists', () => {
     for (const tool of toolbox.tools().map(asLoadedTool)) {
       const data = new TestDataLocator(tool.file, TOOLS);
       for (const test of tool.tests) {
@@ -71,13 +71,13 @@ describe('the tools that this product brings', () => {
     }
   });
 
-  it('are without errors and warnings for who lints them, but for blanks in ids that users know', async () => {
+  it('have no lint errors or warnings, except for spaces in well-known ids', async () => {
     const { counts, findings } = await lintPaths([TOOLS]);
     expect(counts.files).toBe(toolbox.tools().length);
     expect(findings.filter(({ level, code }) => level !== 'info' && code !== 'id-blank')).toEqual([]);
   });
 
-  it('that run a program say which version it has', () => {
+  it('have a version command if they require a program', () => {
     const silent = toolbox
       .tools()
       .map(asLoadedTool)
@@ -85,7 +85,7 @@ describe('the tools that this product brings', () => {
     expect(silent.map(({ id: tool }) => tool)).toEqual([]);
   });
 
-  it('stand in the sections that Galaxy users know, each in one, without the hidden ones', () => {
+  it("each appear in one of Galaxy's usual sections, unless hidden", () => {
     const sections = toolbox.sections();
     expect(sections.map(({ name }) => name)).toEqual([
       'Get Data',
@@ -184,9 +184,9 @@ describe('the tools that this product brings', () => {
       ['a||b \n'],
       'a\t\tb \n',
     ],
-  ])('%s %j gives the right bytes', async (tool, inputs, data, output) => {
-    const ran = await runTool(toolbox, tool, inputs, data);
-    expect({ stderr: ran.stderr, exitCode: ran.exitCode, output: Object.values(ran.outputs)[0] }).toEqual({
+  ])('%s %j produces the expected output', async (tool, inputs, data, output) => {
+    const result = await runTool(toolbox, tool, inputs, data);
+    expect({ stderr: result.stderr, exitCode: result.exitCode, output: Object.values(result.outputs)[0] }).toEqual({
       stderr: '',
       exitCode: 0,
       output,
@@ -199,7 +199,7 @@ describe('the tools that this product brings', () => {
     expect(many.outputs).toEqual({ out1: 'a\nb\n', out2: 'b\n' });
   });
 
-  it('random_lines1 with a seed chooses the same lines each time, in their order', async () => {
+  it('random_lines1 with a seed selects the same lines each time, in input order', async () => {
     const text = Array.from({ length: 100 }, (_, index) => `line ${index}\n`).join('');
     const inputs = (seed: JsonValue, lines: number): JsonObject => ({
       num_lines: String(lines),
@@ -221,12 +221,12 @@ describe('the tools that this product brings', () => {
     expect((await runTool(toolbox, 'random_lines1', inputs('x', 100), [text])).outputs.out_file1).toBe(text);
   });
 
-  it('random_lines1 without a seed chooses as many lines as asked', async () => {
-    const ran = await runTool(toolbox, 'random_lines1', { num_lines: 2, input: hda(1) }, ['a\nb\nc\n']);
-    expect((ran.outputs.out_file1 ?? '').trimEnd().split('\n')).toHaveLength(2);
+  it('random_lines1 without a seed selects the requested number of lines', async () => {
+    const result = await runTool(toolbox, 'random_lines1', { num_lines: 2, input: hda(1) }, ['a\nb\nc\n']);
+    expect((result.outputs.out_file1 ?? '').trimEnd().split('\n')).toHaveLength(2);
   });
 
-  it('job_properties ends as it is told, and only 127 counts as a failure', async () => {
+  it('job_properties exits with the code that its parameters select', async () => {
     const tool = toolbox.tool('job_properties');
     expect((await runTool(toolbox, 'job_properties', { thebool: true })).exitCode).toBe(0);
     expect((await runTool(toolbox, 'job_properties', { thebool: false })).exitCode).toBe(2);
@@ -234,9 +234,9 @@ describe('the tools that this product brings', () => {
     expect(tool?.outputs.map(({ name }) => name)).toEqual(['out_file1']);
   });
 
-  it('Cut1 says why when no column is named', async () => {
-    const ran = await runTool(toolbox, 'Cut1', { input: hda(1), columnList: 'first', delimiter: 'T' }, ['a\tb\n']);
-    expect(ran.exitCode).toBe(1);
-    expect(ran.stderr).toContain('No column is named');
+  it('Cut1 reports an error when no column is specified', async () => {
+    const result = await runTool(toolbox, 'Cut1', { input: hda(1), columnList: 'first', delimiter: 'T' }, ['a\tb\n']);
+    expect(result.exitCode).toBe(1);
+    expect(result.stderr).toContain('No column is named');
   });
 });

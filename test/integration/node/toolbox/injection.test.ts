@@ -1,7 +1,6 @@
 /**
- * Whatever a user writes stays a word: for every place that takes text, and for names that come with data, hostile texts
- * are put through the real shell, inside single quotes, double quotes and bare as wrappers have them. A file named
- * `canary` is what each of them would make if it got out.
+ * Shell injection tests. Hostile strings are passed through the real shell for every text parameter and dataset name:
+ * single-quoted, double-quoted and unquoted, as in real wrappers. A successful injection creates a file named `canary`.
  */
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -56,16 +55,16 @@ const HOSTILE = [
   '!! touch canary',
   '\u0001\u0007\u001b[2Jcanary',
 ];
-/** As the sanitizer leaves a text: nothing that any shell reads. */
+/** Matches text that contains only the characters that the sanitizer allows. */
 const HARMLESS = /^[\w \-=.()/+*^,:?!@]*$/;
 
-/** Each value between single and between double quotes, a line each; by value what the shell made of it. */
-async function words(inputs: string, values: string[], given: Record<string, unknown>, world: World = {}) {
+/** Prints each template expression in single and double quotes, asserts that it is harmless, and returns the values. */
+async function echoQuoted(inputs: string, values: string[], given: Record<string, unknown>, fixture: World = {}) {
   const quoted = values.map((value) => `'${value}' "${value}"`).join(' ');
   const command = `printf '%s\\n' ${quoted} > '$out'`;
-  const ran = await run({ inputs, command }, given as JsonObject, world);
-  const lines = (ran.outputs.out ?? '').split('\n').slice(0, -1);
-  expect({ left: ran.left, exitCode: ran.exitCode, count: lines.length }).toEqual({
+  const result = await run({ inputs, command }, given as JsonObject, fixture);
+  const lines = (result.outputs.out ?? '').split('\n').slice(0, -1);
+  expect({ left: result.left, exitCode: result.exitCode, count: lines.length }).toEqual({
     left: [],
     exitCode: 0,
     count: 2 * values.length,
@@ -76,20 +75,20 @@ async function words(inputs: string, values: string[], given: Record<string, unk
   return single;
 }
 
-it('the trap works: a wrapper that turns the sanitizer off lets a text out', async () => {
+it('the canary detects an injection when a wrapper disables the sanitizer', async () => {
   const inputs = '<param name="v" type="text"><sanitizer sanitize="false"/></param>';
-  const ran = await run({ inputs, command: "echo '$v' > '$out'" }, { v: "'; touch canary; '" });
-  expect(ran.left).toEqual(['canary']);
+  const result = await run({ inputs, command: "echo '$v' > '$out'" }, { v: "'; touch canary; '" });
+  expect(result.left).toEqual(['canary']);
 });
 
-describe('texts that users write', () => {
-  it.each(HOSTILE)('%j as a text stays one word', async (text) => {
-    const lines = await words('<param name="v" type="text"/>', ['$v'], { v: text });
-    // The words arrive: only what a shell would read is another.
+describe('user-supplied text', () => {
+  it.each(HOSTILE)('%j as a text parameter stays one argument', async (text) => {
+    const lines = await echoQuoted('<param name="v" type="text"/>', ['$v'], { v: text });
+    // Ordinary words are preserved; only shell metacharacters are replaced.
     for (const word of text.match(/[a-z]{4,}/g) ?? []) expect(lines[0]).toContain(word);
   });
 
-  it.each(HOSTILE)('%j through methods and functions of a template stays one word', async (text) => {
+  it.each(HOSTILE)('%j stays one argument after template methods and functions', async (text) => {
     const what = [
       "${$v.replace('zz', 'z')}",
       '${$v.strip()}',
@@ -103,22 +102,22 @@ describe('texts that users write', () => {
       "${str($v).replace('X', '')}",
       "${$v.partition('q')[0]}${$v.partition('q')[2]}",
     ];
-    await words('<param name="v" type="text"/>', what, { v: text });
+    await echoQuoted('<param name="v" type="text"/>', what, { v: text });
   });
 
-  it.each(HOSTILE)('%j as a bare text may be several words, and none of them is a command', async (text) => {
+  it.each(HOSTILE)('%j unquoted may split into arguments, but runs no command', async (text) => {
     const command = "set -f; printf '%s\\n' x $v > '$out'";
-    const ran = await run({ inputs: '<param name="v" type="text"/>', command }, { v: text });
-    expect(ran.left).toEqual([]);
-    // Brackets are allowed in texts, as in Galaxy: bare they are a mistake of the shell's grammar, and nothing runs.
-    if (ran.exitCode !== 0) expect(ran.stderr).toContain('syntax error');
+    const result = await run({ inputs: '<param name="v" type="text"/>', command }, { v: text });
+    expect(result.left).toEqual([]);
+    // Parentheses are allowed in text, as in Galaxy. Unquoted, they cause a shell syntax error and nothing runs.
+    if (result.exitCode !== 0) expect(result.stderr).toContain('syntax error');
   });
 
-  it.each(HOSTILE)('%j as a hidden value stays one word', async (text) => {
-    await words('<param name="v" type="hidden" value="x"/>', ['$v'], { v: text });
+  it.each(HOSTILE)('%j as a hidden parameter stays one argument', async (text) => {
+    await echoQuoted('<param name="v" type="hidden" value="x"/>', ['$v'], { v: text });
   });
 
-  it('NUL is refused everywhere', async () => {
+  it('NUL is rejected everywhere', async () => {
     for (const type of ['text', 'hidden']) {
       expect(
         Object.values(await errorsOf({ inputs: `<param name="v" type="${type}"/>`, command: 'x' }, { v: 'a\0b' }))[0],
@@ -128,11 +127,13 @@ describe('texts that users write', () => {
     expect(await errorsOf(list, { v: 'a\0' })).toHaveProperty('v');
   });
 
-  it('a text that looks like an option stays a text: it is for the wrapper to put -- before it', async () => {
-    expect(await words('<param name="v" type="text"/>', ['$v'], { v: '--output=canary' })).toEqual(['--output=canary']);
+  it('text that looks like an option is unchanged: the wrapper must put -- before it', async () => {
+    expect(await echoQuoted('<param name="v" type="text"/>', ['$v'], { v: '--output=canary' })).toEqual([
+      '--output=canary',
+    ]);
   });
 
-  it('what is a number, a truth value, a colour, a column or a genome is nothing else', async () => {
+  it('number, boolean, colour, column and genome parameters reject arbitrary text', async () => {
     const inputs: [string, string][] = [
       ['integer', '<param name="v" type="integer" value="1"/>'],
       ['float', '<param name="v" type="float" value="1"/>'],
@@ -143,12 +144,12 @@ describe('texts that users write', () => {
     ];
     for (const [type, xml] of inputs) {
       for (const text of [...HOSTILE, `1 ${HOSTILE[2]}`, `#aabbcc${HOSTILE[0]}`, 'hg38;ls', 'hg 38']) {
-        expect([type, text, Object.keys(await refusals(xml, text))]).toEqual([type, text, ['v']]);
+        expect([type, text, Object.keys(await getErrors(xml, text))]).toEqual([type, text, ['v']]);
       }
     }
   });
 
-  it('what is not offered is not chosen: select, several, drill_down, group_tag, a table, a dataset', async () => {
+  it('select, drill_down and group_tag parameters reject values that are not among their options', async () => {
     const tree = '<options><option name="A" value="a"/></options>';
     const inputs: [string, World][] = [
       ['<param name="v" type="select"><option value="a">A</option></param>', {}],
@@ -164,15 +165,15 @@ describe('texts that users write', () => {
         { data: [''], context: { lines: () => ['a\tb'] } },
       ],
     ];
-    for (const [xml, world] of inputs) {
+    for (const [xml, fixture] of inputs) {
       for (const text of HOSTILE) {
-        const errors = await errorsOf({ inputs: xml, command: 'x' }, { in: hda(1), v: text } as never, world);
+        const errors = await errorsOf({ inputs: xml, command: 'x' }, { in: hda(1), v: text } as never, fixture);
         expect([xml, text, Object.keys(errors)]).toEqual([xml, text, ['v']]);
       }
     }
   });
 
-  async function refusals(xml: string, text: string) {
+  async function getErrors(xml: string, text: string) {
     return errorsOf(
       { inputs: `<param name="in" type="data" format="txt"/>${xml}`, command: 'x' },
       { in: hda(1), v: text },
@@ -181,21 +182,22 @@ describe('texts that users write', () => {
   }
 });
 
-describe('texts that come with data', () => {
+describe('text that comes from data', () => {
   const DATA = '<param name="in" type="data" format="data"/>';
 
   it.each(HOSTILE)('a dataset named %j', async (name) => {
     const what = ['$in.name', '$in.element_identifier', '$in.display_name', '$in.info', '$in.name_and_ext'];
-    await words(DATA, what, { in: hda(1) }, { data: [{ name }] });
+    await echoQuoted(DATA, what, { in: hda(1) }, { data: [{ name }] });
   });
 
-  it.each(HOSTILE)('an element called %j of a collection that is called so as well', async (name) => {
+  it.each(HOSTILE)('a collection and its element, both named %j', async (name) => {
     const inputs = '<param name="in" type="data_collection" collection_type="list" format="data"/>';
     const collections = { l: { name, hid: 2, type: 'list', elements: [[name, id(1)]] as [string, string][] } };
     const what = ['$in.name', '$in.element_identifier', '${list($in)[0].element_identifier}', '${list($in.keys())[0]}'];
-    await words(inputs, what, { in: hdca('l') }, { data: ['x'], collections });
-    // A batch over the collection, where the job has the name of its own element; the element is found by what keys() gives.
-    await words(
+    await echoQuoted(inputs, what, { in: hdca('l') }, { data: ['x'], collections });
+    // When mapped over the collection, the job sees its element's identifier. The keys from `keys()` still find
+    // elements.
+    await echoQuoted(
       DATA,
       ['$in.element_identifier'],
       { in: { batch: true, values: [hdca('l')] } },
@@ -209,7 +211,7 @@ describe('texts that come with data', () => {
     expect(found).toBe('held');
   });
 
-  it.each(HOSTILE)('metadata, a tag, a genome and a datatype that say %j', async (text) => {
+  it.each(HOSTILE)('metadata, a genome build and a datatype set to %j', async (text) => {
     const metadata = { dbkey: text, column_names: [text, 'b'], other: text };
     const what = [
       '$in.metadata.dbkey',
@@ -220,61 +222,61 @@ describe('texts that come with data', () => {
       '$dbkey',
       '$chromInfo',
     ];
-    await words(DATA, what, { in: hda(1) }, { data: [{ extension: text, metadata }] });
+    await echoQuoted(DATA, what, { in: hda(1) }, { data: [{ extension: text, metadata }] });
   });
 
-  it.each(HOSTILE)('a group that is called %j', async (text) => {
+  it.each(HOSTILE)('a group tag named %j', async (text) => {
     const inputs = '<param name="in" type="data" format="txt"/><param name="g" type="group_tag" data_ref="in"/>';
     const context = contextOf({ data: [''] });
     const record = context.dataset(id(1))?.record;
     if (record) record.tags = [`group:${text}`];
-    const world: World = { data: [''], context: { dataset: context.dataset } };
-    await words(
+    const fixture: World = { data: [''], context: { dataset: context.dataset } };
+    await echoQuoted(
       inputs,
       ['$g', '${list($in.groups)[0]}', '${list($in.tags)[0]}', '$g.value_label'],
       { in: hda(1), g: text },
-      world,
+      fixture,
     );
   });
 
-  it.each(HOSTILE)('a line %j of a dataset that gives the choices', async (text) => {
+  it.each(HOSTILE)('a select option %j read from a dataset', async (text) => {
     if (text.startsWith('#')) return;
     const inputs = `${DATA}<param name="v" type="select"><options from_dataset="in"><column name="value" index="0"/><column name="name" index="1"/></options></param>`;
-    const world: World = { data: [''], context: { lines: () => [`${text}\t${text}`] } };
-    await words(inputs, ['$v', '$v.value', '$v.value_label', '$v.fields.name'], { in: hda(1), v: text }, world);
+    const fixture: World = { data: [''], context: { lines: () => [`${text}\t${text}`] } };
+    await echoQuoted(inputs, ['$v', '$v.value', '$v.value_label', '$v.fields.name'], { in: hda(1), v: text }, fixture);
   });
 
-  it.each(HOSTILE)('a label of an output made of %j', async (name) => {
+  it.each(HOSTILE)('an output label built from %j', async (name) => {
     const outputs = '<data name="out" format="txt" label="$in.name on $on_string"/>';
-    const ran = await run(
+    const result = await run(
       { inputs: DATA, outputs, command: "printf '%s' '$out.name' \"$out.label\" > '$out'" },
       { in: hda(1) },
       { data: [{ name }] },
     );
-    expect({ left: ran.left, exitCode: ran.exitCode }).toEqual({ left: [], exitCode: 0 });
-    expect(ran.outputs.out).toMatch(HARMLESS);
+    expect({ left: result.left, exitCode: result.exitCode }).toEqual({ left: [], exitCode: 0 });
+    expect(result.outputs.out).toMatch(HARMLESS);
   });
 
-  it.each(HOSTILE)('a user who is called %j', async (text) => {
+  it.each(HOSTILE)('a user named %j', async (text) => {
     const context = { user: { id: text, email: text, name: text } };
-    await words('', ['$__user_email__', '$__user_name__', '$__user_id__', '$__user__.email'], {}, { context });
+    await echoQuoted('', ['$__user_email__', '$__user_name__', '$__user_id__', '$__user__.email'], {}, { context });
   });
 });
 
-describe('beside the command', () => {
-  it.each(HOSTILE)('a variable of the environment and a configuration file hold %j and run nothing', async (text) => {
+describe('outside the command line', () => {
+  it.each(HOSTILE)('%j in an environment variable or config file runs no command', async (text) => {
     const before = `<environment_variables><environment_variable name="MINE">$v</environment_variable></environment_variables>
       <configfiles><configfile name="conf">$v</configfile><configfile name="script">echo '$v' "$v"
 </configfile><inputs name="json"/></configfiles>`;
     const command = `printf '%s' "\\$MINE" > '$out' && cat '$conf' '$json' > /dev/null && sh '$script' > /dev/null`;
-    const ran = await run({ before, inputs: '<param name="v" type="text"/>', command }, { v: text });
-    expect({ left: ran.left, exitCode: ran.exitCode }).toEqual({ left: [], exitCode: 0 });
-    expect(ran.outputs.out).toMatch(HARMLESS);
-    expect(ran.prepared.configFiles[0]?.text).toBe(ran.outputs.out);
-    expect(JSON.parse(ran.prepared.configFiles[2]?.text ?? '')).toEqual({ v: ran.outputs.out });
+    const result = await run({ before, inputs: '<param name="v" type="text"/>', command }, { v: text });
+    expect({ left: result.left, exitCode: result.exitCode }).toEqual({ left: [], exitCode: 0 });
+    expect(result.outputs.out).toMatch(HARMLESS);
+    expect(result.prepared.configFiles[0]?.text).toBe(result.outputs.out);
+    expect(JSON.parse(result.prepared.configFiles[2]?.text ?? '')).toEqual({ v: result.outputs.out });
   });
 
-  it('no template reaches the machine: no file, no module, nothing of JavaScript', async () => {
+  it('templates cannot access files, system modules or JavaScript objects', async () => {
     for (const command of [
       '#import os\n${os.system("touch canary")}',
       '${open("/etc/hostname").read()}',
@@ -293,13 +295,13 @@ describe('beside the command', () => {
     ]) {
       await expect(line({ command }), command).rejects.toThrow();
     }
-    // Wrappers ask for variables with a value to fall back on: they get that.
+    // Wrappers read environment variables with a default value, and always get that default.
     expect(await line({ command: '#import os\n${os.environ.get("PATH", "none")} ${os.getenv("HOME", "none")}' })).toBe(
       'none none',
     );
   });
 
-  it('names of outputs, configuration files and folders cannot leave the working folder', async () => {
+  it('paths of outputs, config files and discovery folders cannot escape the working folder', async () => {
     const cases = [
       { command: 'x', before: '<configfiles><configfile filename="../canary">x</configfile></configfiles>' },
       { command: 'x', before: '<configfiles><configfile name="a/b">x</configfile></configfiles>' },
@@ -320,7 +322,7 @@ describe('beside the command', () => {
   });
 });
 
-describe('what a run left behind', () => {
+describe('files left by a run', () => {
   const rule = (more: Partial<DiscoverRule> = {}): DiscoverRule => ({
     ...{
       pattern: '(?P<name>.*)',
@@ -359,7 +361,7 @@ describe('what a run left behind', () => {
   });
   const none = new Map();
 
-  it('discovery follows no link out of the folder, of a file or of a folder', async () => {
+  it('discovery does not follow file or folder links out of the job folder', async () => {
     const prepare = async (folder: string, secret: string) => {
       await symlink(secret, join(folder, 'working', 'link'));
       await symlink(join(secret, '..'), join(folder, 'working', 'folder'));
@@ -374,11 +376,11 @@ describe('what a run left behind', () => {
         none,
       );
       expect(found.files.map(({ name }) => name)).toEqual(['own']);
-      expect(found.notes.join(' ')).toContain("a link out of the job's folder");
+      expect(found.notes.join(' ')).toContain("links to a location outside the job's folder");
     });
   });
 
-  it('a folder of discovery that the tool made a link is not entered', async () => {
+  it('a discovery folder that the tool replaced with a link is not entered', async () => {
     const prepare = (folder: string, secret: string) => symlink(join(secret, '..'), join(folder, 'working', 'd'));
     await inRun(prepare, async (folder) => {
       const found = await discoverDatasets(
@@ -391,14 +393,21 @@ describe('what a run left behind', () => {
     });
   });
 
-  it('galaxy.json names nothing outside, is not followed as a link, and is bounded', async () => {
-    const told = (files: string[]) =>
+  it('galaxy.json cannot refer to outside files, and is not read from outside the job folder', async () => {
+    const metadataJson = (files: string[]) =>
       JSON.stringify({ out: { elements: files.map((filename) => ({ filename, name: 'x', ext: 'txt' })) } });
     const prepare = async (folder: string, secret: string) => {
       await symlink(secret, join(folder, 'working', 'link'));
       await writeFile(
         join(folder, 'working', 'galaxy.json'),
-        told(['../../secret', secret, '/etc/hostname', 'link', 'a/../../../secret', `${folder}/working/../../secret`]),
+        metadataJson([
+          '../../secret',
+          secret,
+          '/etc/hostname',
+          'link',
+          'a/../../../secret',
+          `${folder}/working/../../secret`,
+        ]),
       );
     };
     await inRun(prepare, async (folder) => {
@@ -421,7 +430,7 @@ describe('what a run left behind', () => {
     );
   });
 
-  it('extra files and files of from_work_dir are not followed out of the folder either', async () => {
+  it('extra files and from_work_dir do not follow links out of the job folder', async () => {
     const prepare = async (folder: string, secret: string) => {
       await writeFile(join(folder, 'outputs', 'dataset_0.dat'), 'page\n');
       await mkdir(join(folder, 'outputs', 'dataset_0.dat_files'));
@@ -430,18 +439,18 @@ describe('what a run left behind', () => {
     await inRun(prepare, async (folder) => {
       const [result] = await collectOutputs(deps, folder, [output(folder, {})]);
       expect(result?.extra ?? []).toEqual([]);
-      expect(result?.info).toContain("out of the job's folder");
+      expect(result?.info).toContain("outside the job's folder");
     });
     await inRun(
       async (folder, secret) => symlink(join(secret, '..'), join(folder, 'working', 'd')),
       async (folder) => {
         const [result] = await collectOutputs(deps, folder, [output(folder, { fromWorkDir: 'd/sec*' })]);
-        expect(result).toMatchObject({ state: 'error', info: expect.stringContaining("out of the job's folder") });
+        expect(result).toMatchObject({ state: 'error', info: expect.stringContaining("outside the job's folder") });
       },
     );
   });
 
-  it('identifiers that a tool makes are names and no paths, and are short', async () => {
+  it('discovered identifiers are limited in length and never used as paths', async () => {
     const long = 'n'.repeat(200);
     const prepare = async (folder: string) => {
       await writeFile(join(folder, 'working', `..canary$(touch canary)${long}`), '');
@@ -460,7 +469,7 @@ describe('what a run left behind', () => {
   });
 });
 
-describe('templates and wrappers without end', () => {
+describe('templates and wrappers that exhaust resources', () => {
   it.each([
     ['#while True\nx\n#end while'],
     ['#set $a = "x"\n#while True\n#set $a = $a + $a\n#end while'],
@@ -475,14 +484,14 @@ describe('templates and wrappers without end', () => {
     ['#import re\n${re.match("(a+)+$", "a" * 40 + "b")}'],
     ['#import itertools\n${list(itertools.count())}'],
     ['${list(range(10**9))}'],
-  ])('%j is stopped with a named error', async (command) => {
+  ])('%j is stopped with a template error', async (command) => {
     await expect(line({ command })).rejects.toMatchObject({
       code: 'toolbox/template',
       data: { reason: expect.any(String) },
     });
   });
 
-  it('XML with entities, with an external reference, and with megabytes of nesting is refused by name', async () => {
+  it('XML with entities, an external reference or megabytes of nesting is rejected with a wrapper error', async () => {
     const bomb = '<!DOCTYPE t [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]><tool>&b;</tool>';
     const outside = '<!DOCTYPE t [<!ENTITY x SYSTEM "file:///etc/passwd">]><tool>&x;</tool>';
     const dtd = '<!DOCTYPE tool SYSTEM "http://127.0.0.1:9/x.dtd" [<!ELEMENT tool ANY>]><tool/>';

@@ -42,32 +42,32 @@ describe('a text parameter', () => {
     ['é😀', 'XX'],
     ['--option', '--option'],
   ])('%j reaches the command as %j', async (given, seen) => {
-    const ran = await runTool(toolbox, 't', { text: given, input: { src: 'hda', id: id(1) } }, ['']);
-    expect(ran.stderr).toBe('');
-    expect(ran.outputs.out?.split('|').slice(0, 2)).toEqual([seen, seen]);
-    expect(ran.outputs.out?.split('|')[4]).toBe(seen);
+    const result = await runTool(toolbox, 't', { text: given, input: { src: 'hda', id: id(1) } }, ['']);
+    expect(result.stderr).toBe('');
+    expect(result.outputs.out?.split('|').slice(0, 2)).toEqual([seen, seen]);
+    expect(result.outputs.out?.split('|')[4]).toBe(seen);
   });
 
-  it('with a sanitizer of its own follows that', async () => {
+  it('uses its custom sanitizer', async () => {
     const inputs = { open: `it's $HOME; "x"`, letters: 'a1_b-c', input: { src: 'hda', id: id(1) } };
-    const ran = await runTool(toolbox, 't', inputs, ['']);
-    expect(ran.outputs.out?.split('|').slice(2, 4)).toEqual(['it_Q_s $HOME; "x"', 'a_bc']);
+    const result = await runTool(toolbox, 't', inputs, ['']);
+    expect(result.outputs.out?.split('|').slice(2, 4)).toEqual(['it_Q_s $HOME; "x"', 'a_bc']);
   });
 
-  it('with a NUL character is refused before anything is prepared', () => {
+  it('with a NUL character is rejected before the job is prepared', () => {
     const context = fakeContext([{ id: id(1), hid: 1 }]);
     const { jobs, errors } = toolbox.expand(toolbox.tool('t')!, { text: 'a\0b', input: id(1) }, context);
     expect(jobs).toEqual([]);
-    expect(errors).toEqual({ text: 'The text holds a NUL character.' });
+    expect(errors).toEqual({ text: 'The text contains a NUL character.' });
   });
 
   it("a dataset's name cannot break out either", async () => {
     const data = [{ text: '', name: "'; touch owned; echo '$(id)" }];
-    const ran = await runTool(toolbox, 't', { input: { src: 'hda', id: id(1) } }, data);
-    expect(ran.outputs.out?.split('|')[5]).toBe('__sq__X touch ownedX echo __sq__X(id)');
+    const result = await runTool(toolbox, 't', { input: { src: 'hda', id: id(1) } }, data);
+    expect(result.outputs.out?.split('|')[5]).toBe('__sq__X touch ownedX echo __sq__X(id)');
   });
 
-  it('never comes out with a character that means something to the shell, whatever it was', () => {
+  it('contains only allowed characters after sanitizing, for any input', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(defaultSanitize(text)).toMatch(/^[A-Za-z0-9 \-=_.()/+*^,:?!]*$/);

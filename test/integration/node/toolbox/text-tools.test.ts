@@ -19,7 +19,7 @@ beforeAll(async () => {
   toolbox = await testToolbox([], true);
 });
 
-/** In the tables of this file, `|` is a tab and `;` a line end. */
+/** Expands the table notation used in this file, where `|` is a tab and `;` is a newline. */
 const bytes = (table: string) => table.replaceAll('|', '\t').replaceAll(';', '\n');
 const hda = (number: number) => ({ src: 'hda', id: id(number) });
 const DATASETS = { input: hda(1), input1: hda(1), input2: hda(2) };
@@ -36,8 +36,8 @@ function run(tool: string, inputs: JsonObject, table: string) {
 type Case = [tool: string, inputs: JsonObject, table: string, expected: string];
 
 async function check(...[tool, inputs, table, expected]: Case) {
-  const ran = await run(tool, inputs, table);
-  expect(ran).toMatchObject({ exitCode: 0, stderr: '', outputs: { out_file1: bytes(expected) } });
+  const result = await run(tool, inputs, table);
+  expect(result).toMatchObject({ exitCode: 0, stderr: '', outputs: { out_file1: bytes(expected) } });
 }
 
 const grouped = (optype: string, opcol: number, more = {}) => ({ operations: [{ optype, opcol, ...more }] });
@@ -127,7 +127,7 @@ describe('text and table tools', () => {
       'a|1;b|3;',
       '#sum|mean|stdev|0%|25%|50%|75%|100%;10|5|5.65685|1|3|5|7|9;',
     ],
-  ])("%s %j gives Galaxy's bytes", check);
+  ])("%s %j matches Galaxy's output", check);
 
   it.each<Case>([
     ['Filter1', { cond: 'c1>5 and c1!=9 and c1 not in [7]' }, '9;7;100;.;', '100;'],
@@ -163,7 +163,7 @@ describe('text and table tools', () => {
     ['Grouping1', { ignorecase: true }, 'Äpfel;Öl;äpfel;', 'cannot be ignored'],
     ['Grouping1', grouped('sum', 2), 'a|low;a|1;', "'low'"],
     ['random_lines1', seeded(3), 'a;', 'has only 1'],
-  ])('%s %j fails and says why', async (tool, inputs, table, reason) => {
+  ])('%s %j fails with the reason', async (tool, inputs, table, reason) => {
     expect(await run(tool, inputs, table)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(reason) });
   });
 
@@ -199,7 +199,7 @@ describe('text and table tools', () => {
   });
 });
 
-describe('the names and values of 0.2.0', () => {
+describe('parameter names and values from 0.2.0', () => {
   it.each<Case>([
     ['Grep1', { pattern: 'a', invert: true }, 'a;b;', 'b;'],
     ['join1', { header: '-h', ...filling({ fill_value: '0' }) }, 'h;z;', 'h|id|w|x;z|0|0|0|0|0;'],
@@ -240,15 +240,15 @@ it.each([
   ['bed', 'interval', 'chr1|0|9|n|5|-;', 'chr1|0|9|region_0|0|-;'],
   ['bed6', 'bed', 'track name=a;chr1|0|9|n|5|-;', 'chr1|0|9|n|5|-;'],
 ])('converts to %s from %s without column settings', async (to, extension, table, expected) => {
-  const ran = await runTool(toolbox, `CONVERTER_interval_to_${to}_0`, { input1: hda(1) }, [
+  const result = await runTool(toolbox, `CONVERTER_interval_to_${to}_0`, { input1: hda(1) }, [
     { text: bytes(table), extension },
   ]);
-  expect(ran.outputs.output1).toBe(bytes(expected));
+  expect(result.outputs.output1).toBe(bytes(expected));
 });
 
 it('decompresses a tabix file to the datatype of its contents', async () => {
-  const ran = await runTool(toolbox, 'CONVERTER_gz_to_uncompressed', { input1: hda(1) }, [
+  const result = await runTool(toolbox, 'CONVERTER_gz_to_uncompressed', { input1: hda(1) }, [
     { text: '', extension: 'bed_tabix.gz' },
   ]);
-  expect(ran.script).toContain("'bed' > galaxy.json");
+  expect(result.script).toContain("'bed' > galaxy.json");
 });

@@ -30,9 +30,12 @@ async function loadTwice(body: string, privateHosts: string[], expression = `$($
   return { requests, values: choices?.options.map(({ value }) => value), missing: choices?.missing };
 }
 
-it.each([`$(${SORTED})`, `\${ return ${SORTED}; }`])('fetches once, and lets %s change the response', async (code) => {
-  expect(await loadTwice('["b","a"]', ['127.0.0.1'], code)).toEqual({ requests: 1, values: ['a', 'b'] });
-});
+it.each([`$(${SORTED})`, `\${ return ${SORTED}; }`])(
+  'fetches once, and post-processes the response with %s',
+  async (code) => {
+    expect(await loadTwice('["b","a"]', ['127.0.0.1'], code)).toEqual({ requests: 1, values: ['a', 'b'] });
+  },
+);
 
 it('does not contact a private host that the administrator has not listed', async () => {
   expect(await loadTwice('[]', [])).toEqual({
@@ -42,6 +45,6 @@ it('does not contact a private host that the administrator has not listed', asyn
   });
 });
 
-it('refuses a response above the size limit', async () => {
-  expect((await loadTwice(' '.repeat(5 * 1024 * 1024), ['127.0.0.1'])).missing).toContain('larger');
+it('rejects a response above the size limit', async () => {
+  expect((await loadTwice(' '.repeat(5 * 1024 * 1024), ['127.0.0.1'])).missing).toContain('size limit');
 });

@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 
 describe('user create', () => {
-  it('creates a user, with a name made from the address', async () => {
+  it('creates a user with a username derived from the email address', async () => {
     expect(await commands['user-create']({ ...ada, admin: false })).toEqual({
       id: 'id-of-ada',
       username: 'ada',
@@ -38,18 +38,18 @@ describe('user create', () => {
     expect(admins.size).toBe(0);
   });
 
-  it('refuses an address that exists, says what to do instead, and changes nothing', async () => {
+  it('rejects an existing email address with a hint, and changes nothing', async () => {
     await commands['user-create']({ ...ada, admin: false });
     const again = commands['user-create']({ ...ada, password: 'another password', admin: false });
     await expect(again).rejects.toMatchObject({
       code: 'command/user-exists',
-      message: 'There is a user "ada@example.org" already; nothing was changed.',
+      message: 'The user "ada@example.org" already exists; nothing was changed.',
       mend: expect.stringContaining('`galaxy-node user passwd ada@example.org`'),
     });
     expect(users.get(ada.email)?.password).toBe('some password');
   });
 
-  it('gives admin rights to a user who exists, and says whether they had them and that the password stays', async () => {
+  it('grants admin rights to an existing user, reports the previous rights and keeps the password', async () => {
     await commands['user-create']({ ...ada, admin: false });
     const again = { ...ada, password: 'another password', admin: true };
     expect(await commands['user-create'](again)).toMatchObject({ created: false, wasAdmin: false });

@@ -1,4 +1,4 @@
-/** Command lines as ordinary users see them. */
+/** Tests the redaction of node paths in command lines shown to non-admin users. */
 import { expect, it } from 'vitest';
 import { redactNodePaths } from '../../../../node/data/datasets/command-line.js';
 
@@ -13,7 +13,7 @@ it.each([
   'ln -s DATA/tool-data/managed/hg38.fa .',
   'DATA/tools/toolshed.example.org/iuc/a/run.sh 2>/dev/null',
   "sed 's/a/b/' /usr/share/words",
-])('hides the folder and keeps the rest of: %s', (line) => {
+])('redacts only the data folder in: %s', (line) => {
   for (const folder of ['/var/lib/galaxy-node', '/srv/our galaxy', '/data']) {
     const shown = redactNodePaths(line.replaceAll('DATA', folder));
     expect(shown).toBe(line.replaceAll('DATA', '[data]'));

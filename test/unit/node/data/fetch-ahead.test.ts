@@ -11,7 +11,7 @@ import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 it.each([
   [1, FETCH_AHEAD_FILES_MAX],
   [FETCH_AHEAD_BYTES_MAX / 4, 4],
-])('files of %i bytes are fetched %i ahead of the reader, despite failures, until it leaves', async (size, lead) => {
+])('files of %i bytes are fetched %i ahead of the reader, despite failures, until it aborts', async (size, lead) => {
   const files = Array.from({ length: 2000 }, (_, index) => ({ blob: String(index), size }));
   const reader = new AbortController();
   let fetches = 0;

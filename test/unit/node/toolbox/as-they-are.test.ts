@@ -1,4 +1,4 @@
-/** What real wrappers hold that no author would write today: it has to work, because Galaxy lets it. */
+/** Tests quirks found in real wrappers that must work because Galaxy accepts them. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,7 +23,7 @@ interface Parts {
   outputs?: string;
 }
 
-async function toolOf({ command = 'x', inputs = '', outputs = '' }: Parts) {
+async function loadTool({ command = 'x', inputs = '', outputs = '' }: Parts) {
   const toolbox = await toolboxOf(folder.path, {
     't.xml': `<tool id="t" name="T" version="1"><command><![CDATA[${command}]]></command>
       <inputs>${inputs}</inputs><outputs>${outputs}</outputs></tool>`,
@@ -33,12 +33,16 @@ async function toolOf({ command = 'x', inputs = '', outputs = '' }: Parts) {
 }
 
 async function planned(parts: Parts, inputs: JsonObject = {}, from = context) {
-  const { toolbox, tool } = await toolOf(parts);
+  const { toolbox, tool } = await loadTool(parts);
   const { jobs, errors } = toolbox.expand(tool, inputs, from);
   return { toolbox, tool, job: jobs[0], errors };
 }
 
-async function commandOf(parts: Parts, inputs: JsonObject = {}, metadata?: (dataset: string, name: string) => string) {
+async function renderCommandLine(
+  parts: Parts,
+  inputs: JsonObject = {},
+  metadata?: (dataset: string, name: string) => string,
+) {
   const { toolbox, tool, job, errors } = await planned(parts, inputs);
   expect(errors).toEqual({});
   const files = {
@@ -50,7 +54,7 @@ async function commandOf(parts: Parts, inputs: JsonObject = {}, metadata?: (data
   return toolbox.prepare(tool, job!, context, files).commandLine;
 }
 
-describe('elements that Galaxy does not read are left out', () => {
+describe('elements that Galaxy does not read are ignored', () => {
   it.each([
     [
       'a <sanitizer> beside the parameters',
@@ -70,14 +74,14 @@ describe('elements that Galaxy does not read are left out', () => {
   });
 });
 
-describe('of two with one name the later counts', () => {
-  it('among the parameters, at the place of the first', async () => {
+describe('the later of two duplicate names wins', () => {
+  it('for parameters, at the position of the first', async () => {
     const inputs =
       '<param name="a" type="text" value="1"/><param name="b" type="text" value="2"/><param name="a" type="text" value="3"/>';
-    expect(await commandOf({ inputs, command: '$a $b' })).toBe('3 2');
+    expect(await renderCommandLine({ inputs, command: '$a $b' })).toBe('3 2');
   });
 
-  it('among the outputs', async () => {
+  it('for outputs', async () => {
     const { toolbox, tool, job } = await planned({
       outputs: '<data name="o" format="txt"/><data name="o" format="bed"/>',
     });
@@ -87,8 +91,8 @@ describe('of two with one name the later counts', () => {
   });
 });
 
-describe('names that templates cannot reach', () => {
-  it('are names of parameters and outputs all the same', async () => {
+describe('names that are not template identifiers', () => {
+  it('are still valid for parameters and outputs', async () => {
     const { toolbox, tool, job, errors } = await planned({
       inputs: '<param name="2nd value" type="text" value="1"/>',
       outputs: '<data name="454-out.txt" format="txt" from_work_dir="x"/>',
@@ -98,64 +102,68 @@ describe('names that templates cannot reach', () => {
   });
 });
 
-describe('an optional parameter that takes several datasets and got none', () => {
+describe('an empty optional parameter for multiple datasets', () => {
   const inputs = '<param name="in" type="data" format="bed" multiple="true" optional="true"/>';
-  it('is false, prints None, and holds one that is nothing', async () => {
+  it('is false, prints None, and iterates over one empty item', async () => {
     const command =
       "#if $in#yes#else#no#end if# $in #echo ','.join(map(str, $in))# #for $one in $in##if $one#$one#else#nothing#end if##end for#";
-    expect(await commandOf({ inputs, command })).toBe('no None None nothing');
-    expect(await commandOf({ inputs, command }, { in: [{ src: 'hda', id: id(1) }] })).toBe('yes /in/1 /in/1 /in/1');
+    expect(await renderCommandLine({ inputs, command })).toBe('no None None nothing');
+    expect(await renderCommandLine({ inputs, command }, { in: [{ src: 'hda', id: id(1) }] })).toBe(
+      'yes /in/1 /in/1 /in/1',
+    );
   });
 });
 
 describe('an optional dataset that was not given', () => {
-  it('is nothing however deep a template looks into it', async () => {
+  it('allows nested attribute access in templates', async () => {
     const inputs = '<param name="in" type="data" format="bed" optional="true"/>';
-    expect(await commandOf({ inputs, command: '$in.a.b $in.ext #if $in.metadata.x#yes#else#no#end if#' })).toBe(
+    expect(await renderCommandLine({ inputs, command: '$in.a.b $in.ext #if $in.metadata.x#yes#else#no#end if#' })).toBe(
       'None data no',
     );
   });
 });
 
-describe('metadata that is a file', () => {
+describe('a metadata file', () => {
   const inputs = '<param name="in" type="data" format="bam,bed"/>';
   const given = { in: { src: 'hda', id: id(1) } };
-  it('is its path, and None without one', async () => {
+  it('renders as its path, and is None if missing', async () => {
     const command = '#if $in.metadata.bam_index#$in.metadata.bam_index#else#none#end if#';
     const path = (dataset: string, name: string) => `/meta/${Number(dataset)}/${name}`;
-    expect(await commandOf({ inputs, command }, given, path)).toBe('/meta/1/bam_index');
-    expect(await commandOf({ inputs, command }, given)).toBe('none');
+    expect(await renderCommandLine({ inputs, command }, given, path)).toBe('/meta/1/bam_index');
+    expect(await renderCommandLine({ inputs, command }, given)).toBe('none');
   });
 });
 
 describe('a command', () => {
-  it('is one line, and indentation is no part of it', async () => {
-    expect(await commandOf({ command: '\n    a\n        --b  c\n\n    d\n' })).toBe('a --b  c  d');
+  it('is joined into one line without indentation', async () => {
+    expect(await renderCommandLine({ command: '\n    a\n        --b  c\n\n    d\n' })).toBe('a --b  c  d');
   });
 
-  it('may speak of places of the server, which are in its own folder', async () => {
-    expect(await commandOf({ command: '$__new_file_path__ $__tool_data_path__ $GALAXY_DATA_INDEX_DIR' })).toBe(
+  it("resolves Galaxy's server path variables to the working folder", async () => {
+    expect(await renderCommandLine({ command: '$__new_file_path__ $__tool_data_path__ $GALAXY_DATA_INDEX_DIR' })).toBe(
       '/w /w/tool-data /w/tool-data',
     );
   });
 
-  it('may ask whether an output is there that a filter left out', async () => {
+  it('can test whether an output was filtered out', async () => {
     const outputs = '<data name="o" format="txt"><filter>flag</filter></data>';
     const inputs = '<param name="flag" type="boolean"/>';
     const command = '#if $o#-o $o#else#nothing#end if#';
-    expect(await commandOf({ inputs, outputs, command })).toBe('nothing');
-    expect(await commandOf({ inputs, outputs, command }, { flag: true })).toBe('-o /out/o');
+    expect(await renderCommandLine({ inputs, outputs, command })).toBe('nothing');
+    expect(await renderCommandLine({ inputs, outputs, command }, { flag: true })).toBe('-o /out/o');
   });
 
-  it('may name an element of a collection alone', async () => {
+  it('can refer to an output collection element by its bare name', async () => {
     const outputs =
       '<collection name="pair" type="paired"><data name="forward" format="txt"/><data name="reverse" format="txt"/></collection>';
-    expect(await commandOf({ outputs, command: '$forward $pair.reverse' })).toBe('/out/pair.forward /out/pair.reverse');
+    expect(await renderCommandLine({ outputs, command: '$forward $pair.reverse' })).toBe(
+      '/out/pair.forward /out/pair.reverse',
+    );
   });
 });
 
 describe('<change_format>', () => {
-  it('by a parameter of a case that was not chosen changes nothing', async () => {
+  it('on a parameter of an unselected case has no effect', async () => {
     const inputs =
       '<conditional name="c"><param name="m" type="select"><option value="x">X</option><option value="y">Y</option></param><when value="x"/><when value="y"><param name="f" type="text" value="bed"/></when></conditional>';
     const outputs =
@@ -173,7 +181,7 @@ describe('<options from_file>', () => {
   const inputs =
     '<param name="g" type="select"><options from_file="genomes.loc"><column name="name" index="1"/><column name="value" index="0"/></options></param>';
 
-  it('are lines of a file in tool-data', async () => {
+  it('reads the options from a file in tool-data', async () => {
     const data = join(folder.path, 'tool-data');
     mkdirSync(data, { recursive: true });
     writeFileSync(join(data, 'genomes.loc'), '# comment\nhg38\tHuman\nmm10\tMouse\n');
@@ -182,7 +190,7 @@ describe('<options from_file>', () => {
     expect(tables.file('../t.xml', '\t')).toBeUndefined();
   });
 
-  it('without that file there are none, which is said', async () => {
+  it('reports a missing file', async () => {
     const tables = createDataTables({ folder: join(folder.path, 'none') });
     const { errors } = await planned({ inputs }, { g: 'hg38' }, { ...context, tables });
     expect(errors.g).toContain('This node has no file genomes.loc.');
@@ -190,19 +198,19 @@ describe('<options from_file>', () => {
 });
 
 describe('defaults', () => {
-  it('of an optional genome build is none', async () => {
+  it('an optional genome build defaults to null', async () => {
     expect((await planned({ inputs: '<param name="b" type="genomebuild" optional="true"/>' })).job?.state).toEqual({
       b: null,
     });
   });
 
-  it('a drill_down without hierarchy gives what was chosen, not what is below it', async () => {
+  it('a drill_down without hierarchy gives the selected option, not its children', async () => {
     const inputs =
       '<param name="d" type="drill_down" multiple="true"><options><option name="A" value="a"><option name="B" value="b"/></option></options></param>';
-    expect(await commandOf({ inputs, command: '$d' }, { d: ['a'] })).toBe('a');
+    expect(await renderCommandLine({ inputs, command: '$d' }, { d: ['a'] })).toBe('a');
   });
 
-  it('an empty text that may be empty is asked of no validator', async () => {
+  it('an empty optional text parameter is not validated', async () => {
     const inputs =
       '<param name="f" type="text" optional="true"><validator type="expression">0 &lt; float(value)</validator></param>';
     expect((await planned({ inputs }, { f: '' })).errors).toEqual({});
@@ -211,7 +219,7 @@ describe('defaults', () => {
 });
 
 describe('an <action> on the format', () => {
-  it('may take that of an element of a collection', async () => {
+  it('can use the datatype of a collection element', async () => {
     const list = 'e'.repeat(16);
     const from = fakeContext([{ id: id(1), hid: 1, extension: 'bed' }], {
       [list]: { name: 'pair', hid: 2, type: 'paired', elements: [['forward', id(1)]] },

@@ -21,7 +21,7 @@ function configure(tables: string): void {
 }
 
 describe('lines of a .loc file', () => {
-  it('are fields between tabs; comments and empty lines are none, whatever ends a line', () => {
+  it('are split on tabs, skipping comments and empty lines, with any line ending', () => {
     write('all_fasta.loc', '# a comment\n\na\tb\tName A\t/a.fa\r\n#x\ty\tz\tw\nc\td\tName C\t/c.fa');
     expect(rows('all_fasta')).toEqual([
       ['a', 'b', 'Name A', '/a.fa'],
@@ -29,17 +29,20 @@ describe('lines of a .loc file', () => {
     ]);
   });
 
-  it('with too few fields are left out and told with file and line', () => {
+  it('with too few fields are skipped and reported with file and line', () => {
     write('all_fasta.loc', 'a\tb\tName A\t/a.fa\nshort\tline\n');
     const tables = createDataTables({ folder });
     expect(tables.table('all_fasta')?.rows).toHaveLength(1);
     expect(tables.problems()).toMatchObject([
-      { file: join(folder, 'all_fasta.loc'), message: expect.stringMatching(/it has 2 fields, and 4 are needed/) },
+      {
+        file: join(folder, 'all_fasta.loc'),
+        message: expect.stringMatching(/the line has only 2 of the 4 required fields/),
+      },
     ]);
     expect(tables.problems()[0]?.message).toContain('Line 2');
   });
 
-  it('are read again when the file has changed, and problems go with what caused them', () => {
+  it('are reloaded when the file changes, which clears resolved problems', () => {
     write('twobit.loc', 'broken\n');
     const tables = createDataTables({ folder });
     expect(tables.table('twobit')?.rows).toEqual([]);
@@ -51,7 +54,7 @@ describe('lines of a .loc file', () => {
     expect(tables.table('twobit')?.rows).toEqual([]);
   });
 
-  it('are put together once, and again when one of the files of the table is another', () => {
+  it("are cached until one of the table's files changes", () => {
     configure(`<table name="two" allow_duplicate_entries="False"><columns>value</columns>
       <file path="one.loc"/><file path="two.loc"/></table>`);
     write('one.loc', 'a\n');
@@ -64,7 +67,7 @@ describe('lines of a .loc file', () => {
     expect(first?.rows).toEqual([['a'], ['b']]);
   });
 
-  it('are read again when the configuration says otherwise how', () => {
+  it('are reparsed when the table configuration changes', () => {
     const configured = (more: string) =>
       configure(`<table name="t" ${more}><columns>value, path</columns><file path="t.loc"/></table>`);
     write('t.loc', 'a;b\tc\n');
@@ -75,14 +78,14 @@ describe('lines of a .loc file', () => {
     expect(tables.table('t')?.rows).toEqual([['a', 'b\tc']]);
   });
 
-  it('name their own folder as ${' + '__HERE__}', () => {
+  it('refer to their own folder as ${' + '__HERE__}', () => {
     write('twobit.loc', 'x\t${' + '__HERE__}/x.2bit\n');
     expect(rows('twobit')).toEqual([['x', join(folder, 'x.2bit')]]);
   });
 });
 
-describe('a configuration', () => {
-  it('defines tables with their columns, separator, comment sign and what an empty field stands for', () => {
+describe('a data table configuration', () => {
+  it('defines columns, separator, comment character and empty field value', () => {
     configure(`<table name="mine" separator=";" comment_char="%">
       <column name="value" index="1"/><column name="path" index="0" empty_field_value="nowhere"/>
       <file path="mine.txt"/></table>`);
@@ -98,7 +101,7 @@ describe('a configuration', () => {
     expect(Object.fromEntries(tables.table('mine')?.columns ?? [])).toEqual({ value: 1, path: 0, name: 1 });
   });
 
-  it('keeps equal lines once when duplicates are not allowed, and twice when they are', () => {
+  it('removes duplicate rows unless duplicates are allowed', () => {
     const table = (name: string, allow: string) =>
       `<table name="${name}" allow_duplicate_entries="${allow}"><columns>value, path</columns><file path="two.loc"/></table>`;
     configure(table('once', 'False') + table('twice', 'True'));
@@ -110,7 +113,7 @@ describe('a configuration', () => {
     expect(rows('twice')).toHaveLength(3);
   });
 
-  it('that names no value column, or leaves the folder, is told and the others count', () => {
+  it('without a value column or with an escaping path is reported, and the others still load', () => {
     configure('<table name="bad"><columns>name, path</columns><file path="x.loc"/></table>');
     write(
       'other_tool_data_table_conf.xml',
@@ -126,10 +129,10 @@ describe('a configuration', () => {
     const messages = tables.problems().map(({ message }) => message);
     expect(messages).toHaveLength(2);
     expect(messages.join()).toMatch(/needs a column "value"/);
-    expect(messages.join()).toMatch(/leaves the folder/);
+    expect(messages.join()).toMatch(/must not contain "\.\."/);
   });
 
-  it('added to one of the same table gives it more files', () => {
+  it('for an existing table adds its files to that table', () => {
     configure('<table name="both"><columns>value</columns><file path="one.loc"/></table>');
     write(
       'b_tool_data_table_conf.xml',
@@ -141,8 +144,8 @@ describe('a configuration', () => {
   });
 });
 
-describe('adding a line', () => {
-  it('gives the columns their places, the value as name and "?" as build, and a running node sees it', async () => {
+describe('adding a row', () => {
+  it('orders the columns, defaults name and dbkey, and is visible to a running node', async () => {
     const tables = createDataTables({ folder });
     expect(tables.table('bwa_mem_indexes')?.rows).toEqual([]);
     await addDataTableRow(folder, 'bwa_mem_indexes', { value: 'hg38', path: '/srv/hg38.fa' });
@@ -159,7 +162,7 @@ describe('adding a line', () => {
     expect(readdirSync(folder)).toEqual(['bwa_mem_indexes.loc']);
   });
 
-  it('keeps what an editor left without a last line end', async () => {
+  it('preserves a last line that has no newline', async () => {
     write('twobit.loc', '#value\tpath\na\t/a');
     await addDataTableRow(folder, 'twobit', { value: 'b', path: '/b' });
     expect(readFileSync(join(folder, 'twobit.loc'), 'utf8')).toBe('#value\tpath\na\t/a\nb\t/b\n');
@@ -174,19 +177,21 @@ describe('adding a line', () => {
     ['twobit', { value: 'x\ny', path: '/x' }, 'toolbox/table-row'],
     ['twobit', { value: '#x', path: '/x' }, 'toolbox/table-row'],
     ['twobit', { value: 'x', path: `/${'x'.repeat(5000)}` }, 'toolbox/table-row'],
-  ])('to %s of %j is refused and nothing is written', async (table, row, code) => {
+  ])('to %s with %j is rejected and writes nothing', async (table, row, code) => {
     await expect(addDataTableRow(folder, table, row as Record<string, string>)).rejects.toMatchObject({ code });
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  it('with a value that is there is refused', async () => {
+  it('with an existing value is rejected', async () => {
     await addDataTableRow(folder, 'twobit', { value: 'x', path: '/x' });
-    await expect(addDataTableRow(folder, 'twobit', { value: 'x', path: '/y' })).rejects.toThrow(/has a value "x"/);
+    await expect(addDataTableRow(folder, 'twobit', { value: 'x', path: '/y' })).rejects.toThrow(
+      /the value "x" already exists/,
+    );
   });
 });
 
 describe('listing', () => {
-  it('tells every table with its size, one table with its lines, and what was left out', () => {
+  it('reports every table with its size, one table with its rows, and skipped lines', () => {
     write('twobit.loc', 'a\t/a\nbroken\n');
     const listed = listTables(folder);
     expect(listed.tables.find(({ name }) => name === 'twobit')).toMatchObject({

@@ -73,7 +73,7 @@ const expand = (tool: string, inputs: JsonObject) => {
 const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
 const dataset = (number: number) => ({ kind: 'dataset', id: id(number) });
 
-describe('one state comes of both forms', () => {
+describe('flat and nested inputs produce the same tool state', () => {
   const state = {
     num_lines: 2,
     input: hda(1),
@@ -126,13 +126,13 @@ describe('one state comes of both forms', () => {
     [{ batch: false, product: false, values: [{ ...hda(1), map_over_type: null }] }],
     [[hda(1)]],
     [JSON.stringify({ values: [hda(1)] })],
-  ])('a dataset named as %j', (named) => {
+  ])('a dataset referenced as %j', (named) => {
     expect(expand('cat1', { input1: named }).jobs).toEqual([
       { state: { input1: hda(1), queries: [] }, inputs: { input1: [dataset(1)] } },
     ]);
   });
 
-  it('what is missing gets its default', () => {
+  it('missing values get their defaults', () => {
     expect(expand('t', {}).jobs[0]?.state).toEqual({
       n: 3,
       f: null,
@@ -146,7 +146,7 @@ describe('one state comes of both forms', () => {
     });
   });
 
-  it('what is given is read by its type', () => {
+  it('values are parsed by parameter type', () => {
     const inputs = {
       n: '5',
       f: '1e-3',
@@ -169,7 +169,7 @@ describe('one state comes of both forms', () => {
     });
   });
 
-  it('several datasets, and a collection for several, are one job', () => {
+  it('several datasets or a collection for a multiple parameter give one job', () => {
     const first = expand('cat_list', { input1: { values: [hda(3), hda(1)] } });
     expect(first.jobs).toEqual([{ state: { input1: [hda(3), hda(1)] }, inputs: { input1: [dataset(3), dataset(1)] } }]);
     const reduced = expand('cat_list', { input1: { src: 'hdca', id: COLLECTION } });
@@ -183,7 +183,7 @@ describe('one state comes of both forms', () => {
   });
 });
 
-describe('several jobs', () => {
+describe('batches', () => {
   const ids = (inputs: JsonObject) =>
     expand('cat1', inputs).jobs.map((job) => Object.values(job.inputs).map(([first]) => Number(first?.id)));
   const batch = (numbers: number[], more: JsonObject = {}): JsonObject => ({
@@ -192,7 +192,7 @@ describe('several jobs', () => {
     ...more,
   });
 
-  it('a batch is one job a value', () => {
+  it('a batch creates one job per value', () => {
     expect(ids({ input1: batch([1, 2, 3]) })).toEqual([[1], [2], [3]]);
   });
 
@@ -203,7 +203,7 @@ describe('several jobs', () => {
     ]);
   });
 
-  it('products multiply', () => {
+  it('unlinked batches form a cross product', () => {
     const product = { product: true };
     expect(ids({ input1: batch([1, 2], product), 'queries_0|input2': batch([2, 3], product) })).toEqual([
       [1, 2],
@@ -214,7 +214,7 @@ describe('several jobs', () => {
     expect(ids({ input1: { __class__: 'Batch', values: [hda(1), hda(2)], linked: false } })).toEqual([[1], [2]]);
   });
 
-  it('a collection where one dataset is taken is mapped over, and its identifiers stay', () => {
+  it('a collection for a single-dataset parameter is mapped over, keeping its identifiers', () => {
     const mapped = expand('cat1', { input1: { src: 'hdca', id: COLLECTION } }).jobs;
     expect(mapped.map((job) => job.state.input1)).toEqual([
       { ...hda(2), element_identifier: 'first' },
@@ -227,82 +227,82 @@ describe('several jobs', () => {
     expect(expand('t', { n: { batch: true, values: ['1', '2'] } }).jobs.map((job) => job.state.n)).toEqual([1, 2]);
   });
 
-  it('linked batches of different length are refused', () => {
+  it('linked batches of different lengths are rejected', () => {
     expect(expand('cat1', { input1: batch([1, 2]), 'queries_0|input2': batch([1, 2, 3]) }).errors).toEqual({
-      'queries_0|input2': '3 values cannot be matched one by one with 2.',
+      'queries_0|input2': 'Batch inputs must have the same number of items: this one has 3 and another has 2.',
     });
   });
 
-  it('more jobs than one request may start are refused', () => {
+  it('a request above the job limit is rejected', () => {
     const many = batch(new Array(40).fill(1) as number[], { product: true });
     expect(expand('cat1', { input1: many, 'queries_0|input2': many }).errors).toEqual({
       input1: 'One request may start at most 1000 jobs.',
     });
   });
 
-  it('an empty batch is refused', () => {
+  it('an empty batch is rejected', () => {
     expect(expand('cat1', { input1: batch([]) }).errors).toHaveProperty('input1');
   });
 
-  it('one wrong value of a batch refuses all', () => {
+  it('one invalid value rejects the whole batch', () => {
     const { jobs, errors } = expand('cat1', { input1: batch([1, 5]) });
     expect(jobs).toEqual([]);
-    expect(errors).toEqual({ input1: 'Dataset 5 is in error and cannot be used.' });
+    expect(errors).toEqual({ input1: 'Dataset 5 is in an error state and cannot be used.' });
   });
 });
 
-describe('what is wrong is a sentence at its parameter', () => {
+describe('validation errors are reported per parameter', () => {
   it.each<[string, JsonObject, Record<string, string>]>([
-    ['t', { n: 'x' }, { n: 'A whole number is needed here; “x” is not one.' }],
-    ['t', { n: '1.5' }, { n: 'A whole number is needed here; “1.5” is not one.' }],
+    ['t', { n: 'x' }, { n: '“x” is not a whole number.' }],
+    ['t', { n: '1.5' }, { n: '“1.5” is not a whole number.' }],
     ['t', { n: 0 }, { n: 'The value must be at least 1; it is 0.' }],
     ['t', { n: '10' }, { n: 'The value must be at most 9; it is 10.' }],
-    ['t', { n: '' }, { n: 'A whole number is needed here.' }],
-    ['t', { f: 'NaN' }, { f: 'A number is needed here; “NaN” is not one.' }],
+    ['t', { n: '' }, { n: 'Enter a whole number.' }],
+    ['t', { f: 'NaN' }, { f: '“NaN” is not a number.' }],
     ['t', { word: 'toolong' }, { word: 'The text must be 1 to 5 characters long.' }],
     ['t', { word: 'AB' }, { word: 'The value must match [a-z]*$.' }],
     ['t', { must: '' }, { must: 'say something' }],
-    ['t', { b: 'maybe' }, { b: 'true or false is needed here; “maybe” is neither.' }],
-    ['t', { one: 'c' }, { one: '“c” is not among the choices: a, b.' }],
-    ['t', { some: ['a', 'z'] }, { some: '“z” is not among the choices: a, b.' }],
+    ['t', { b: 'maybe' }, { b: 'The value must be true or false, not “maybe”.' }],
+    ['t', { one: 'c' }, { one: '“c” is not a valid option. Choose from: “A”, “B”.' }],
+    ['t', { some: ['a', 'z'] }, { some: '“z” is not a valid option. Choose from: “A”, “B”.' }],
     ['t', { colour: 'red' }, { colour: '“red” is not a colour: write it as #rrggbb.' }],
-    ['t', { word: { a: 1 } }, { word: 'A text is needed here.' }],
-    ['t', { s: { c: { sel: true, inner: 'q' } } }, { 's|c|inner': 'A whole number is needed here; “q” is not one.' }],
-    ['t', { s: { r: [{}, {}, {}] } }, { 's|r': 'At most 2 are taken.' }],
-    ['t', { s: { r: [] } }, { 's|r': 'At least 1 are needed; there are 0.' }],
+    ['t', { word: { a: 1 } }, { word: 'The value must be text.' }],
+    ['t', { s: { c: { sel: true, inner: 'q' } } }, { 's|c|inner': '“q” is not a whole number.' }],
+    ['t', { s: { r: [{}, {}, {}] } }, { 's|r': 'Too many entries: the maximum is 2.' }],
+    ['t', { s: { r: [] } }, { 's|r': 'Too few entries: the minimum is 1, and this has 0.' }],
     ['cat1', {}, { input1: 'Choose a dataset for “Concatenate Dataset”.' }],
-    ['cat1', { input1: id(77) }, { input1: `There is no dataset “${id(77)}” here.` }],
+    ['cat1', { input1: id(77) }, { input1: `The dataset “${id(77)}” was not found.` }],
     ['cat1', { input1: hda(6) }, { input1: 'Dataset 6 was deleted.' }],
-    ['cat1', { input1: { values: [hda(1), hda(2)] } }, { input1: 'This takes one dataset.' }],
+    ['cat1', { input1: { values: [hda(1), hda(2)] } }, { input1: 'Select exactly one dataset.' }],
     [
       'cat1',
       { input1: { src: 'ldda', id: id(1) } },
-      { input1: '"ldda" is not a source that this node knows: use hda or hdca.' },
+      { input1: '"ldda" is not a supported dataset source: use hda or hdca.' },
     ],
-    ['cat1', { input1: { src: 'hdca', id: id(1) } }, { input1: `There is no dataset collection “${id(1)}” here.` }],
+    ['cat1', { input1: { src: 'hdca', id: id(1) } }, { input1: `The dataset collection “${id(1)}” was not found.` }],
     ['cat1', { input1: hda(1), 'queries_0|input2': null }, { 'queries_0|input2': 'Choose a dataset for “Select”.' }],
-    ['col', { data: hda(1), column: '4' }, { column: 'There is no column 4: dataset 1 has 3.' }],
+    ['col', { data: hda(1), column: '4' }, { column: 'There is no column 4: the last column of dataset 1 is 3.' }],
     ['col', { data: hda(1), column: 'x' }, { column: '“x” is not a column number.' }],
     ['wc_gnu', { input1: hda(1), options: [] }, { options: 'You must pick at least one attribute to count.' }],
   ])('%s %j', (tool, inputs, errors) => {
     expect(expand(tool, inputs)).toEqual({ jobs: [], errors });
   });
 
-  it('keys that mean something to JavaScript mean nothing here', () => {
+  it('keys such as __proto__ and constructor have no effect', () => {
     const inputs = JSON.parse('{"__proto__": {"n": 99}, "constructor": 1, "s": {"__proto__": {"x": 1}}}') as JsonObject;
     expect(expand('t', inputs).jobs[0]?.state.n).toBe(3);
     expect(({} as Record<string, unknown>).x).toBeUndefined();
   });
 });
 
-describe('a column of which nothing is said', () => {
-  it('is the first that may be chosen', () => {
+describe('an unspecified column', () => {
+  it('defaults to the first eligible column', () => {
     expect(expand('col', { data: hda(1) }).jobs[0]?.state.column).toBe('1');
     expect(expand('numbers', { data: hda(1) }).jobs[0]?.state).toMatchObject({ one: '2', some: null, none: null });
   });
 });
 
-describe('a dataset that is still being made', () => {
+describe('an unfinished dataset', () => {
   it('may be used, and its columns are not checked yet', () => {
     expect(expand('col', { data: hda(4), column: '12' }).errors).toEqual({});
   });

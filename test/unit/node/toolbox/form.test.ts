@@ -24,8 +24,8 @@ type Model = JsonObject & {
 const form = (tool: string, inputs: JsonObject = {}) => toolbox.form(toolbox.tool(tool)!, context, inputs) as Model;
 const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
 
-describe('the form', () => {
-  it('of random_lines1 has its three inputs in the shape that the client draws', () => {
+describe('the tool form', () => {
+  it('of random_lines1 has its three inputs in the format that the client renders', () => {
     const model = form('random_lines1');
     expect(model.inputs.map((input) => [input.model_class, input.name, input.type])).toEqual([
       ['IntegerToolParameter', 'num_lines', 'integer'],
@@ -54,26 +54,26 @@ describe('the form', () => {
     ]);
   });
 
-  it('asks what is in the history when a parameter takes data, and only then', () => {
-    const asked: string[] = [];
+  it('queries the history only if the tool has a data parameter', () => {
+    const queried: string[] = [];
     const watched = {
       ...context,
       choices() {
-        asked.push('datasets');
+        queried.push('datasets');
         return context.choices();
       },
       collections() {
-        asked.push('collections');
+        queried.push('collections');
         return [];
       },
     };
     expect(toolbox.form(toolbox.tool('create_2')!, watched, {})).toMatchObject({ errors: {} });
-    expect(asked).toEqual([]);
+    expect(queried).toEqual([]);
     toolbox.form(toolbox.tool('cat1')!, watched, {});
-    expect(asked.sort()).toEqual(['collections', 'datasets']);
+    expect(queried.sort()).toEqual(['collections', 'datasets']);
   });
 
-  it('offers the datasets that fit, newest first, and chooses the newest', () => {
+  it('offers compatible datasets, newest first, and selects the newest', () => {
     const input = form('sort1').inputs[0] as Model;
     expect(input.options.hda.map(({ hid, name, src }) => [hid, name, src])).toEqual([
       [3, 'coming', 'hda'],
@@ -84,11 +84,11 @@ describe('the form', () => {
     expect(input.edam).toEqual({ edam_formats: ['format_3475'], edam_data: ['data_1234'] });
   });
 
-  it('offers what fits after a conversion, and collections of it, with a word, to who takes one or many', () => {
-    const packed = { id: id(1), hid: 1, name: 'reads', extension: 'fastqsanger.gz' };
+  it('offers convertible datasets and collections with a conversion note', () => {
+    const compressed = { id: id(1), hid: 1, name: 'reads', extension: 'fastqsanger.gz' };
     const plain = { id: id(2), hid: 2, name: 'table', extension: 'tabular' };
-    const history = fakeContext([packed, plain], {
-      '00000000000000c1': { name: 'samples', hid: 3, type: 'list', elements: [['a', packed.id]] },
+    const history = fakeContext([compressed, plain], {
+      '00000000000000c1': { name: 'samples', hid: 3, type: 'list', elements: [['a', compressed.id]] },
       '00000000000000c2': { name: 'tables', hid: 4, type: 'list', elements: [['a', plain.id]] },
     });
     const collections = () => ['00000000000000c2', '00000000000000c1'].flatMap((one) => history.collection(one) ?? []);
@@ -107,7 +107,7 @@ describe('the form', () => {
     expect(names('bedtools_sortbed', 'input')).toEqual({ hda: [], hdca: [] });
   });
 
-  it('keeps what the user has filled in, and offers the columns of the chosen dataset', () => {
+  it("keeps the user's values, and offers the columns of the selected dataset", () => {
     const inputs = {
       input: { values: [hda(1)] },
       column: '2',
@@ -133,13 +133,13 @@ describe('the form', () => {
     expect(model.state_inputs).toMatchObject({ column: '2', 'column_set_0|other_order': 'ASC' });
   });
 
-  it('says at the parameter what is wrong so far', () => {
+  it('reports validation errors per parameter', () => {
     expect(form('random_lines1', { num_lines: 'x' }).errors).toEqual({
-      num_lines: 'A whole number is needed here; “x” is not one.',
+      num_lines: '“x” is not a whole number.',
     });
   });
 
-  it('what it holds can be posted back and is understood', () => {
+  it('has a state that can be submitted unchanged', () => {
     const posted = form('random_lines1', {
       input: { values: [hda(1)] },
       'seed_source|seed_source_selector': 'set_seed',
@@ -150,8 +150,8 @@ describe('the form', () => {
   });
 });
 
-describe('the description', () => {
-  it('has what lists show', () => {
+describe('the tool description', () => {
+  it('has the fields that tool lists show', () => {
     const tool = toolbox.tool('Show beginning1')!;
     expect(toolbox.describe(tool, { ioDetails: false, linkDetails: true })).toMatchObject({
       model_class: 'Tool',
@@ -169,7 +169,7 @@ describe('the description', () => {
     expect(plain).not.toHaveProperty('link');
   });
 
-  it('has inputs and outputs when they are asked for', () => {
+  it('includes inputs and outputs on request', () => {
     const described = toolbox.describe(toolbox.tool('cat1')!, { ioDetails: true, linkDetails: false });
     expect(described.inputs).toMatchObject([
       { model_class: 'DataToolParameter', name: 'input1' },
@@ -180,7 +180,7 @@ describe('the description', () => {
 });
 
 describe('help', () => {
-  it("becomes HTML in which the wrapper's own markup is text", () => {
+  it("is rendered as HTML with the wrapper's own HTML escaped", () => {
     const help = `
       Title
       =====

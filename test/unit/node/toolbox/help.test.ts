@@ -55,7 +55,7 @@ describe('reStructuredText', () => {
     ],
     ['roles', ':sup:`2` :sub:`3` `title` :code:`x`', '<p><sup>2</sup> <sub>3</sub> <em>title</em> <code>x</code></p>'],
     ['escapes', '\\*a\\* b\\ c', '<p>*a* bc</p>'],
-    ['marks without an end', '*a **b ``c `d |e', '<p>*a **b ``c `d |e</p>'],
+    ['unclosed inline markup', '*a **b ``c `d |e', '<p>*a **b ``c `d |e</p>'],
     ['a word with underscores', 'a_b_c my_file.txt __x__', '<p>a_b_c my_file.txt __x__</p>'],
     [
       'a footnote',
@@ -63,8 +63,8 @@ describe('reStructuredText', () => {
       '<p>a <sup>[1]</sup></p>\n<div class="footnote"><p>[1]</p><p>note</p></div>',
     ],
     ['infomark', '.. class:: infomark\n\n**TIP** x\n\ny', '<p class="infomark"><strong>TIP</strong> x</p>\n<p>y</p>'],
-    ['warningmark on what is inside', '.. class:: warningmark\n\n  x', '<p class="warningmark">x</p>'],
-    ['a class of nobody', '.. class:: "><script>\n\nx', '<p>x</p>'],
+    ['warningmark on nested content', '.. class:: warningmark\n\n  x', '<p class="warningmark">x</p>'],
+    ['an unknown class', '.. class:: "><script>\n\nx', '<p>x</p>'],
     [
       'a note',
       '.. note:: careful\n   now',
@@ -75,10 +75,10 @@ describe('reStructuredText', () => {
       '.. warning::\n\n   - a',
       '<div class="admonition warning"><p><strong>Warning</strong></p><ul><li>a</li></ul></div>',
     ],
-    ['an image in words', '.. image:: $PATH_TO_IMAGES/a.png\n   :height: 5\n', '<p>[image: a.png]</p>'],
+    ['an image as a placeholder', '.. image:: $PATH_TO_IMAGES/a.png\n   :height: 5\n', '<p>[image: a.png]</p>'],
     ['an image with its text', '.. image:: a.png\n   :alt: A view\n', '<p>[image: A view]</p>'],
     ['code', '.. code-block:: python\n\n   x = "<"\n', '<pre>x = &quot;&lt;&quot;</pre>'],
-    ['what would read files', '.. include:: /etc/passwd\n\n.. raw:: html\n\n   <script>\n\na', '<p>a</p>'],
+    ['include and raw directives', '.. include:: /etc/passwd\n\n.. raw:: html\n\n   <script>\n\na', '<p>a</p>'],
     ['a substitution', 'a |b| c\n\n.. |b| replace:: *x*', '<p>a <em>x</em> c</p>'],
     ['nothing', '  \n \n', ''],
   ])('%s', (_, text, html) => {
@@ -110,11 +110,11 @@ describe('reStructuredText', () => {
     );
   });
 
-  it('simple tables without a head', () => {
+  it('simple tables without a header', () => {
     expect(rst('== ==\na  b\n== ==')).toBe('<table class="table"><tbody><tr><td>a</td><td>b</td></tr></tbody></table>');
   });
 
-  it('grid tables, with cells over several columns', () => {
+  it('grid tables with cells that span columns', () => {
     const table =
       '+----+----+\n| A  | B  |\n+====+====+\n| - 1| x  |\n| - 2|    |\n+----+----+\n| both    |\n+----+----+';
     expect(rst(table)).toBe(
@@ -122,7 +122,7 @@ describe('reStructuredText', () => {
     );
   });
 
-  it('a grid table that is not understood is shown as drawn', () => {
+  it('an unsupported grid table is shown as preformatted text', () => {
     const table = '+---+---+\n| a | b |\n+   +---+\n|   | c |\n+---+---+';
     expect(rst(table)).toBe(`<pre>${table}</pre>`);
   });
@@ -145,25 +145,25 @@ describe('Markdown', () => {
     '![x](https://example.org/track.png)',
     '<img src=x onerror=alert(1)>',
     '[x](//example.org)',
-  ])('%s does nothing', (text) => {
+  ])('%s produces no script, image or link', (text) => {
     expect(markdown(text)).not.toMatch(/<script|<img|href=/);
   });
 });
 
-it('any other format is shown as it is written', () => {
+it('any other format is shown as preformatted text', () => {
   expect(renderToolHelp('  <b>\n   x', 'plain_text')).toBe('<pre>&lt;b&gt;\n x</pre>');
 });
 
-describe('whatever is written', () => {
+describe('arbitrary help text', () => {
   const TAGS =
     'p br hr h1 h2 h3 h4 h5 h6 ul ol li dl dt dd pre code em strong s a blockquote table thead tbody tr th td div sub sup'.split(
       ' ',
     );
   const ATTRIBUTE =
     /^(?: class="(?:infomark|warningmark|errormark|table|footnote|admonition [a-z]+)"| start="\d+"| type="[1aAiI]"| colspan="\d+"| href="(?:https?:\/\/|mailto:|HTTPS?:\/\/|[^"]*)" target="_blank" rel="noopener noreferrer")*$/;
-  /** Every < begins one of our tags, and every tag has only our attributes. */
+  /** Asserts that the HTML contains only allowed tags, attributes and link schemes. */
   const check = (html: string) => {
-    // One assertion for each would take seconds where there are a hundred thousand tags.
+    // Collect violations and assert once: one assertion per tag would take seconds for 100,000 tags.
     const known = new Set<string>(TAGS);
     const tags = [...html.matchAll(/<(\/?)([^\s>]*)([^>]*)>?/g)].filter(
       ([whole, , name = '', attributes = '']) =>
@@ -235,7 +235,7 @@ describe('whatever is written', () => {
     .array(fc.oneof({ weight: 4, arbitrary: piece }, fc.string({ maxLength: 5 })), { maxLength: 60 })
     .map((pieces) => pieces.join(''));
 
-  it.each(['restructuredtext', 'markdown', 'plain_text'])('%s gives nothing but our own tags', (format) => {
+  it.each(['restructuredtext', 'markdown', 'plain_text'])('%s produces only allowed tags', (format) => {
     fc.assert(
       fc.property(text, (given) => check(renderToolHelp(given, format))),
       { numRuns: 600 },
@@ -264,7 +264,7 @@ describe('whatever is written', () => {
     ['options', '-a'.repeat(100_000)],
     ['substitutions', `${'|b|'.repeat(50_000)}\n\n.. |b| replace:: |b||b||b||b|`],
     ['backslashes', '\\'.repeat(200_000)],
-  ])('two hundred thousand characters of %s end', (_, given) => {
+  ])('finishes rendering 200,000 characters of %s', (_, given) => {
     expect(() => check(rst(given))).not.toThrow();
   });
 });

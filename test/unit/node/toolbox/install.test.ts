@@ -9,7 +9,7 @@ import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 const tool = (id: string, inside: string, inputs = '') =>
   `<tool id="${id}" name="${id}" version="1">${inside}<command>x</command><inputs>${inputs}</inputs></tool>`;
-const REFUSED = '<param name="a" type="ftpfile"/>';
+const UNSUPPORTED_INPUT = '<param name="a" type="ftpfile"/>';
 const options = { 'tools.environment': null, 'tools.container': null };
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -33,13 +33,13 @@ const install = (source: string, data: string) =>
     toolData: join(folder.path, data, 'tool-data'),
   });
 
-it('installs what loads, leaves out the rest, and says what each tool still wants', async () => {
+it('installs the wrappers that load, skips the rest, and reports unmet requirements', async () => {
   const choice = '<param name="r" type="select"><options from_data_table="made_up"/></param>';
   const program = '<requirements><requirement type="package" version="2">no-such-program</requirement></requirements>';
   const source = await repository('mixed', {
     'good.xml': tool('good', program, choice),
     'other.xml': tool('other', program),
-    'bad.xml': tool('bad', '', REFUSED),
+    'bad.xml': tool('bad', '', UNSUPPORTED_INPUT),
     'tool_data_table_conf.xml.sample': `<tables><table name="made_up" comment_char="#"><columns>value, name, path</columns><file path="/elsewhere/made_up.loc"/></table>
       <table name="all_fasta"><columns>value, path</columns><file path="mine.loc"/></table></tables>`,
   });
@@ -65,7 +65,7 @@ it('installs what loads, leaves out the rest, and says what each tool still want
       message: expect.stringContaining('galaxy-node data add made_up --column value='),
     },
   ]);
-  // The table is the node's own from here on, and one that was there is as it was.
+  // The new table now reads from the node's tool-data folder, and the existing table is unchanged.
   expect(installed.tables).toEqual(['made_up']);
   const toolData = join(folder.path, 'one', 'tool-data');
   await writeFile(join(toolData, 'made_up.loc'), 'a\tA\t/a\n');
@@ -77,8 +77,11 @@ it('installs what loads, leaves out the rest, and says what each tool still want
   expect(await readFile(join(toolData, 'mixed_tool_data_table_conf.xml'), 'utf8')).toBe(before);
 });
 
-it('where nothing loads gives every reason, and changes nothing', async () => {
-  const source = await repository('none', { 'a.xml': tool('a', '', REFUSED), 'b.xml': tool('b', '<action/>') });
+it('reports every reason and changes nothing if no wrapper loads', async () => {
+  const source = await repository('none', {
+    'a.xml': tool('a', '', UNSUPPORTED_INPUT),
+    'b.xml': tool('b', '<action/>'),
+  });
   const error = await install(source, 'two').catch((caught: Error) => caught);
   expect(error).toMatchObject({ message: expect.stringContaining('none of its 2 wrappers can be used') });
   expect((error as Error).cause).toMatchObject({ message: expect.stringMatching(/"ftpfile"[\s\S]*<action>/) });

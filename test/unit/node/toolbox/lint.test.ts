@@ -35,29 +35,29 @@ const lint = async (text: string) => {
   const findings = await lintWrapper(text, join(folder.path, 'tool.xml'));
   return findings.map(({ level, line, code, message, mend }) => ({ level, line, code, message, mend }));
 };
-/** `code line` of what a change to the good wrapper brings. */
-const changed = async (from: string, to: string) => {
+/** Lints the valid wrapper after replacing `from` with `to`. */
+const lintChanged = async (from: string, to: string) => {
   expect(GOOD).toContain(from);
   return lint(GOOD.replace(from, to));
 };
 
-it('a good wrapper has nothing to be said of', async () => {
+it('a valid wrapper has no findings', async () => {
   expect(await lint(GOOD)).toEqual([]);
 });
 
-describe('one slip', () => {
+describe('reports a single mistake', () => {
   it.each([
     [
-      'an unknown attribute, with what is meant',
+      'an unknown attribute, with a suggestion',
       'detect_errors=',
       'detect_error=',
       4,
       'warning',
       'unknown-attribute',
-      'Write detect_errors=.',
+      'Did you mean detect_errors=?',
     ],
     [
-      'an unknown element, with what is meant',
+      'an unknown element, with a suggestion',
       '<help>Help</help>',
       '<help>Help</help><citation/>',
       16,
@@ -81,7 +81,7 @@ describe('one slip', () => {
     ['no description', '<description>does good</description>', '', 1, 'warning', 'no-description', ''],
     ['no version', ' version="1.0"', '', 1, 'error', 'no-version', ''],
     [
-      'no version, where the profile asks for none',
+      'no version, with a profile that does not require one',
       ' version="1.0" profile="21.05"',
       '',
       1,
@@ -90,15 +90,15 @@ describe('one slip', () => {
       '',
     ],
     ['no profile', ' profile="21.05"', '', 1, 'info', 'old-profile', 'set -e'],
-    ['an id with a blank', 'id="good"', 'id="so good"', 1, 'warning', 'id-blank', ''],
-    ['a token that nobody defines', '@V@\n', '@W_X@\n', 7, 'warning', 'token-left', 'Add <token name="@W_X@">'],
-    ['a name that nobody declares', "'$text'", "'$texd'", 7, 'error', 'undeclared', 'Write $text.'],
-    ['a name that the shell shall read', '\\$HOME', '$HOME', 7, 'error', 'undeclared', '\\$HOME'],
+    ['an id with a space', 'id="good"', 'id="so good"', 1, 'warning', 'id-blank', ''],
+    ['an undefined token', '@V@\n', '@W_X@\n', 7, 'warning', 'token-left', 'Add <token name="@W_X@">'],
+    ['an undeclared variable', "'$text'", "'$texd'", 7, 'error', 'undeclared', 'Write $text.'],
+    ['an unescaped shell variable', '\\$HOME', '$HOME', 7, 'error', 'undeclared', '\\$HOME'],
     ['text outside quotes', "'$text'", '$text', 7, 'warning', 'unquoted-text', "Write '$text'."],
     ['a parameter without a name', '<param name="text"', '<param', 12, 'error', 'no-name', ''],
     ['a parameter without a type', 'name="text" type="text"', 'name="text"', 12, 'error', 'no-type', ''],
     [
-      'a parameter that is there twice',
+      'a parameter that appears twice',
       '</inputs>',
       '<param name="text" type="text"/></inputs>',
       13,
@@ -108,7 +108,7 @@ describe('one slip', () => {
     ],
     ['an output without a name', '<data name="out"', '<data', 14, 'error', 'no-name', ''],
     [
-      'an output that is there twice',
+      'an output that appears twice',
       '</outputs>',
       '<data name="out" format="txt"/></outputs>',
       14,
@@ -125,39 +125,39 @@ describe('one slip', () => {
       'name-of-input',
       '',
     ],
-    ['an element that is there twice', '<help>', '<help>x</help><help>', 16, 'warning', 'twice', ''],
+    ['an element that appears twice', '<help>', '<help>x</help><help>', 16, 'warning', 'twice', ''],
     ['a test that expects nothing', '<assert_contents>', '<!--<assert_contents>', undefined, undefined, undefined, ''],
-    ['a template that is wrong', '#end for', '', 6, 'error', undefined, ''],
-    ['what is refused', '<help>', '<code file="a.py"/><help>', 16, 'error', 'unsupported', ''],
-    ['a citation that is none', '10.1000/1', 'me', 17, 'info', 'no-effect', ''],
-  ])('%s', async (_, from, to, line, level, code, mend) => {
-    const found = await changed(from, to);
+    ['an invalid template', '#end for', '', 6, 'error', undefined, ''],
+    ['an unsupported feature', '<help>', '<code file="a.py"/><help>', 16, 'error', 'unsupported', ''],
+    ['an invalid citation', '10.1000/1', 'me', 17, 'info', 'no-effect', ''],
+  ])('%s', async (_, from, to, line, level, code, hint) => {
+    const found = await lintChanged(from, to);
     if (line === undefined) {
       expect(found.length).toBeGreaterThan(0);
       return;
     }
-    const wanted = { line, level, ...(code === undefined ? {} : { code }), mend: expect.stringContaining(mend) };
+    const wanted = { line, level, ...(code === undefined ? {} : { code }), mend: expect.stringContaining(hint) };
     expect(found).toContainEqual(expect.objectContaining(wanted));
   });
 
-  it('a <when> that is missing, one too many, and one without a value', async () => {
+  it('a missing <when>, an unknown one, and one without a value', async () => {
     const conditional =
       '<conditional name="c"><param name="k" type="select"><option value="a">A</option><option value="b">B</option></param>\n<when value="a"/>\n<when value="z"/>\n<when/></conditional>';
-    const found = await changed('</inputs>', `${conditional}</inputs>`);
+    const found = await lintChanged('</inputs>', `${conditional}</inputs>`);
     expect(found.map(({ code, line }) => `${code} ${line}`)).toEqual(
       expect.arrayContaining(['no-when 13', 'unknown-when 15', 'no-value 16']),
     );
   });
 
-  it('a text with the path of its section', async () => {
+  it('an unquoted text parameter, with its section path', async () => {
     const nested = '<section name="s" title="S"><param name="deep" type="text"/></section></inputs>';
     const text = GOOD.replace('</inputs>', nested).replace("'$text'", "'$text' ${s.deep}");
     expect(await lint(text)).toMatchObject([{ code: 'unquoted-text', message: expect.stringContaining('$s.deep') }]);
   });
 });
 
-describe('all of it in one go', () => {
-  it('several slips are told in the order of their lines, each once', async () => {
+describe('a lint run', () => {
+  it('reports each mistake once, in line order', async () => {
     const found = await lint(
       GOOD.replace("'$text'", '$txet')
         .replace('<help>', '<hlep/><help>')
@@ -172,15 +172,15 @@ describe('all of it in one go', () => {
     ]);
   });
 
-  it('one refusal does not hide the next', async () => {
-    const found = await changed(
+  it('continues after an unsupported feature', async () => {
+    const found = await lintChanged(
       '<param name="text"',
       '<param name="a" type="file"/>\n<param name="b" type="drill"/>\n<param name="text"',
     );
     expect(found.filter(({ code }) => code === 'unsupported').map(({ line }) => line)).toEqual([12, 13]);
   });
 
-  it('what stands in a macro file is told there, once for all its uses', async () => {
+  it('reports a mistake in a macro once, in the macro file', async () => {
     await writeFile(
       join(folder.path, 'm.xml'),
       '<macros>\n<xml name="p"><param name="@N@" type="integer" valeu="1"/></xml></macros>',
@@ -189,11 +189,11 @@ describe('all of it in one go', () => {
       .replace('</inputs>', '<expand macro="p"/><expand macro="p"/></inputs>')
       .replaceAll('@N@', 'n');
     const findings = await lintWrapper(text, join(folder.path, 'tool.xml'));
-    const slips = findings.filter(({ code }) => code === 'unknown-attribute');
-    expect(slips).toMatchObject([{ file: join(folder.path, 'm.xml'), line: 2, mend: 'Write value=.' }]);
+    const mistakes = findings.filter(({ code }) => code === 'unknown-attribute');
+    expect(mistakes).toMatchObject([{ file: join(folder.path, 'm.xml'), line: 2, mend: 'Did you mean value=?' }]);
   });
 
-  it('what cannot be read at all is one error with its place', async () => {
+  it('reports an unreadable wrapper as one error with its location', async () => {
     expect(await lint('<tool>\n<a></tool>')).toMatchObject([
       { level: 'error', line: 2, code: 'wrapper', message: expect.stringContaining('not well-formed') },
     ]);
@@ -204,7 +204,7 @@ describe('all of it in one go', () => {
     expect(await lint(GOOD.replace('profile="21.05"', 'profile="99.1"'))).toMatchObject([{ code: 'profile', line: 1 }]);
   });
 
-  it('columns are told where they are known', async () => {
+  it('reports the column if it is known', async () => {
     const [finding] = await lintWrapper(GOOD.replace("'$text'", '$text'), join(folder.path, 'tool.xml'));
     expect(finding).toMatchObject({ line: 7, column: 16 });
   });
@@ -214,7 +214,7 @@ describe('every wrapper', () => {
   const tools = resolve(import.meta.dirname, '../../../../node/toolbox/tools');
   const own = readdirSync(tools, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.xml'));
 
-  it('that this product brings has no error', async () => {
+  it('that is bundled has no errors', async () => {
     const found = [];
     for (const name of own) {
       const text = readFileSync(join(tools, name), 'utf8');
@@ -224,7 +224,7 @@ describe('every wrapper', () => {
     expect(found).toEqual([]);
   });
 
-  it('however it is spoiled, is told of and does not throw', async () => {
+  it('with random corruption gets findings instead of an exception', async () => {
     const places = fc.array(
       fc.tuple(
         fc.nat(GOOD.length),
@@ -248,7 +248,7 @@ describe('every wrapper', () => {
   });
 });
 
-it('names that the loader gives a template are no errors', async () => {
+it('template variables provided by the loader are not reported as undeclared', async () => {
   const text = `<tool id="t" name="T" version="1"><command><![CDATA[<% import json %>
 #silent import re
 $json.dumps([1]) $re.escape("a") $in1 $index $os.sep]]></command>

@@ -49,7 +49,7 @@ describe('requirements', () => {
     ]);
   });
 
-  it('set_environment is left out with a note', async () => {
+  it('set_environment is ignored with a note', async () => {
     const tool = await load(
       `${command}<requirements>\n<requirement type="set_environment">R_SCRIPT_PATH</requirement></requirements>`,
     );
@@ -71,7 +71,7 @@ describe('requirements', () => {
     ]);
   });
 
-  it('resources are nothing that is required, with a note for one that is not known', async () => {
+  it('resources are not requirements, and an unknown one gets a note', async () => {
     const tool = await load(
       `${command}<requirements><resource type="cores_min">4</resource><resource type="ram_min">1024.5</resource><resource type="moon">full</resource></requirements>`,
     );
@@ -81,9 +81,9 @@ describe('requirements', () => {
 
   it.each([
     ['<requirement type="spell">abracadabra</requirement>', 'the requirement type "spell" is not known', 1],
-    ['<requirement type="package"/>', 'names nothing', 0],
-    ['<container type="lxc">x</container>', 'a container of type "lxc" is left out', 0],
-    ['<container type="docker"> </container>', 'names no image', 0],
+    ['<requirement type="package"/>', 'an empty <requirement> is ignored', 0],
+    ['<container type="lxc">x</container>', 'a container of type "lxc" is ignored', 0],
+    ['<container type="docker"> </container>', 'without an image is ignored', 0],
     ['<widget/>', '<widget> in <requirements> is not known', 0],
   ])('%s is noted', async (inside, message, kept) => {
     const tool = await load(`${command}<requirements>\n${inside}</requirements>`);
@@ -91,12 +91,12 @@ describe('requirements', () => {
     expect(tool.requirements).toHaveLength(kept);
   });
 
-  it('credentials that must be given are refused', async () => {
-    const said = await problem(`${command}<requirements>\n<credentials name="x" version="1"/></requirements>`);
-    expect(said).toMatchObject({ line: 3, message: expect.stringContaining('uses <credentials>') });
+  it('required credentials are rejected', async () => {
+    const reported = await problem(`${command}<requirements>\n<credentials name="x" version="1"/></requirements>`);
+    expect(reported).toMatchObject({ line: 3, message: expect.stringContaining('uses <credentials>') });
   });
 
-  it('optional credentials are left out with a note', async () => {
+  it('optional credentials are ignored with a note', async () => {
     const tool = await load(
       `${command}<requirements><credentials name="x" version="1" optional="true"/></requirements>`,
     );
@@ -104,7 +104,7 @@ describe('requirements', () => {
   });
 });
 
-describe('what is refused, by name, file and line', () => {
+describe('is rejected with the reason, file and line', () => {
   it.each([
     ['<code file="x.py"/>', '<code>'],
     ['<action module="a" class="b"/>', '<action>'],
@@ -114,10 +114,10 @@ describe('what is refused, by name, file and line', () => {
     ['<request_param_translation/>', '<request_param_translation>'],
     ['<inputs><param name="a" type="directory_uri"/></inputs>', 'the parameter type "directory_uri"'],
   ])('%s', async (inside, name) => {
-    const said = await problem(`${command}\n${inside}`);
-    expect(said).toMatchObject({ file: join(folder.path, 't.xml'), line: 3 });
-    expect(said.message).toContain(`uses ${name}, which this node does not support.`);
-    expect(said.message).toContain('run the tool on a Galaxy server');
+    const reported = await problem(`${command}\n${inside}`);
+    expect(reported).toMatchObject({ file: join(folder.path, 't.xml'), line: 3 });
+    expect(reported.message).toContain(`uses ${name}, which this node does not support.`);
+    expect(reported.message).toContain('run the tool on a standard Galaxy server');
   });
 
   it.each(['interactive', 'manage_data', 'data_source_async', 'set_metadata', 'whatever'])(
@@ -127,11 +127,11 @@ describe('what is refused, by name, file and line', () => {
     },
   );
 
-  it('a profile newer than all we know', async () => {
+  it('a profile newer than the newest supported', async () => {
     expect((await problem(command, 'profile="99.9"')).message).toContain('Update this node');
   });
 
-  it('no version where the profile asks for one', async () => {
+  it('a missing version if the profile requires one', async () => {
     const text = '<tool id="t" name="T" profile="16.04"><command>x</command></tool>';
     const toolbox = await toolboxOf(folder.path, { 't.xml': text });
     expect(toolbox.problems()[0]?.message).toContain('the tool has no version');
@@ -139,7 +139,7 @@ describe('what is refused, by name, file and line', () => {
     expect(older.tool('t')?.version).toBe('1.0.0');
   });
 
-  it('a template error inside a token names the macro file and the line there', async () => {
+  it('a template error inside a token, located in the macro file', async () => {
     const toolbox = await toolboxOf(folder.path, {
       'm.xml': '<macros>\n<token name="@T@"><![CDATA[\n  fine\n  #if $x\n]]></token></macros>',
       't.xml': wrapper('<macros><import>m.xml</import></macros>\n<command>a\n@T@\nb</command>'),
@@ -148,8 +148,8 @@ describe('what is refused, by name, file and line', () => {
   });
 });
 
-describe('what says nothing to a node is left out', () => {
-  it('elements that no tool has, with a note', async () => {
+describe('irrelevant elements are ignored', () => {
+  it('unknown elements get a note', async () => {
     const tool = await load(`${command}\n<wibble/>`);
     expect(tool.notes).toMatchObject([{ line: 3, message: expect.stringContaining('<wibble>') }]);
   });
@@ -164,8 +164,8 @@ describe('what says nothing to a node is left out', () => {
 });
 
 describe('stdio', () => {
-  const rules = async (stdio: string, said = command, attributes?: string) =>
-    (await load(`${said}${stdio}`, attributes)).failureRules;
+  const rules = async (stdio: string, commandXml = command, attributes?: string) =>
+    (await load(`${commandXml}${stdio}`, attributes)).failureRules;
   const [high, low] = [
     { when: 'exit-code', from: 1, to: 2147483647, level: 'fatal', description: '' },
     { when: 'exit-code', from: -2147483648, to: -1, level: 'fatal', description: '' },
@@ -219,24 +219,24 @@ describe('stdio', () => {
     expect(both).toMatchObject([{ from: 1 }, { from: 2 }]);
   });
 
-  it('stands alone where detect_errors says nothing', async () => {
+  it('provides the only rules if detect_errors is not set', async () => {
     expect(await rules('<stdio><regex match="x"/></stdio>')).toHaveLength(1);
     expect(await rules('<stdio/>')).toEqual(stderr);
   });
 
-  it('detect_errors="exit_code" adds to it', async () => {
-    const said = '<command detect_errors="exit_code">x</command>';
-    expect(await rules('<stdio><regex match="x"/></stdio>', said)).toMatchObject([{ pattern: 'x' }, high, low]);
+  it('detect_errors="exit_code" adds rules', async () => {
+    const commandXml = '<command detect_errors="exit_code">x</command>';
+    expect(await rules('<stdio><regex match="x"/></stdio>', commandXml)).toMatchObject([{ pattern: 'x' }, high, low]);
   });
 
   it('oom_exit_code comes first', async () => {
-    const said = '<command detect_errors="exit_code" oom_exit_code="42">x</command>';
-    expect(await rules('', said)).toMatchObject([{ from: 42, to: 42, level: 'fatal_oom' }, high, low]);
+    const commandXml = '<command detect_errors="exit_code" oom_exit_code="42">x</command>';
+    expect(await rules('', commandXml)).toMatchObject([{ from: 42, to: 42, level: 'fatal_oom' }, high, low]);
     const wrong = await problem('<command detect_errors="exit_code" oom_exit_code="many">x</command>');
     expect(wrong.message).toContain('oom_exit_code="many"');
   });
 
-  it('detect_errors="aggressive" looks for what errors look like', async () => {
+  it('detect_errors="aggressive" adds common error patterns', async () => {
     const found = await rules('', '<command detect_errors="aggressive">x</command>');
     const patterns = found.flatMap((rule) => (rule.when === 'output' ? [[rule.pattern, rule.level]] : []));
     expect(patterns).toEqual([
@@ -250,7 +250,7 @@ describe('stdio', () => {
     expect(found).toEqual(expect.arrayContaining([high, low]));
   });
 
-  it('what is no rule is left out with a note', async () => {
+  it('an unknown element is ignored with a note', async () => {
     const tool = await load(`${command}<stdio>\n<regexp match="x"/><exit_code range="1"/></stdio>`);
     expect(tool.notes).toMatchObject([{ line: 3 }]);
     expect(tool.failureRules).toHaveLength(1);
@@ -260,12 +260,12 @@ describe('stdio', () => {
 describe('the command', () => {
   const interpreted = `<command interpreter="bash">run.sh '$x'</command><inputs><param name="x" type="text" value="v"/></inputs>`;
 
-  it('interpreter= runs a file beside the wrapper, for a tool of that time', async () => {
+  it("interpreter= runs a script from the wrapper's folder in old profiles", async () => {
     const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(interpreted, '') });
     expect(prepare(toolbox).script).toContain(`bash '${join(folder.path, 'run.sh')}' 'v'`);
   });
 
-  it('interpreter= is left out from profile 16.04 on, with a note', async () => {
+  it('interpreter= is ignored from profile 16.04, with a note', async () => {
     const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(interpreted, 'profile="16.04"') });
     expect(prepare(toolbox).script).toContain("run.sh 'v'");
     expect(prepare(toolbox).script).not.toContain("bash '");
@@ -295,12 +295,12 @@ describe('the command', () => {
     expect((await load(`<command${shared}>x</command>`, `profile="${profile}"`)).home).toBe(expected);
   });
 
-  it('version_command is kept, with its interpreter and place', async () => {
+  it('version_command is parsed with its interpreter and location', async () => {
     const tool = await load(`${command}\n<version_command interpreter="python">v.py 2&gt;&amp;1</version_command>`);
     expect(tool.versionCommand).toMatchObject({ text: 'v.py 2>&1', interpreter: 'python', spot: { line: 3 } });
   });
 
-  it('template macros are names that templates see', async () => {
+  it('template macros are available as template variables', async () => {
     const toolbox = await toolboxOf(folder.path, {
       't.xml': wrapper('<macros><template name="params">-a 1</template></macros><command>echo $params</command>'),
     });
@@ -308,7 +308,7 @@ describe('the command', () => {
   });
 });
 
-describe('the Python of templates', () => {
+describe('the Python version of templates', () => {
   const halves = async (attributes: string) => {
     const inside =
       '<command>echo ${7 / 2}</command><outputs><data name="out" format="txt" label="${7 / 2}"/></outputs>';
@@ -324,8 +324,8 @@ describe('the Python of templates', () => {
     ['profile="19.05"', ['echo 3.5', '3.5']],
     ['python_template_version="3.5"', ['echo 3.5', '3.5']],
     ['profile="21.05" python_template_version="2.7"', ['echo 3', '3']],
-  ])('of <tool %s> is that of its time, or the one it names', async (attributes, said) => {
-    expect(await halves(attributes)).toEqual(said);
+  ])('in <tool %s> follows the profile or python_template_version', async (attributes, expected) => {
+    expect(await halves(attributes)).toEqual(expected);
   });
 });
 
@@ -340,20 +340,20 @@ describe('environment_variables', () => {
   });
 
   it.each(['api_key', 'entry_point_path_for_label', 'oidc_access_token_x'])(
-    'inject="%s" is refused',
+    'inject="%s" is rejected',
     async (inject) => {
-      const said = await problem(
+      const reported = await problem(
         `${command}<environment_variables>\n<environment_variable name="A" inject="${inject}"/></environment_variables>`,
       );
-      expect(said).toMatchObject({ line: 3, message: expect.stringContaining(`inject="${inject}"`) });
+      expect(reported).toMatchObject({ line: 3, message: expect.stringContaining(`inject="${inject}"`) });
     },
   );
 
-  it('a name that no shell knows is refused', async () => {
-    const said = await problem(
+  it('an invalid variable name is rejected', async () => {
+    const reported = await problem(
       `${command}<environment_variables><environment_variable name="A-B">x</environment_variable></environment_variables>`,
     );
-    expect(said.message).toContain('"A-B"');
+    expect(reported.message).toContain('"A-B"');
   });
 });
 
@@ -405,7 +405,7 @@ describe('configfiles', () => {
     ]);
   });
 
-  it('inputs: typed values and sanitized texts, without datasets', async () => {
+  it('inputs: typed values and sanitized text, without datasets', async () => {
     expect(await json('')).toEqual({
       n: 3,
       f: 0.5,
@@ -420,7 +420,7 @@ describe('configfiles', () => {
     });
   });
 
-  it('inputs of an older profile: texts instead of null and lists', async () => {
+  it('inputs in an older profile: strings instead of null and lists', async () => {
     expect(await json('', '20.01')).toMatchObject({ one: 'None', many: 'a,b' });
   });
 
@@ -441,7 +441,7 @@ describe('configfiles', () => {
     });
   });
 
-  it('inputs data_style="staging_path_and_source_path" lists the index, and [null] for several that are not given', async () => {
+  it('inputs data_style="staging_path_and_source_path" lists the index, and [null] for an empty multiple input', async () => {
     const toolbox = await toolboxOf(folder.path, {
       't.xml': wrapper(
         `<command>cat '$j'</command><configfiles><inputs name="j" data_style="staging_path_and_source_path"/></configfiles>
@@ -468,15 +468,15 @@ describe('configfiles', () => {
   it.each([
     ['<inputs data_style="odd"/>', 'data_style="odd"'],
     ['<file_sources name="x"/>', '<file_sources> in <configfiles>'],
-    ['<configfile name="../x">1</configfile>', '"../x" cannot be'],
-    ['<configfile filename="a/b">1</configfile>', '"a/b" cannot be'],
-  ])('%s is refused', async (inside, reason) => {
+    ['<configfile name="../x">1</configfile>', '"../x" is not a valid config file name'],
+    ['<configfile filename="a/b">1</configfile>', '"a/b" is not a valid config file name'],
+  ])('%s is rejected', async (inside, reason) => {
     expect((await problem(`${command}<configfiles>${inside}</configfiles>`)).message).toContain(reason);
   });
 });
 
-describe('about a tool', () => {
-  it('citations are DOIs in their plain form and BibTeX; the rest is left out with a note', async () => {
+describe('tool metadata', () => {
+  it('citations are normalised DOIs and BibTeX; others are ignored with a note', async () => {
     const tool = await load(
       `${command}<citations>
         <citation type="doi">https://doi.org/10.1093/bioinformatics/btp352</citation>
@@ -510,7 +510,7 @@ describe('about a tool', () => {
   });
 });
 
-describe('a wrapper as public ones are written', () => {
+describe('a typical published wrapper', () => {
   it('loads with its macro file and runs', async () => {
     const toolbox = await toolboxOf(folder.path, {
       'macros.xml': `<macros>

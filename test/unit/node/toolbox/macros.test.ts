@@ -30,24 +30,24 @@ async function expandFile(name: string, boundary = folder.path) {
   return expandWrapper(await library.read(join(folder.path, name)), boundary, library);
 }
 
-/** A wrapper with macros in it, expanded. */
+/** Writes a wrapper with the given macros and body, and expands it. */
 async function expanded(macros: string, rest: string, files: Record<string, string> = {}) {
   await put({ ...files, 'tool.xml': `<tool id="t">\n<macros>${macros}</macros>\n${rest}\n</tool>` });
   return expandFile('tool.xml');
 }
 
-/** `<a x="1"><b/>text</a>` without blanks around texts. */
-function shown(given: XmlElement): string {
+/** Serialises an element as XML with its text nodes trimmed. */
+function serialise(given: XmlElement): string {
   const attributes = Object.entries(given.attributes).map(([key, value]) => ` ${key}="${value}"`);
-  const inside = given.children.map((child) => (isElement(child) ? shown(child) : child.text.trim())).join('');
+  const inside = given.children.map((child) => (isElement(child) ? serialise(child) : child.text.trim())).join('');
   return `<${given.name}${attributes.join('')}>${inside}</${given.name}>`;
 }
-const inner = (given: XmlElement) => given.children.map((child) => (isElement(child) ? shown(child) : '')).join('');
+const inner = (given: XmlElement) => given.children.map((child) => (isElement(child) ? serialise(child) : '')).join('');
 const code = (wanted: string, data: object = {}) =>
   expect.objectContaining({ code: wanted, data: expect.objectContaining(data) });
 
 describe('expand and yield', () => {
-  it('a macro gives way to what it holds, as <xml> and as <macro>', async () => {
+  it('<expand> is replaced by the content of an <xml> or <macro> definition', async () => {
     const { root } = await expanded(
       '<xml name="a"><x/></xml><macro name="b"><y/></macro><macro name="c" type="xml"><z/></macro>',
       '<expand macro="a"/><expand macro="b"/><expand macro="c"/>',
@@ -55,7 +55,7 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<x></x><y></y><z></z>');
   });
 
-  it('an unnamed yield takes what is inside the expand, as often as it stands there', async () => {
+  it('every unnamed yield receives the children of the expand', async () => {
     const { root } = await expanded(
       '<xml name="a"><x><yield/></x><yield/></xml>',
       '<expand macro="a"><p/><q/></expand><expand macro="a"/>',
@@ -63,7 +63,7 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<x><p></p><q></q></x><p></p><q></q><x></x>');
   });
 
-  it('a named yield takes its token, an unnamed one the rest', async () => {
+  it('a named yield receives its token, and an unnamed one the rest', async () => {
     const { root } = await expanded(
       '<xml name="a"><x><yield/></x><yield name="one"/><y><yield/><yield name="two"/></y></xml>',
       '<expand macro="a"><token name="one"><p/></token><q/><token name="two"><r/><s/></token></expand>',
@@ -71,7 +71,7 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<x><q></q></x><p></p><y><q></q><r></r><s></s></y>');
   });
 
-  it('a token may hold the yield of a later token, and that the unnamed one', async () => {
+  it("a token may contain a later token's yield, which may contain the unnamed yield", async () => {
     const { root } = await expanded(
       '<xml name="a"><x><yield name="one"/></x></xml>',
       '<expand macro="a"><token name="one"><y><yield name="two"/></y></token><token name="two"><z><yield/></z></token><p/></expand>',
@@ -79,7 +79,7 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<x><y><z><p></p></z></y></x>');
   });
 
-  it('macros expand macros, and hand on what was yielded to them', async () => {
+  it('macros can expand other macros and pass on yielded content', async () => {
     const { root } = await expanded(
       '<xml name="outer"><c><expand macro="inner"><yield/></expand></c></xml><xml name="inner"><w><yield/></w><w><yield/></w></xml>',
       '<expand macro="outer"><p/></expand>',
@@ -87,7 +87,7 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<c><w><p></p></w><w><p></p></w></c>');
   });
 
-  it('what is yielded may expand macros itself', async () => {
+  it('yielded content may expand macros', async () => {
     const { root } = await expanded(
       '<xml name="a"><x><yield/></x></xml><xml name="b"><expand macro="c"/><y/></xml><xml name="c"><z/></xml>',
       '<expand macro="a"><p/><expand macro="b"/></expand>',
@@ -103,13 +103,13 @@ describe('expand and yield', () => {
     expect(inner(root)).toBe('<x></x><y></y>');
   });
 
-  it('a macro that is not there is refused, with the name that is meant', async () => {
+  it('an unknown macro is rejected with a suggestion', async () => {
     await expect(expanded('<xml name="inputs"><x/></xml>', '<expand macro="input"/>')).rejects.toThrow(
-      /line 3.*there is no macro "input"; is "inputs" meant\?/,
+      /line 3.*there is no macro "input" \(did you mean "inputs"\?\)/,
     );
   });
 
-  it('a macro that comes back to itself is refused with the way', async () => {
+  it('a recursive macro is rejected with the expansion chain', async () => {
     await expect(
       expanded(
         '<xml name="a"><expand macro="b"/></xml><xml name="b"><x><expand macro="a"/></x></xml>',
@@ -118,13 +118,13 @@ describe('expand and yield', () => {
     ).rejects.toThrow(code('toolbox/recursion', { chain: 'a → b → a', line: 2 }));
   });
 
-  it('a macro that nobody expands may be as wrong as it likes', async () => {
+  it('errors in an unused macro are ignored', async () => {
     expect(inner((await expanded('<xml name="a"><expand macro="none"/></xml>', '<x/>')).root)).toBe('<x></x>');
   });
 });
 
-describe('parameters of macros', () => {
-  it('with a default, without one, and with other marks', async () => {
+describe('macro parameters', () => {
+  it('work with and without a default, and with a custom token_quote', async () => {
     const { root } = await expanded(
       '<xml name="a" tokens="one, two" token_three="3"><x v="@ONE@-@TWO@-@THREE@">@ONE@</x></xml>' +
         '<xml name="b" tokens="bar" token_quote="$$"><y v="is $$BAR$$"/></xml>',
@@ -133,13 +133,13 @@ describe('parameters of macros', () => {
     expect(inner(root)).toBe('<x v="1-2-3">1</x><x v="a-b-c">a</x><y v="is me"></y>');
   });
 
-  it('one without default that is not given is refused', async () => {
+  it('without a default are required', async () => {
     await expect(expanded('<xml name="a" tokens="one"><x/></xml>', '<expand macro="a"/>')).rejects.toThrow(
       /<expand macro="a"> needs one="…"/,
     );
   });
 
-  it('are replaced in what is yielded and in what is expanded inside', async () => {
+  it('are replaced in yielded content and nested expansions', async () => {
     const { root } = await expanded(
       '<xml name="a" token_foo="default"><expand macro="b" foo="@FOO@"><cow>@FOO@</cow></expand></xml>' +
         '<xml name="b" token_foo="none"><x v="@FOO@"><yield/></x></xml>',
@@ -149,7 +149,7 @@ describe('parameters of macros', () => {
   });
 
   it.each(['constructor', 'toString', 'hasOwnProperty'])(
-    'a parameter called %s is not taken from elsewhere',
+    'a parameter called %s is not read from Object.prototype',
     async (name) => {
       await expect(expanded(`<xml name="a" tokens="${name}"><x/></xml>`, '<expand macro="a"/>')).rejects.toThrow(
         /needs/,
@@ -159,7 +159,7 @@ describe('parameters of macros', () => {
 });
 
 describe('tokens', () => {
-  it('in texts, attributes, names of attributes, CDATA and other tokens', async () => {
+  it('are replaced in text, attribute values and names, CDATA and other tokens', async () => {
     const { root } = await expanded(
       '<token name="@A@">x@B@</token><token name="@B@"><![CDATA[<b>]]></token><token name="__KEY">name</token><macro name="@C@" type="token">c</macro><token name="@E@"/>',
       '<help>1 @A@ 2</help><z __KEY="@A@@C@@E@"/>',
@@ -168,26 +168,26 @@ describe('tokens', () => {
     expect(childElement(root, 'z')?.attributes).toEqual({ name: 'x<b>c' });
   });
 
-  it('of several lines keep the lines of their file for whoever asks', async () => {
+  it('that span lines keep their source locations', async () => {
     await put({ 'm.xml': '<macros>\n<token name="@T@"><![CDATA[\n  two\n  three\n]]></token>\n</macros>' });
     const { root } = await expanded('<import>m.xml</import>', '<command>a\n@T@b\nc</command>');
     const { getTextLineLocation } = await import('../../../../node/toolbox/wrapper/wrapper-xml.js');
     const command = childElement(root, 'command') as XmlElement;
     expect(elementText(command)).toBe('a\n\n  two\n  three\nb\nc');
-    const places = [0, 1, 2, 3, 4, 5]
+    const locations = [0, 1, 2, 3, 4, 5]
       .map((line) => getTextLineLocation(command, line))
       .map((spot) => `${spot.file.split('/').at(-1)}:${spot.line}`);
-    expect(places).toEqual(['tool.xml:3', 'tool.xml:4', 'm.xml:3', 'm.xml:4', 'm.xml:5', 'tool.xml:5']);
+    expect(locations).toEqual(['tool.xml:3', 'tool.xml:4', 'm.xml:3', 'm.xml:4', 'm.xml:5', 'tool.xml:5']);
   });
 
   it.each([
     ['<token name="@A@">a @A@</token>'],
     ['<token name="@A@">a @B@</token><token name="@B@">b @C@</token><token name="@C@">c @A@</token>'],
-  ])('one that holds itself is refused (%#)', async (macros) => {
-    await expect(expanded(macros, '<help>@A@</help>')).rejects.toThrow(/the token "@[ABC]@" holds itself/);
+  ])('that contain themselves are rejected (%#)', async (macros) => {
+    await expect(expanded(macros, '<help>@A@</help>')).rejects.toThrow(/the token "@[ABC]@" contains itself/);
   });
 
-  it('a definition of the wrapper wins over an imported one, a later over an earlier', async () => {
+  it('defined in the wrapper override imported ones, and later ones override earlier ones', async () => {
     const { root } = await expanded(
       '<token name="@A@">own</token><import>m.xml</import><token name="@C@">1</token><token name="@C@">2</token>',
       '<x a="@A@" b="@B@" c="@C@"/>',
@@ -206,7 +206,7 @@ describe('tokens', () => {
 });
 
 describe('import', () => {
-  it('several files, nested, from sub-folders; imported ones are looked up beside the wrapper first', async () => {
+  it("supports nested files and subfolders, searching the wrapper's folder first", async () => {
     const { root, sources } = await expanded(
       '<import>a.xml</import><import>sub/b.xml</import>',
       '<expand macro="a"/><expand macro="b"/><expand macro="c"/><expand macro="d"/>',
@@ -228,7 +228,7 @@ describe('import', () => {
     expect(sources.absent).toEqual([join(folder.path, 'd.xml')]);
   });
 
-  it('a cycle of files is refused', async () => {
+  it('rejects a cycle of files', async () => {
     await expect(
       expanded('<import>a.xml</import>', '<x/>', {
         'a.xml': '<macros><import>b.xml</import></macros>',
@@ -239,19 +239,19 @@ describe('import', () => {
 
   it.each([
     ['none.xml', 'there is no such file'],
-    ['../outside.xml', 'it leaves the tool folder'],
-    ['sub/../../outside.xml', 'it leaves the tool folder'],
-    ['/etc/passwd', 'an import is relative to the wrapper'],
-    ['', 'no file is named'],
+    ['../outside.xml', 'the path is outside the tool folder'],
+    ['sub/../../outside.xml', 'the path is outside the tool folder'],
+    ['/etc/passwd', 'the path must be relative to the wrapper'],
+    ['', 'the file name is empty'],
     ['tool.xml', 'it imports itself'],
     ['.', 'EISDIR'],
-  ])('of "%s" is refused: %s', async (name, reason) => {
+  ])('of "%s" is rejected: %s', async (name, reason) => {
     await expect(expanded(`\n<import>${name}</import>`, '<x/>')).rejects.toThrow(
       code('toolbox/import', { reason, line: 3 }),
     );
   });
 
-  it('a link that leads out is refused, one that stays inside is followed', async () => {
+  it('follows a link inside the tool folder and rejects one that points outside', async () => {
     const other = await temporaryFolder();
     try {
       await writeFile(join(other.path, 'm.xml'), '<macros/>');
@@ -259,7 +259,7 @@ describe('import', () => {
       await symlink(join(other.path, 'm.xml'), join(folder.path, 'out.xml'));
       await symlink(join(folder.path, 'real.xml'), join(folder.path, 'in.xml'));
       await expect(expanded('<import>out.xml</import>', '<x/>')).rejects.toThrow(
-        /leaves the tool folder through a link/,
+        /follows a link outside the tool folder/,
       );
       expect(inner((await expanded('<import>in.xml</import>', '<expand macro="a"/>')).root)).toBe('<x></x>');
     } finally {
@@ -267,7 +267,7 @@ describe('import', () => {
     }
   });
 
-  it('more files than the bound are refused', async () => {
+  it('rejects more files than the limit', async () => {
     const files = Object.fromEntries(Array.from({ length: 51 }, (_, index) => [`m${index}.xml`, '<macros/>']));
     const macros = Object.keys(files)
       .map((name) => `<import>${name}</import>`)
@@ -275,7 +275,7 @@ describe('import', () => {
     await expect(expanded(macros, '<x/>', files)).rejects.toThrow(/more than 50 imports/);
   });
 
-  it('elements of a macro file that are no definitions say nothing', async () => {
+  it('ignores elements that are not macro definitions', async () => {
     const { root } = await expanded('<import>m.xml</import>', '<x/>', {
       'm.xml': '<macros>text<note/><xml name="a"><y/></xml></macros>',
     });
@@ -283,14 +283,14 @@ describe('import', () => {
   });
 });
 
-describe('the boundary of imports', () => {
-  it('is the repository that a folder or a wrapper is in', async () => {
+describe('the import root folder', () => {
+  it('is the enclosing repository', async () => {
     await put({ '.git/HEAD': '', 'tools/a/t.xml': '', 'tools/macros.xml': '<macros/>' });
     expect(getImportRootFolder(join(folder.path, 'tools/a'), 'folder')).toBe(folder.path);
     expect(getImportRootFolder(join(folder.path, 'tools/a/t.xml'), 'file')).toBe(folder.path);
   });
 
-  it('without a repository is the folder, and for a single wrapper two levels more', async () => {
+  it('without a repository is the given folder, or two levels up for a single wrapper', async () => {
     await put({ 'a/b/c/t.xml': '' });
     expect(getImportRootFolder(join(folder.path, 'a/b/c'), 'folder')).toBe(join(folder.path, 'a/b/c'));
     expect(getImportRootFolder(join(folder.path, 'a/b/c/t.xml'), 'file')).toBe(join(folder.path, 'a'));
@@ -298,8 +298,8 @@ describe('the boundary of imports', () => {
   });
 });
 
-describe('macros that grow without end are stopped', () => {
-  it('elements that multiply', async () => {
+describe('macro expansion limits', () => {
+  it('stop exponential element growth', async () => {
     const laughs = Array.from({ length: 10 }, (_, index) => {
       const next = index === 9 ? '<x/>' : `<expand macro="m${index + 1}"/>`;
       return `<xml name="m${index}">${next.repeat(10)}</xml>`;
@@ -309,7 +309,7 @@ describe('macros that grow without end are stopped', () => {
     );
   });
 
-  it('yields that multiply', async () => {
+  it('stop multiplying yields', async () => {
     const many = '<yield/>'.repeat(1000);
     await expect(
       expanded(
@@ -319,7 +319,7 @@ describe('macros that grow without end are stopped', () => {
     ).rejects.toThrow(code('toolbox/growth'));
   });
 
-  it('tokens that multiply', async () => {
+  it('stop exponential token growth', async () => {
     const laughs = Array.from({ length: 12 }, (_, index) => {
       const text = index === 11 ? 'ha' : `@T${index + 1}@`.repeat(10);
       return `<token name="@T${index}@">${text}</token>`;
@@ -327,13 +327,13 @@ describe('macros that grow without end are stopped', () => {
     await expect(expanded(laughs, '<help>@T0@</help>')).rejects.toThrow(code('toolbox/growth'));
   });
 
-  it('one long token that stands everywhere', async () => {
+  it('stop a long token that is used many times', async () => {
     await expect(
       expanded(`<token name="@T@">${'x'.repeat(500_000)}</token>`, '<help>@T@@T@@T@@T@</help>'.repeat(20)),
     ).rejects.toThrow(code('toolbox/growth', { what: expect.stringContaining('characters') }));
   });
 
-  it('macros nested deeper than elements may be', async () => {
+  it('stop excessive nesting', async () => {
     const chain = Array.from(
       { length: 300 },
       (_, index) => `<xml name="m${index}"><x><expand macro="m${index + 1}"/></x></xml>`,
@@ -343,7 +343,7 @@ describe('macros that grow without end are stopped', () => {
     );
   });
 
-  it('what is large and reasonable is expanded', async () => {
+  it('allow a large but reasonable wrapper', async () => {
     const { root } = await expanded(
       '<xml name="a"><x><yield/></x></xml>',
       `<expand macro="a">${'<y/>'.repeat(50)}</expand>`.repeat(100),

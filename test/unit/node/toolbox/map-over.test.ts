@@ -19,7 +19,7 @@ const inner = (identifier: string, name: string, collectionType: string, element
   elements,
 });
 
-/** Two pairs in a list. */
+/** The elements of a `list:paired` collection with two pairs. */
 const TREE = [
   inner('s1', 'p1', 'paired', [leaf('forward', 1), leaf('reverse', 2)]),
   inner('s2', 'p2', 'paired', [leaf('forward', 3), leaf('reverse', 4)]),
@@ -32,18 +32,18 @@ const collection = (name: string, collectionType: string, tree: ToolElement[]): 
   elements: [],
   tree,
 });
-const held = new Map([
+const collections = new Map([
   ['lp', collection('lp', 'list:paired', TREE)],
   ['flat', collection('flat', 'list', [leaf('a', 1), leaf('b', 2)])],
   ['none', collection('none', 'list', [])],
 ]);
-const context: ToolContext = { ...fakeContext([]), collection: (wanted) => held.get(wanted) };
+const context: ToolContext = { ...fakeContext([]), collection: (wanted) => collections.get(wanted) };
 const hdca = (name: string, more: object = {}) => ({ src: 'hdca', id: name, ...more });
 const axis = (more: Partial<LoadedParameter>, raw: unknown) =>
   getBatchAxis('in', parameter(more), raw as never, context);
 
-describe('what makes several jobs of one request', () => {
-  it('a list where one dataset is taken: a job for each, which knows its element by name', () => {
+describe('batch axes', () => {
+  it('a list for a single-dataset parameter gives one job per element, with its identifier', () => {
     const found = axis({}, hdca('flat'));
     expect(found?.values).toEqual([
       { src: 'hda', id: id(1), element_identifier: 'a' },
@@ -52,7 +52,7 @@ describe('what makes several jobs of one request', () => {
     expect(found?.shape).toEqual({ id: 'flat', collectionType: 'list', identifiers: [['a'], ['b']] });
   });
 
-  it('a list of pairs: where a pair is taken a job for each pair, where a dataset is taken one for each', () => {
+  it('a list of pairs gives one job per pair or per dataset, depending on the parameter', () => {
     const pairs = axis({ type: 'data_collection', collectionTypes: ['paired'] }, hdca('lp'));
     expect(pairs?.values).toEqual([
       { src: 'dce', id: 'p1', element_identifier: 's1' },
@@ -70,7 +70,7 @@ describe('what makes several jobs of one request', () => {
     });
   });
 
-  it('what one job takes whole is no axis: the collection as it is, many datasets, any kind', () => {
+  it('an input that is passed whole to one job is not an axis', () => {
     expect(axis({ type: 'data_collection', collectionTypes: ['list:paired'] }, hdca('lp'))).toBeUndefined();
     expect(axis({ type: 'data_collection' }, hdca('lp'))).toBeUndefined();
     expect(axis({ multiple: true }, hdca('flat'))).toBeUndefined();
@@ -78,7 +78,7 @@ describe('what makes several jobs of one request', () => {
     expect(axis({ type: 'data_collection', collectionTypes: ['paired'] }, hdca('flat'))).toBeUndefined();
   });
 
-  it('map_over_type says which part a job gets', () => {
+  it('map_over_type selects the subcollection that each job gets', () => {
     const found = axis({ multiple: true }, { batch: true, values: [hdca('lp', { map_over_type: 'paired' })] });
     expect(found?.values).toHaveLength(2);
   });
@@ -92,7 +92,7 @@ describe('what makes several jobs of one request', () => {
   });
 });
 
-describe('axes together', () => {
+describe('combining batch axes', () => {
   const plain = (path: string, count: number, linked = true): BatchAxis => ({
     path,
     values: Array.from({ length: count }, (_, index) => `${path}${index}`),
@@ -103,17 +103,20 @@ describe('axes together', () => {
     return 'wrong' in combined ? combined : combined.chosen.map((map) => [...map.values()].join(' '));
   };
 
-  it('linked ones advance together, the others multiply', () => {
+  it('linked axes advance together, and unlinked axes form a cross product', () => {
     expect(chosen(plain('a', 2), plain('b', 2))).toEqual(['a0 b0', 'a1 b1']);
     expect(chosen(plain('a', 2), plain('c', 2, false))).toEqual(['a0 c0', 'a0 c1', 'a1 c0', 'a1 c1']);
   });
 
-  it('what does not fit is said with its place', () => {
+  it('incompatible axes are reported with the parameter path', () => {
     expect(chosen(plain('a', 2), plain('b', 3))).toMatchObject({
       path: 'b',
-      wrong: expect.stringContaining('3 values'),
+      wrong: expect.stringContaining('this one has 3'),
     });
-    expect(chosen(plain('a', 0))).toMatchObject({ path: 'a', wrong: expect.stringContaining('Nothing') });
+    expect(chosen(plain('a', 0))).toMatchObject({
+      path: 'a',
+      wrong: expect.stringContaining('Select at least one input'),
+    });
     expect(chosen(plain('a', 40, false), plain('b', 40, false))).toMatchObject({
       wrong: expect.stringContaining(String(JOBS_PER_REQUEST_MAX)),
     });
@@ -128,15 +131,15 @@ describe('axes together', () => {
       path: 'o',
       shape: { id: 'x', collectionType: 'list', identifiers: [['1'], ['2'], ['3'], ['4']] },
     };
-    expect(chosen(four, other)).toMatchObject({ path: 'o', wrong: expect.stringContaining('not nested') });
+    expect(chosen(four, other)).toMatchObject({ path: 'o', wrong: expect.stringContaining('different structure') });
     const uneven = {
       ...other,
       shape: { ...other.shape, identifiers: ['A1', 'A2', 'A3', 'B1'].map((one) => [...one]) },
     };
-    expect(chosen(four, uneven)).toMatchObject({ path: 'o', wrong: expect.stringContaining('not nested') });
+    expect(chosen(four, uneven)).toMatchObject({ path: 'o', wrong: expect.stringContaining('different structure') });
   });
 
-  it('collections that multiply give a nesting of both', () => {
+  it('a cross product of collections gives a nested collection type', () => {
     const one = axis({}, hdca('flat'))!;
     const combined = combineBatchAxes([one, { ...one, path: 'other', linked: false }]);
     expect('mapOver' in combined && combined.mapOver).toMatchObject({

@@ -18,26 +18,26 @@ const rows = [
   ['mm', 'Mouse', 'mm10,mm9'],
   ['dm', 'A fly', 'dm6'],
 ];
-const world = (given: Partial<OptionFilterContext> = {}): OptionFilterContext => ({
+const createContext = (given: Partial<OptionFilterContext> = {}): OptionFilterContext => ({
   texts: () => undefined,
   metadata: () => undefined,
   table: () => undefined,
   ...given,
 });
 const filtered = (attributes: string, given: Partial<OptionFilterContext> = {}, table: string[][] = rows) =>
-  parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml')).apply(table, columns, world(given));
+  parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml')).apply(table, columns, createContext(given));
 const values = (...given: Parameters<typeof filtered>) => filtered(...given).map(([value]) => value);
 
-describe('filters of choices', () => {
-  it('static_value and regexp keep or leave out', () => {
+describe('option filters', () => {
+  it('static_value and regexp keep or remove rows', () => {
     expect(values('type="static_value" column="dbkey" value="hg38"')).toEqual(['hg']);
     expect(values('type="static_value" column="2" value="hg38" keep="false"')).toEqual(['mm', 'dm']);
     expect(values('type="regexp" column="name" value="[HM]"')).toEqual(['hg', 'mm']);
-    // From the beginning, as Python's match() has it.
+    // The pattern is anchored at the start, like Python's `re.match()`.
     expect(values('type="regexp" column="name" value="fly"')).toEqual([]);
   });
 
-  it('a regexp that would take years is an error with a name, and a repeated one shares what a request may take', () => {
+  it("regexp fails on catastrophic backtracking, and uses the request's step budget", () => {
     const evil = [[`${'a'.repeat(60)}!`, 'x', 'y']];
     const filter = 'type="regexp" column="value" value="(\\w+,?)+$"';
     expect(() => filtered(filter, {}, evil)).toThrow('takes too many steps');
@@ -47,7 +47,7 @@ describe('filters of choices', () => {
     expect(() => filtered(filter, { effort }, many)).toThrow('takes too many steps');
   });
 
-  it('param_value compares with another parameter; of one that is not known nothing is equal', () => {
+  it('param_value compares with another parameter, and an unknown parameter matches nothing', () => {
     const filter = 'type="param_value" ref="r" column="value"';
     expect(values(filter, { texts: () => ['mm', 'dm'] })).toEqual(['mm', 'dm']);
     expect(values(`${filter} keep="false"`, { texts: () => ['mm'] })).toEqual(['hg', 'dm']);
@@ -55,7 +55,7 @@ describe('filters of choices', () => {
     expect(values(`${filter} keep="false"`)).toEqual(['hg', 'mm', 'dm']);
   });
 
-  it('data_meta compares with metadata; without a dataset there is nothing, without the metadatum there is all', () => {
+  it('data_meta compares with metadata: no rows without a dataset, all rows without the key', () => {
     const filter = 'type="data_meta" ref="in" key="dbkey" column="dbkey"';
     expect(values(filter, { metadata: () => ['hg38'] })).toEqual(['hg']);
     expect(values(`${filter} multiple="true"`, { metadata: () => ['mm9'] })).toEqual(['mm']);
@@ -82,7 +82,7 @@ describe('filters of choices', () => {
     expect(values('type="remove_value" ref="r"', { texts: () => ['hg', 'dm'] })).toEqual(['mm']);
     expect(values('type="remove_value" meta_ref="in" key="k"', { metadata: () => ['dm'] })).toEqual(['hg', 'mm']);
     expect(values('type="remove_value" ref="r"')).toEqual(['hg', 'mm', 'dm']);
-    // `multiple`: the value of a choice is itself a list.
+    // With `multiple`, each option's value is itself a comma-separated list.
     const lists = [
       ['a,b', 'AB', ''],
       ['c', 'C', ''],
@@ -90,7 +90,7 @@ describe('filters of choices', () => {
     expect(values('type="remove_value" value="b" multiple="true"', {}, lists)).toEqual(['c']);
   });
 
-  it('multiple_splitter makes a row of each part, attribute_value_splitter of each name once', () => {
+  it('multiple_splitter creates a row per part, and attribute_value_splitter a row per distinct name', () => {
     expect(filtered('type="multiple_splitter" column="dbkey"').map((row) => row.join())).toEqual([
       'hg,Human,hg38',
       'mm,Mouse,mm10',
@@ -102,14 +102,14 @@ describe('filters of choices', () => {
       ['y', 'gene_id "c"; alone; tag = 1 2', ''],
     ];
     const split = 'type="attribute_value_splitter" pair_separator=";" column="name"';
-    // Only what is a name and a value: two words.
+    // Only parts with exactly two words, a name and a value, are used.
     expect(filtered(split, {}, gtf).map((row) => row[1])).toEqual(['gene_id', 'transcript_id']);
     expect(
       filtered(`${split} name_val_separator="="`, {}, [['x', 'ID=1;Name=2;ID=3', '']]).map((row) => row[1]),
     ).toEqual(['ID', 'Name']);
   });
 
-  it('data_table keeps what another table has, and all when there is no such table or column', () => {
+  it('data_table keeps rows found in another table, and all rows if that table is missing', () => {
     const table = { columns: new Map([['value', 0]]), rows: [['dm'], ['hg']] };
     const filter = 'type="data_table" column="value" table_name="t" data_table_column="value"';
     expect(values(filter, { table: () => table })).toEqual(['hg', 'dm']);
@@ -123,7 +123,7 @@ describe('filters of choices', () => {
     ['type="regexp" column="0" value="("', '('],
     ['type="remove_value"', 'remove_value'],
     ['type="add_value" value="x" index="first"', 'index'],
-  ])('%s is refused by name when the wrapper is read', (attributes, word) => {
+  ])('%s is rejected with a specific error when the wrapper is parsed', (attributes, word) => {
     expect(() => parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml'))).toThrow(word);
   });
 });

@@ -64,7 +64,7 @@ function plan(tool: string, inputs: JsonObject) {
   return toolbox.outputPlan(found, jobs[0]!, context).outputs;
 }
 
-describe("the label says what it was made from, in Galaxy's words", () => {
+describe("the output label names the inputs in Galaxy's wording", () => {
   it.each<[number[], string]>([
     [[], 'Many'],
     [[1], 'Many on data 1'],
@@ -76,7 +76,7 @@ describe("the label says what it was made from, in Galaxy's words", () => {
     expect(plan('list', { in: { values: numbers.map(hda) } })[0]?.label).toBe(label);
   });
 
-  it("a template of the wrapper's own is rendered, with names as the user wrote them", () => {
+  it('a custom label template is rendered with unsanitized dataset names', () => {
     const [same] = plan('t', { a: hda(1) });
     expect(same).toEqual({
       name: 'same',
@@ -98,7 +98,7 @@ describe('formats', () => {
     expect(plan('list', {})[0]?.extension).toBe('data');
   });
 
-  it('of a dataset that is not there yet are decided from the bytes', () => {
+  it('that follow an unfinished input are detected from the content', () => {
     expect(extension({ a: hda(5) }, 'same')).toBe('auto');
     expect(extension({ a: hda(1) }, 'sniffed')).toBe('_sniff_');
   });
@@ -111,12 +111,12 @@ describe('formats', () => {
     expect(extension({ a: hda(2) }, 'by_dataset')).toBe('tabular');
   });
 
-  it('of files that are found are those of their output, where the rule says nothing', () => {
-    const made = plan('found', { in: hda(1) }).map(({ name, discover = [] }) => [
+  it('of discovered files default to the format of their output', () => {
+    const formats = plan('found', { in: hda(1) }).map(({ name, discover = [] }) => [
       name,
       discover.map((one) => one.format),
     ]);
-    expect(made).toEqual([
+    expect(formats).toEqual([
       ['same', ['bed', 'csv']],
       ['first', ['bed']],
       ['own', ['txt']],
@@ -138,7 +138,7 @@ describe('formats', () => {
 describe('filters', () => {
   const names = (inputs: JsonObject) => plan('t', inputs).map((output) => output.name);
 
-  it('leave outputs out, and one that cannot be evaluated keeps its output', () => {
+  it('remove outputs, and keep an output if they cannot be evaluated', () => {
     expect(names({ a: hda(1) })).toEqual(['same', 'changed', 'by_dataset', 'odd', 'sniffed']);
     expect(names({ a: hda(1), flag: true })).toContain('flagged');
     expect(names({ a: hda(1), flag: true, many: ['y'] })).not.toContain('flagged');

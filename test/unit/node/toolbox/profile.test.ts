@@ -8,10 +8,10 @@ import {
   resolveProfileRules,
 } from '../../../../node/toolbox/wrapper/profile.js';
 
-const SPOT = { file: '/t.xml', line: 7 };
-const rules = (profile?: string, python?: string) => resolveProfileRules(profile, python, SPOT);
+const LOCATION = { file: '/t.xml', line: 7 };
+const rules = (profile?: string, python?: string) => resolveProfileRules(profile, python, LOCATION);
 
-describe('each change that a profile brings', () => {
+describe('each profile change', () => {
   const cases: [since: string, before: string, name: keyof ProfileRules, old: unknown, now: unknown][] = [
     ['16.04', '16.01', 'stderrIsFailure', true, false],
     ['16.04', '16.01', 'interpreter', true, false],
@@ -27,13 +27,13 @@ describe('each change that a profile brings', () => {
     ['24.2', '24.1', 'dataRefRequired', false, true],
   ];
 
-  it.each(cases)('%s: not in %s, %s', (since, before, name, old, now) => {
+  it.each(cases)('applies from %s but not in %s: %s', (since, before, name, old, now) => {
     expect(rules(before)[name]).toBe(old);
     expect(rules(since)[name]).toBe(now);
     expect(rules(NEWEST_PROFILE)[name]).toBe(now);
   });
 
-  it('is in the list, and the list is in order', () => {
+  it('is listed in PROFILE_CHANGES, in version order', () => {
     for (const [since, , name] of cases) {
       expect(PROFILE_CHANGES).toContainEqual(expect.objectContaining({ since, name }));
     }
@@ -43,28 +43,28 @@ describe('each change that a profile brings', () => {
 });
 
 describe('a profile', () => {
-  it('is the oldest where none is said', () => {
+  it('defaults to the oldest', () => {
     expect(rules()).toEqual(rules(OLDEST_PROFILE));
   });
 
-  it('is compared by number: 16.4 is 16.04, and 9 is before 10', () => {
+  it('is compared numerically: 16.4 equals 16.04', () => {
     expect(rules('16.4').stderrIsFailure).toBe(false);
     expect(compareProfiles('22.05', '22.5')).toBe(0);
     expect(compareProfiles('23.0', '22.05')).toBeGreaterThan(0);
   });
 
-  it('newer than all we know is refused with the mend', () => {
-    expect(() => rules('99.1')).toThrow(/line 7, is written for Galaxy 99\.1; this node knows profiles up to/);
+  it('newer than the newest supported is rejected', () => {
+    expect(() => rules('99.1')).toThrow(/line 7, is written for Galaxy 99\.1; this node supports profiles up to/);
     expect(() => rules('99.1')).toThrow(expect.objectContaining({ code: 'toolbox/profile' }));
   });
 
-  it.each(['new', '@PROFILE@', '22.05; rm', '-1'])('"%s" is none', (profile) => {
-    expect(() => rules(profile)).toThrow(/no version of Galaxy/);
+  it.each(['new', '@PROFILE@', '22.05; rm', '-1'])('"%s" is invalid', (profile) => {
+    expect(() => rules(profile)).toThrow(/not a valid Galaxy version/);
   });
 
-  it('leaves the Python of templates to python_template_version where that is said', () => {
+  it('is overridden by python_template_version for the Python version', () => {
     expect(rules('16.01', '3.5').python).toBe(3);
     expect(rules('21.05', '2.7').python).toBe(2);
-    expect(() => rules('21.05', 'snake')).toThrow(/no version of Python/);
+    expect(() => rules('21.05', 'snake')).toThrow(/not a valid Python version/);
   });
 });

@@ -1,4 +1,4 @@
-/** Images of BioContainers and conda environments: their names, which one a tool gets, and how often they are listed. */
+/** Tests BioContainers images and conda environments: naming, selection for a tool, and caching of their listings. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,9 +54,9 @@ const BOTH = 'mulled-v2-fe8faa35dbf6dc65a0f7f5d4ea12e31a79f73e40';
 const VERSIONS = '4d0535c94ef45be8459f429561f0894c3fe0ebcf';
 
 function names(all: readonly string[] = []): ImageNames {
-  const held = new ImageNames();
-  for (const name of all) held.add(name);
-  return held;
+  const images = new ImageNames();
+  for (const name of all) images.add(name);
+  return images;
 }
 
 function resolver(
@@ -81,11 +81,11 @@ describe('the name of an image', () => {
     [['samtools=1.3.1', 'bwa=0.7.13'], `${BOTH}:${VERSIONS}`],
     [['samtools=1.3.1', 'bwa'], `${BOTH}:b0c847e4fb89c343b04036e33b2daa19c4152cf5`],
     [['samtools', 'bwa'], BOTH],
-  ])('of %j is the one that BioContainers gives it', (specs, name) => {
+  ])('for %j matches the BioContainers name', (specs, name) => {
     expect(formatImageQuery(getImageQueryForPackages(packages(...specs)))).toBe(name);
   });
 
-  it('is that of the highest build of the very version, in any order of the list', () => {
+  it('selects the highest build of the exact version, in any list order', () => {
     const all = [
       'a:1.3',
       'a:1.3--h9_2',
@@ -96,8 +96,8 @@ describe('the name of an image', () => {
       'a:latest',
       'README',
     ];
-    for (const held of [names(all), names(all.toReversed())]) {
-      const best = (spec: string) => held.best(getImageQueryForPackages(packages(spec)));
+    for (const images of [names(all), names(all.toReversed())]) {
+      const best = (spec: string) => images.best(getImageQueryForPackages(packages(spec)));
       expect(['a=1.3', 'a', 'a=1', 'b'].map(best)).toEqual(['a:1.3--r3.4_10', 'a:1.10--0', undefined, undefined]);
     }
   });
@@ -106,7 +106,7 @@ describe('the name of an image', () => {
 describe('the image of a tool', () => {
   const folder = ['bwa:0.7.13--1', 'biopython:1.8--0', `${BOTH}:${VERSIONS}-0`, `${BOTH}:${VERSIONS}-1`];
 
-  it('is in the folder for all its packages, of which one that is named twice counts once', () => {
+  it('is the one in the folder that has all its packages, ignoring duplicates', () => {
     const one = resolver({ container: APPTAINER }, { folder });
     expect(one.resolve(needs('samtools=1.3.1', 'bwa=0.7.13', 'bwa=0.7.13'))).toMatchObject({
       imageFrom: 'folder',
@@ -118,7 +118,7 @@ describe('the image of a tool', () => {
     });
   });
 
-  it('is the one that the wrapper names first, then that of the configuration', () => {
+  it("is the wrapper's image if it has one, otherwise the configured one", () => {
     const one = resolver({ container: { ...APPTAINER, images: { bwa: '/bwa.sif' } } }, { folder });
     const image = (name: string) => one.resolve(naming(name, 'bwa=0.7.13')).container?.image;
     expect(image('example.org/own:1')).toBe('docker://example.org/own:1');
@@ -126,13 +126,13 @@ describe('the image of a tool', () => {
     expect(one.resolve(needs('bwa=0.7.13')).container?.image).toBe('/bwa.sif');
   });
 
-  it('goes before PATH when the folder has it in that version', () => {
+  it('takes precedence over PATH if the folder has the exact version', () => {
     const one = resolver({ container: APPTAINER }, { folder: [...folder, 'seqtk:1--0'] });
     const place = (spec: string) => one.refuse(needs(spec)).place;
     expect(['biopython=1.8', 'biopython=9', 'seqtk=1'].map(place)).toEqual(['container', 'here', 'container']);
   });
 
-  it('is one that podman has, and is fetched only where that is allowed and its build is known', () => {
+  it("is podman's local image, and is pulled only if allowed and its build tag is known", () => {
     const bwa = (container: ToolContainerConfig, has: Parameters<typeof resolver>[1]) =>
       resolver({ container }, has).resolve(needs('bwa=0.7.13'));
     const all = { ...PODMAN, pull: 'all' as const };
@@ -147,11 +147,11 @@ describe('the image of a tool', () => {
     });
     expect(bwa(all, {})).toMatchObject({
       container: undefined,
-      reasons: [expect.stringContaining('build is unknown')],
+      reasons: [expect.stringContaining('build tag is unknown')],
     });
   });
 
-  it('is not fetched when the administrator says never, and the tool does not run bare instead', () => {
+  it('is not pulled with pull: never, and the tool does not fall back to the host', () => {
     const own = naming('example.org/own:1');
     expect(resolver({ container: { ...PODMAN, pull: 'never' } }, {}).resolve(own).container?.pull).toBe(false);
     const one = resolver({ container: { ...APPTAINER, pull: 'never' } }, { folder });
@@ -159,7 +159,7 @@ describe('the image of a tool', () => {
     expect(one.resolve(naming('example.org/own:1', 'bwa=0.7.13')).imageFrom).toBe('folder');
   });
 
-  it('that runs confined is one that is listed: never fetched, and never a path of its choice', () => {
+  it('that is sandboxed must be a listed image, never a pulled one or an arbitrary path', () => {
     const one = resolver({ container: APPTAINER }, { folder });
     const of = (name: string) => one.resolve({ ...naming(`quay.io/biocontainers/${name}`), confine });
     expect(of('bwa:0.7.13--1').container).toMatchObject({ image: '/all/bwa:0.7.13--1', network: false });
@@ -183,7 +183,7 @@ describe('the conda environment of a tool', () => {
     expect(used(['__bwa@_uv_', '__bwa@2'], 'bwa=1')).toEqual(['__bwa@_uv_']);
   });
 
-  it('is one for all packages, else one for each, but not for each of two libraries', () => {
+  it('is the merged environment, or else one per package unless two are libraries', () => {
     const apart = ['__bedtools@2.30.0', '__samtools@1.9'];
     expect(used([...apart, MERGED], 'bedtools=2.30.0', 'samtools=1.9')).toEqual([MERGED]);
     expect(used(apart, 'bedtools=2.30.0', 'samtools=1.9', 'seqtk=1')).toEqual(apart);
@@ -192,7 +192,7 @@ describe('the conda environment of a tool', () => {
     expect(used(python, 'numpy=1', 'pysam=1')).toEqual([]);
   });
 
-  it("comes after an image, and before the administrator's script", () => {
+  it("ranks below an image and above the administrator's script", () => {
     const has = { conda: ['__bwa@1'], folder: ['bwa:1--0'] };
     expect(resolver({ conda: '/c', container: APPTAINER }, has).resolve(needs('bwa=1')).place).toBe('container');
     const given = resolver({ conda: '/c', environment: 'load {name}' }, has).resolve(needs('bwa=1', 'star=2'));
@@ -221,14 +221,14 @@ describe('a folder of images', () => {
     return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
   }
 
-  it('of 100,000 names is listed once, in many turns, and again by itself when it has changed', async () => {
+  it('with 100,000 names is listed once in batches, and again automatically after a change', async () => {
     const listed = Array.from({ length: 100_000 }, (_, at) => `p${at % 10_000}:${Math.floor(at / 10_000)}--0`);
     const { clock, seen, stock, has } = open(listed);
     const starting = stock.start();
-    let turns = 0;
-    for (; stock.inFolder === undefined; turns += 1) await yieldToEventLoop();
+    let ticks = 0;
+    for (; stock.inFolder === undefined; ticks += 1) await yieldToEventLoop();
     await starting;
-    expect(turns).toBeGreaterThan(40);
+    expect(ticks).toBeGreaterThan(40);
     for (let at = 0; at < 3000; at += 1) expect(has(`p${at}=9`)).toBe(true);
     await stock.look();
     expect(seen).toMatchObject({ stats: 2, reads: 1 });
@@ -241,30 +241,30 @@ describe('a folder of images', () => {
     expect(clock.timersLeft).toBe(0);
   });
 
-  it('that changed in the moment of its listing is listed once more', async () => {
+  it('that changed while being listed is listed again', async () => {
     const { clock, seen, stock } = open([]);
     seen.mtimeMs = clock.now();
-    for (let looks = 0; looks < 3; looks += 1) {
+    for (let polls = 0; polls < 3; polls += 1) {
       await stock.look();
       clock.advance(5000);
     }
     expect(seen.reads).toBe(2);
   });
 
-  it('keeps its names while it cannot be read, and has none while it is gone', async () => {
+  it('keeps its listing while unreadable, and is empty while missing', async () => {
     const { seen, stock, has } = open(['a:1--0']);
-    const lookWith = async (code?: string) => {
+    const refreshWith = async (code?: string) => {
       seen.trouble = code === undefined ? undefined : () => Promise.reject(Object.assign(new Error(code), { code }));
       await stock.look();
       return [has('a=1'), ...stock.problems];
     };
-    expect(await lookWith()).toEqual([true]);
-    expect(await lookWith('EIO')).toEqual([true, '/all cannot be listed (EIO).']);
-    expect(await lookWith('ENOENT')).toEqual([false, '/all cannot be listed (ENOENT).']);
-    expect(await lookWith()).toEqual([true]);
+    expect(await refreshWith()).toEqual([true]);
+    expect(await refreshWith('EIO')).toEqual([true, '/all cannot be listed (EIO).']);
+    expect(await refreshWith('ENOENT')).toEqual([false, '/all cannot be listed (ENOENT).']);
+    expect(await refreshWith()).toEqual([true]);
   });
 
-  it('that hangs holds up neither the start nor the stop, and is not asked a second time', async () => {
+  it('that hangs blocks neither startup nor shutdown, and is not queried again', async () => {
     const { clock, seen, stock } = open([]);
     seen.trouble = () => new Promise(() => {});
     const starting = stock.start();
@@ -273,11 +273,11 @@ describe('a folder of images', () => {
     clock.advance(5000);
     await yieldToEventLoop();
     await stock.stop();
-    expect([seen.stats, stock.problems]).toEqual([1, ['/all cannot be listed (no answer within 60000 ms).']]);
+    expect([seen.stats, stock.problems]).toEqual([1, ['/all cannot be listed (no response within 60000 ms).']]);
   });
 });
 
-it('tool list and tool show say where programs come from, and where they were looked for', async () => {
+it('tool list and tool show report where programs come from and which locations were searched', async () => {
   const [tools, conda] = [join(bin, 'ours'), join(bin, 'conda')];
   mkdirSync(join(conda, 'envs', '__galaxy-test-there@1'), { recursive: true });
   mkdirSync(tools);

@@ -14,7 +14,9 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
 
-/** A node whose line `g` names `path`. `start` is one start of that node. */
+/**
+ * Sets up a node's reference data with a table row `g` that points to `path`. Each `start()` simulates a node start.
+ */
 async function nodeWith(path: string, files: Record<string, string>, table = 'bwa_indexes') {
   const folder = mkdtempSync(join(tmpdir(), 'galaxy-references-'));
   const write = (name: string, text: string) => {
@@ -47,7 +49,7 @@ it.each([
   ['a file', ''],
   ['an index prefix', '.1.bt2'],
   ['a folder', '/deep/SA'],
-])('the digest of %s depends on the content, and not on the place or the name', async (_, suffix) => {
+])('the digest of %s depends on its content, not its location or name', async (_, suffix) => {
   const digest = async (path: string, text: string) => (await nodeWith(path, { [path + suffix]: text })).digest();
   const first = await digest('a/hg38', 'ACGT');
   expect(await digest('b/human', 'ACGT')).toBe(first);
@@ -65,7 +67,7 @@ it.each([
   expect((await digest()) === before).toBe(isSame);
 });
 
-it.each(['hg38_female', 'hg38.p14'])('the index of the line %s is not part of hg38', async (other) => {
+it.each(['hg38_female', 'hg38.p14'])('the index of the row %s is not part of hg38', async (other) => {
   const { folder, write, digest } = await nodeWith('hg38', { 'hg38.bwt': 'index' });
   const before = await digest();
   write(`${other}.bwt`, 'another index');
@@ -106,7 +108,7 @@ it('a 30 GB index is accepted before it is hashed, and matches only at its own n
   expect([own.stateOf(pinned), other.stateOf(complete)]).toEqual(['present', 'present']);
 });
 
-it('a tree that is too large to list is identified by its place', async () => {
+it('a tree that is too large to list is identified by its location', async () => {
   const { start, line } = await nodeWith('db', { 'db/a': 'A' });
   const references = start({ list: async () => new Array(TABLE_ROW_FILES_MAX).fill('a') });
   const [pinned = line] = await references.pin([line]);
@@ -114,7 +116,7 @@ it('a tree that is too large to list is identified by its place', async () => {
   expect(references.stateOf(pinned)).toBe('present');
 });
 
-it('new work is refused while the disk fails', async () => {
+it('new work is rejected while the disk is failing', async () => {
   const { start, line } = await nodeWith('g', { g: 'A' });
   await expect(start({ stat: () => Promise.reject(new Error('EIO')) }).pin([line])).rejects.toThrow('cannot be read');
 });

@@ -1,4 +1,7 @@
-/** No request can hold the node: what checking its values and planning its jobs takes is counted, and so are the values. */
+/**
+ * Checks that one tool request cannot block the node: validation steps, planning steps and parameter values are
+ * limited.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   getSubmittedGroup,
@@ -52,15 +55,14 @@ const expand = (name: string, inputs: JsonObject, box = toolbox) => {
   return box.expand(found, inputs, context);
 };
 
-describe('a pattern or expression of a validator', () => {
-  const sentence =
-    'The value could not be checked: its <validator> takes too many steps for it. A shorter value may do.';
+describe("a validator's pattern or expression", () => {
+  const message = 'Checking this value took too long. Try a shorter value.';
 
-  it.each(['word', 'negated', 'loop'])('that would run for years refuses the value: %s', (name) => {
-    expect(expand(name, { w: evil }).errors).toEqual({ w: sentence });
+  it.each(['word', 'negated', 'loop'])('that exceeds the step limit rejects the value: %s', (name) => {
+    expect(expand(name, { w: evil }).errors).toEqual({ w: message });
   });
 
-  it('is used as before where it ends', () => {
+  it('works normally within the limit', () => {
     expect(expand('word', { w: 'a,b' }).errors).toEqual({});
     expect(expand('negated', { w: 'a,b' }).errors).toEqual({ w: 'The value must match ^(\\w+,?)+$.' });
     expect(expand('flags', { w: '"ABC"' }).errors).toEqual({});
@@ -68,22 +70,22 @@ describe('a pattern or expression of a validator', () => {
     expect(Object.keys(expand('flags', { w: 'y"abc"' }).errors)).toEqual(['w']);
   });
 
-  it('takes of what the whole request may take', () => {
+  it("counts against the request's step budget", () => {
     const r = Array.from({ length: 1000 }, () => ({ w: 'a' }));
     expect(expand('near', { r: r.slice(0, 20) }).errors).toEqual({});
-    const refused = Object.values(expand('near', { r }).errors);
-    expect(refused.length).toBeGreaterThan(500);
-    expect(new Set(refused)).toEqual(new Set([sentence]));
+    const rejected = Object.values(expand('near', { r }).errors);
+    expect(rejected.length).toBeGreaterThan(500);
+    expect(new Set(rejected)).toEqual(new Set([message]));
   });
 });
 
-describe('what is decided of the outputs before a job runs', () => {
-  it.each(['label', 'filter', 'action'])('a %s that goes on and on refuses the request', (name) => {
+describe('output planning', () => {
+  it.each(['label', 'filter', 'action'])('rejects the request if an output %s exceeds the step limit', (name) => {
     const { jobs } = expand(name, {});
     expect(() => toolbox.outputPlan(toolbox.tool(name)!, jobs[0]!, context)).toThrow(/more than 100000 steps/);
   });
 
-  it('one that ends is rendered', () => {
+  it('renders a label within the limit', () => {
     const { jobs } = expand('fine', {});
     expect(toolbox.outputPlan(toolbox.tool('fine')!, jobs[0]!, context).outputs[0]?.label).toBe('5000');
   });
@@ -99,28 +101,28 @@ describe('the values of one request', () => {
     expect(expand('cat1', { input1: batch(1000), ...repeats(20) }, bundled).jobs).toHaveLength(1000);
   });
 
-  it('are not multiplied without a bound, and a sentence says what to do', () => {
+  it('are limited across all jobs, and the error suggests a fix', () => {
     const { jobs, errors } = expand('cat1', { input1: batch(1000), ...repeats(1000) }, bundled);
     expect(jobs).toEqual([]);
     expect(errors).toEqual({
       input1: expect.stringMatching(
-        /^One request may hold at most 250000 values in all its jobs; this one asks for 1000 jobs of \d+ values each\. Run it in several smaller requests\.$/,
+        /^A request can have at most 250000 parameter values across all its jobs; this one has 1000 jobs of \d+ values each\. Split it into smaller requests\.$/,
       ),
     });
   });
 
-  it('of a list of datasets count one by one', () => {
+  it('count each dataset of a batch', () => {
     const { jobs, errors } = expand('cat1', { input1: batch(300_000) }, bundled);
     expect([jobs.length, Object.keys(errors)]).toEqual([0, ['input1']]);
   });
 
-  it('are found by an index: keys that nobody asks for cost nothing for each repeat', () => {
+  it('are indexed once, so unused keys add no cost per repeat', () => {
     const stray = Object.fromEntries(Array.from({ length: 1000 }, (_, index) => [`stray_${index}|x`, 1]));
     const inputs: JsonObject = { ...repeats(500), ...stray };
-    let looked = 0;
+    let keyScans = 0;
     const counted = new Proxy(inputs, {
       ownKeys: (target) => {
-        looked += 1;
+        keyScans += 1;
         return Reflect.ownKeys(target);
       },
     });
@@ -128,7 +130,7 @@ describe('the values of one request', () => {
     expect(getSubmittedRepeats(given, 'queries')).toHaveLength(500);
     for (const instance of getSubmittedRepeats(given, 'queries') ?? [])
       expect(getSubmittedRepeats(instance, 'inner')).toBeUndefined();
-    expect(looked).toBe(1);
+    expect(keyScans).toBe(1);
     expect(
       getSubmittedRepeats(
         getSubmittedGroup(indexSubmittedInputs({ 's|r_0|a|b': 1, 's|r_1|a': 1, 's|r_3|a': 1 }), 's', undefined),

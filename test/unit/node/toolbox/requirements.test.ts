@@ -51,7 +51,7 @@ const samtools = { id: 'a_tool', requirements: [...needs('samtools').requirement
 const onlyImage = { id: 'a_tool', requirements: [image('quay.io/samtools:1')] };
 const confined = { ...onlyImage, confine: 'sandbox' as const };
 
-describe('where the programs of a tool come from', () => {
+describe("the source of a tool's programs", () => {
   it('is PATH first, whatever else is configured', () => {
     install('samtools', 'podman');
     const resolution = resolver({ environment: 'module load {name}', container: PODMAN }).resolve(samtools);
@@ -88,13 +88,13 @@ describe('where the programs of a tool come from', () => {
     expect(container?.image).toBe('localhost/bwa:1');
   });
 
-  it('is the image of a wrapper that names nothing else, where containers are configured, and PATH where not', () => {
+  it('is the image for an image-only wrapper if containers are configured, otherwise PATH', () => {
     install('podman');
     expect(resolver({ container: PODMAN }).resolve(onlyImage)).toMatchObject({ place: 'container' });
     expect(resolver().resolve(onlyImage)).toMatchObject({ place: 'here', missing: [] });
   });
 
-  it('is an image of the kind that the engine takes', () => {
+  it('is an image of the type that the engine supports', () => {
     install('apptainer');
     const apptainer = resolver({ container: { ...PODMAN, engine: 'apptainer' } });
     expect(apptainer.resolve(onlyImage).container?.image).toBe('docker://quay.io/samtools:1');
@@ -104,25 +104,25 @@ describe('where the programs of a tool come from', () => {
 });
 
 describe('a tool that cannot run', () => {
-  it('is refused with the package, its version and the program that was looked for', () => {
+  it('is rejected with the missing package, its version and its programs', () => {
     expect(() => resolver().refuse(needs('samtools', 'bowtie2'))).toThrow(
       expect.objectContaining({
         code: 'toolbox/programs',
         message: expect.stringContaining(
-          'The tool a_tool cannot run on this node: samtools 1.2, bowtie2 1.2 (bowtie2, bowtie2-build) is not installed here.',
+          'The tool a_tool cannot run on this node: samtools 1.2, bowtie2 1.2 (bowtie2, bowtie2-build) is not installed.',
         ),
       }),
     );
   });
 
-  it('is refused for the container program that is configured and not there', () => {
+  it('is rejected if the configured container engine is missing', () => {
     expect(() => resolver({ container: PODMAN }).refuse(onlyImage)).toThrow(/podman \(for its container\) is not inst/);
     expect(resolver({ container: PODMAN }).lacks(samtools)).toBe(
       'samtools 1.2, podman (for its container) is not installed',
     );
   });
 
-  it('can run some seconds after its programs were installed, and no more after they were removed', () => {
+  it('becomes available seconds after its programs are installed, and unavailable after their removal', () => {
     const one = resolver();
     expect(one.lacks(needs('samtools'))).toBe('samtools 1.2 is not installed');
     install('samtools');
@@ -133,15 +133,15 @@ describe('a tool that cannot run', () => {
     expect(() => one.refuse(needs('samtools'))).toThrow(/samtools 1\.2/);
   });
 
-  it('is not looked for again while no folder of PATH has changed, and after some minutes all the same', () => {
+  it('is rechecked only when a PATH folder changes, or after a few minutes', () => {
     const one = resolver();
     writeFileSync(join(bin, 'samtools'), '#!/bin/sh\n', { mode: 0o644 });
     const lacks = () => one.lacks(needs('samtools'));
     expect(lacks()).toBe('samtools 1.2 is not installed');
-    // The first look tells nothing of what came in the same instant: there is a second one.
+    // The first check can miss a file created at the same instant, so the resolver always checks a second time.
     now += 5001;
     expect(lacks()).toBe('samtools 1.2 is not installed');
-    // That changes the file, and not its folder.
+    // `chmod` does not change the folder's modification time.
     chmodSync(join(bin, 'samtools'), 0o755);
     now += 5001;
     expect(lacks()).toBe('samtools 1.2 is not installed');
@@ -152,7 +152,7 @@ describe('a tool that cannot run', () => {
     expect(lacks()).toBe('samtools 1.2 is not installed');
   });
 
-  it('is looked for under the name of its package, unless that is called otherwise', () => {
+  it('is checked by package name, unless the package has differently named programs', () => {
     install('bwa', 'Rscript', 'java');
     const one = resolver();
     const found = one.resolve(needs('bwa', 'openjdk', 'r-ggplot2', 'zlib', 'Trinity', 'samtools')).packages;
@@ -166,25 +166,25 @@ describe('a tool that cannot run', () => {
     ]);
   });
 
-  it('is shown as such in lists, and in the form with its help', () => {
+  it('is marked in tool lists, and in its form and help', () => {
     const lack = 'a<b is not installed';
     expect(addMissingSoftwareNotice({ description: 'sorts' }, undefined)).toEqual({ description: 'sorts' });
     const apart = { panel_section_id: 'not_installed', panel_section_name: 'Not installed on this node' };
     expect(addMissingSoftwareNotice({ description: 'sorts', panel_section_id: 'text' }, lack)).toEqual({
       ...apart,
-      description: 'sorts (cannot run here: a<b is not installed)',
+      description: 'sorts (cannot run on this node: a<b is not installed)',
     });
     expect(addMissingSoftwareNotice({ description: '', message: '', help: '<p>x</p>' }, lack)).toEqual({
       ...apart,
-      description: '(cannot run here: a<b is not installed)',
+      description: '(cannot run on this node: a<b is not installed)',
       message: 'This tool cannot run on this node: a<b is not installed.',
       help: '<p><strong>This tool cannot run on this node: a&lt;b is not installed.</strong></p><p>x</p>',
     });
   });
 });
 
-describe('a tool that must run confined', () => {
-  it('runs in the sandbox where there is one, and is refused where there is none', () => {
+describe('a tool that requires a sandbox', () => {
+  it('runs in the sandbox if one is available, and is rejected otherwise', () => {
     const one = resolver();
     expect(() => one.refuse(confined)).toThrow(expect.objectContaining({ code: 'toolbox/unconfined' }));
     expect(one.resolve(confined).place).toBe('nowhere');
@@ -194,7 +194,7 @@ describe('a tool that must run confined', () => {
     expect(one.lacks(confined)).toBeUndefined();
   });
 
-  it('runs in its image without a network and without fetching it, where containers are configured', () => {
+  it('runs in its image without network or pulling, if containers are configured', () => {
     install('podman', 'bwrap');
     expect(resolver({ container: PODMAN }).resolve(confined)).toMatchObject({
       place: 'container',
@@ -202,14 +202,14 @@ describe('a tool that must run confined', () => {
     });
   });
 
-  it('does not run in its own image where the engine would fetch that', () => {
+  it('does not use its own image if the engine would have to pull it', () => {
     install('apptainer', 'bwrap');
     expect(resolver({ container: { ...PODMAN, engine: 'apptainer' } }).resolve(confined).place).toBe('sandbox');
   });
 });
 
-describe('the set-up text', () => {
-  it('quotes what wrappers say, and leaves out the version where there is none', () => {
+describe('the package setup script', () => {
+  it('quotes values from wrappers, and omits a missing version', () => {
     const check = '[ "$?" -eq 0 ] || return 1\n';
     expect(buildPackageSetupScript('module load {name}/{version}', [{ name: 'a;id', version: undefined }])).toBe(
       `module load 'a;id'\n${check}`,
@@ -218,8 +218,8 @@ describe('the set-up text', () => {
   });
 });
 
-describe("the engine's own environment", () => {
-  it('has what engines need and none of what would change every container, or is secret', () => {
+describe("the container engine's environment", () => {
+  it('has the variables that engines need, but no secrets or container overrides', () => {
     const given = { HOME: '/h', XDG_RUNTIME_DIR: '/run/1', APPTAINER_BIND: '/', GALAXY_NODE_MASTER_API_KEY: 'x' };
     expect(engineEnvironment(given)).toEqual({ HOME: '/h', XDG_RUNTIME_DIR: '/run/1' });
   });

@@ -7,7 +7,7 @@ const read = (inside: string, attributes = '') =>
 const problems = (inside: string) => read(inside).problems.map(({ message }) => message);
 
 describe('inputs of a test', () => {
-  it('by path and nested in conditional, section and repeat become paths', () => {
+  it('are flattened to paths from conditionals, sections and repeats', () => {
     const { inputs, problems: wrong } = read(`
       <param name="a|b|c" value="1"/>
       <conditional name="mode"><param name="kind" value="x"/><section name="adv"><param name="n" value="2"/></section></conditional>
@@ -24,7 +24,7 @@ describe('inputs of a test', () => {
     ]);
   });
 
-  it('values, JSON, type, build, address, metadata, composite data and edits', () => {
+  it('include values, JSON, datatype, build, location, metadata, composite data and edits', () => {
     const { inputs } = read(`
       <param name="a" values="x,y"/><param name="b" value_json="[1, null]"/><param name="c" value=""/>
       <param name="d" value="f.bam" ftype="bam" dbkey="hg19" location="https://example.org/f.bam" tags="t" class="File">
@@ -47,7 +47,7 @@ describe('inputs of a test', () => {
     ]);
   });
 
-  it('collections, nested ones too', () => {
+  it('include nested collections', () => {
     const { inputs } = read(`<param name="l"><collection type="list:paired" name="L">
       <element name="s1"><collection type="paired"><element name="forward" value="1.fq" ftype="fastqsanger"/><element name="reverse" value="2.fq"/></collection></element>
     </collection></param>`);
@@ -70,7 +70,7 @@ describe('inputs of a test', () => {
   });
 });
 
-describe('what a test expects', () => {
+describe('test expectations', () => {
   it('of an output: defaults', () => {
     expect(read('<output name="o" file="x"/>').outputs[0]).toMatchObject({
       name: 'o',
@@ -86,7 +86,7 @@ describe('what a test expects', () => {
     });
   });
 
-  it('of an output: every way of comparing', () => {
+  it('of an output: every comparison method', () => {
     const { outputs, problems: wrong } = read(`
       <output name="a" value="x" compare="re_match_multiline" lines_diff="4" sort="true" decompress="True" ftype="vcf"/>
       <output name="b" file="x" compare="sim_size" delta="10" delta_frac="0.1"/>
@@ -119,7 +119,7 @@ describe('what a test expects', () => {
     ]);
   });
 
-  it('of a collection, with elements in elements', () => {
+  it('of a collection with nested elements', () => {
     const { collections } = read(`<output_collection name="l" type="list" count="2">
       <element name="a" file="1" ftype="txt"/><element name="b"><element name="forward"><assert_contents><has_text text="x"/></assert_contents></element></element>
     </output_collection>`);
@@ -173,24 +173,24 @@ describe('what a test expects', () => {
   });
 });
 
-describe('a test that cannot be understood says why, and the others stand', () => {
+describe('an invalid test reports its problem without affecting other tests', () => {
   it.each([
-    ['<param value="1"/>', 'a <param> without a name'],
-    ['<conditional><param name="a" value="1"/></conditional>', 'a <conditional> without a name'],
+    ['<param value="1"/>', 'a <param> has no name'],
+    ['<conditional><param name="a" value="1"/></conditional>', 'a <conditional> has no name'],
     ['<param name="a" value_json="{"/>', 'value_json is not JSON'],
-    ['<output file="x"/>', 'a <output> without a name'],
-    ['<output name="o"/>', 'nothing is expected of <output name="o">'],
+    ['<output file="x"/>', 'a <output> has no name'],
+    ['<output name="o"/>', '<output name="o"> defines nothing to check'],
     ['<output name="o" file="x" compare="by_eye"/>', 'compare="by_eye" is not known'],
     ['<output name="o" file="x" lines_diff="few"/>', 'lines_diff="few" is not a whole number'],
-    ['<output_collection name="l"><element file="x"/></output_collection>', 'an <element> without a name'],
-    ['<param name="l"><collection><element name="a" value="x"/></collection></param>', 'a <collection> without a type'],
-    ['<output name="o" file="x"><extra_files value="y"/></output>', 'an <extra_files> without a name'],
+    ['<output_collection name="l"><element file="x"/></output_collection>', 'an <element> has no name'],
+    ['<param name="l"><collection><element name="a" value="x"/></collection></param>', 'a <collection> has no type'],
+    ['<output name="o" file="x"><extra_files value="y"/></output>', 'an <extra_files> has no name'],
     ['<credentials name="x"/>', 'it needs <credentials>, which this node does not support'],
   ])('%s', (inside, message) => {
     expect(problems(inside)).toEqual([message]);
   });
 
-  it('numbers go on', () => {
+  it('later tests keep their numbers', () => {
     const tests = parseTests([parseXml('<tests><test><output/></test><test/></tests>', '/t.xml')]);
     expect(tests.map(({ number, problems: wrong }) => [number, wrong.length])).toEqual([
       [1, 1],
@@ -198,7 +198,7 @@ describe('a test that cannot be understood says why, and the others stand', () =
     ]);
   });
 
-  it('inputs nested beyond the bound', () => {
+  it('inputs nested beyond the limit', () => {
     const deep = `${'<section name="s">'.repeat(30)}<param name="a" value="1"/>${'</section>'.repeat(30)}`;
     expect(problems(deep)).toEqual(['inputs are nested more than 20 deep']);
   });

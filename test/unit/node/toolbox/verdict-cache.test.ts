@@ -18,11 +18,11 @@ afterEach(() => folder.remove());
 
 const file = (name: string) => join(folder.path, 'tools', name);
 const cache = () => join(folder.path, 'cache', 'tools');
-const said: string[] = [];
-const log = { ...silentLogger, info: (_: object, message: string) => void said.push(message) };
-/** A start of the node. */
+const logged: string[] = [];
+const log = { ...silentLogger, info: (_: object, message: string) => void logged.push(message) };
+/** Loads the toolbox with its cache, as a node does at startup. */
 function start() {
-  said.length = 0;
+  logged.length = 0;
   const options = { folders: [join(folder.path, 'tools')], bundled: false, cache: cache() };
   return createToolbox({ datatypes: createDatatypes(), log: log as typeof silentLogger }, options);
 }
@@ -32,7 +32,7 @@ const wrapper = (id: string, macros = '', text = 'hello') =>
 const imported = '<macros><import>m.xml</import></macros>';
 const macros = (name: string) => `<macros><token name="@NAME@">${name}</token></macros>`;
 
-/** Changes what the cache says, as only the node itself would. */
+/** Edits the cache records and updates the checksum, so that the cache stays valid. */
 async function rewrite(
   change: (records: { file: string; verdict: { head?: { name: string } } }[]) => void,
 ): Promise<void> {
@@ -44,8 +44,8 @@ async function rewrite(
   await writeFile(cache(), `${JSON.stringify({ ...JSON.parse(first), sha256 })}\n${text}`);
 }
 
-describe('what a start finds out, the next one knows', () => {
-  it('a tool is listed from the cache, and made from its wrapper when it is used', async () => {
+describe('load results are cached across restarts', () => {
+  it('a tool is listed from the cache, and loaded from its wrapper on use', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
     await rewrite(([record]) => {
@@ -57,7 +57,7 @@ describe('what a start finds out, the next one knows', () => {
     expect(toolbox.tool('a')?.source).toBe(wrapper('a'));
   });
 
-  it('a refusal is remembered, a folder of other XML as well', async () => {
+  it('rejected wrappers and non-wrapper XML files are cached', async () => {
     await writeFile(file('bad.xml'), '<tool id="b" version="1">\n<code file="x.py"/></tool>');
     await writeFile(file('other.xml'), '<tables><table/></tables>');
     const first = (await start()).problems();
@@ -67,7 +67,7 @@ describe('what a start finds out, the next one knows', () => {
     expect(await readFile(cache(), 'utf8')).toBe(before);
   });
 
-  it('the same tool comes from the wrapper and from the cache', async () => {
+  it('a cached tool equals a freshly parsed one', async () => {
     await writeFile(file('a.xml'), wrapper('a', imported));
     await writeFile(file('m.xml'), macros('Imported'));
     const shown = (toolbox: Awaited<ReturnType<typeof start>>) =>
@@ -77,8 +77,8 @@ describe('what a start finds out, the next one knows', () => {
   });
 });
 
-describe('the cache is of exactly this program', () => {
-  it('which is all code that decides what a wrapper may say, wherever in the toolbox it is', async () => {
+describe('the cache fingerprint', () => {
+  it('covers all toolbox code that affects wrapper parsing', async () => {
     const folder = join(import.meta.dirname, '../../../../node/toolbox');
     const files = new Set((await listToolboxCodeFiles()).map((path) => relative(folder, path)));
     for (const one of ['cheetah/parser', 'parameters/parameter-xml', 'outputs/output-xml', 'wrapper/macros']) {
@@ -89,8 +89,8 @@ describe('the cache is of exactly this program', () => {
   });
 });
 
-describe('a start that finds out nothing new writes nothing', () => {
-  it('even where a wrapper imports a file that is not there, and is read again each time', async () => {
+describe('the cache file', () => {
+  it('is not rewritten if nothing changed, even when a wrapper has a missing import', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await writeFile(file('bad.xml'), wrapper('bad', imported));
     await start();
@@ -99,7 +99,7 @@ describe('a start that finds out nothing new writes nothing', () => {
     expect((await stat(cache())).ino).toBe(ino);
   });
 
-  it('but an import that goes missing takes what was known of its wrapper with it', async () => {
+  it("drops a wrapper's record when its import goes missing", async () => {
     await writeFile(file('a.xml'), wrapper('a', imported));
     await writeFile(file('m.xml'), macros('One'));
     await start();
@@ -109,15 +109,15 @@ describe('a start that finds out nothing new writes nothing', () => {
   });
 });
 
-describe('nothing is believed of files that have changed', () => {
-  it('a wrapper', async () => {
+describe('cached results are invalidated by', () => {
+  it('a changed wrapper', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
     await writeFile(file('a.xml'), wrapper('a').replace('Own', 'New'));
     expect((await start()).tool('a')?.name).toBe('New');
   });
 
-  it('a macro file, of the same length and for all wrappers that import it', async () => {
+  it('a changed macro file of the same length, for all wrappers that import it', async () => {
     await writeFile(file('m.xml'), macros('One'));
     for (const id of ['a', 'b']) await writeFile(file(`${id}.xml`), wrapper(id, imported));
     expect((await start()).tools().map(({ name }) => name)).toEqual(['One', 'One']);
@@ -125,7 +125,7 @@ describe('nothing is believed of files that have changed', () => {
     expect((await start()).tools().map(({ name }) => name)).toEqual(['Two', 'Two']);
   });
 
-  it('a macro file that is gone, and one that comes', async () => {
+  it('a macro file that is added or removed', async () => {
     await writeFile(file('a.xml'), wrapper('a', imported));
     expect((await start()).problems()[0]?.message).toContain('there is no such file');
     await writeFile(file('m.xml'), macros('Come'));
@@ -134,7 +134,7 @@ describe('nothing is believed of files that have changed', () => {
     expect((await start()).tools()).toEqual([]);
   });
 
-  it('a macro file that now stands where it is looked for first', async () => {
+  it('a new macro file earlier in the search path', async () => {
     await mkdir(file('sub'));
     await writeFile(file('a.xml'), wrapper('a', '<macros><import>sub/n.xml</import></macros>'));
     await writeFile(file('sub/n.xml'), '<macros><import>m.xml</import></macros>');
@@ -144,7 +144,7 @@ describe('nothing is believed of files that have changed', () => {
     expect((await start()).tool('a')?.name).toBe('Beside the wrapper');
   });
 
-  it('a wrapper that is gone is forgotten', async () => {
+  it('a removed wrapper', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await writeFile(file('b.xml'), wrapper('b'));
     await start();
@@ -154,36 +154,36 @@ describe('nothing is believed of files that have changed', () => {
   });
 });
 
-describe('a cache that is odd is thrown away and made again', () => {
+describe('an unusable cache is discarded and rebuilt', () => {
   it.each([
     ['cut off', (text: string) => text.slice(0, -10)],
     ['a changed byte', (text: string) => text.replace('"Own"', '"Owm"')],
     ['empty', () => ''],
-    ['something else', () => 'hello\nworld'],
+    ['unrelated content', () => 'hello\nworld'],
     ['another format', (text: string) => text.replace('"format":1', '"format":99')],
     ['records of another shape', (text: string) => `${text.split('\n')[0]}\n[{"file":1}]`],
-  ])('%s', async (_, spoil) => {
+  ])('%s', async (_, corrupt) => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
     const good = await readFile(cache(), 'utf8');
-    await writeFile(cache(), spoil(good));
+    await writeFile(cache(), corrupt(good));
     const toolbox = await start();
     expect(toolbox.problems()).toEqual([]);
     expect(toolbox.tool('a')?.name).toBe('Own');
-    expect(said).toContain('the tool cache is damaged, and is made again');
+    expect(logged).toContain('the tool cache is corrupt; rebuilding it');
     expect(await readFile(cache(), 'utf8')).toBe(good);
   });
 
-  it('of another version of the program', async () => {
+  it('from another program version', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
     const good = await readFile(cache(), 'utf8');
     await writeFile(cache(), good.replace(/"fingerprint":"[^"]*"/, '"fingerprint":"other"'));
     expect((await start()).tool('a')?.name).toBe('Own');
-    expect(said).toContain('the tool cache is of another version, and is made again');
+    expect(logged).toContain('the tool cache is from another version; rebuilding it');
   });
 
-  it('that is not there yet begins with its seed, and with nothing where another program made that', async () => {
+  it('a missing cache starts from its seed, unless the seed is from another version', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await start();
     const library = new SourceFileCache();
@@ -196,7 +196,7 @@ describe('a cache that is odd is thrown away and made again', () => {
     expect(await find()).toBeUndefined();
   });
 
-  it('where it cannot be written the tools are there all the same', async () => {
+  it('tools still load if the cache cannot be written', async () => {
     await writeFile(file('a.xml'), wrapper('a'));
     await writeFile(join(folder.path, 'cache'), 'a file where the folder should be');
     expect((await start()).tool('a')?.name).toBe('Own');
@@ -204,7 +204,7 @@ describe('a cache that is odd is thrown away and made again', () => {
 });
 
 describe('a reload', () => {
-  it('sees what has changed, and a tool from before goes on working', async () => {
+  it('picks up changes, and previously loaded tools keep working', async () => {
     await writeFile(file('a.xml'), wrapper('a', imported));
     await writeFile(file('m.xml'), macros('One'));
     const toolbox = await start();
@@ -221,8 +221,8 @@ describe('a reload', () => {
   });
 });
 
-describe('folders', () => {
-  it('test data is not looked into, and XML of other kinds is no problem', async () => {
+describe('tool folders', () => {
+  it('test-data and non-wrapper XML files are ignored', async () => {
     await mkdir(file('test-data'));
     await writeFile(file('test-data/broken.xml'), '<tool id="x"');
     await writeFile(file('tool_conf.xml'), '<?xml version="1.0"?>\n<!-- c -->\n<toolbox><section/></toolbox>');
@@ -230,13 +230,13 @@ describe('folders', () => {
     expect([toolbox.tools(), toolbox.problems()]).toEqual([[], []]);
   });
 
-  it('a wrapper that cannot be read is a problem of its own', async () => {
+  it('an unreadable wrapper is reported without affecting others', async () => {
     await writeFile(file('a.xml'), Buffer.from('<tool id="é" version="1"><command/></tool>', 'latin1'));
     await writeFile(file('b.xml'), wrapper('b'));
     const toolbox = await start();
     expect(toolbox.tools().map(({ id }) => id)).toEqual(['b']);
     expect(toolbox.problems()).toMatchObject([
-      { file: file('a.xml'), message: expect.stringContaining('its bytes are not utf-8') },
+      { file: file('a.xml'), message: expect.stringContaining('it is not valid utf-8') },
     ]);
   });
 });

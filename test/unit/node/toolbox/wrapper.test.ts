@@ -19,7 +19,7 @@ const simple = (inputs: string, command = "echo > '$out'") =>
   );
 
 describe('a wrapper written while the node runs', () => {
-  it('is there after a reload, runs, and gives the bytes it says', async () => {
+  it('is available after a reload, runs, and produces the expected output', async () => {
     const toolbox = await testToolbox([folder.path], false);
     expect(toolbox.tools()).toEqual([]);
     const toolId = `made_${randomBytes(6).toString('hex')}`;
@@ -64,7 +64,7 @@ describe('a wrapper written while the node runs', () => {
     expect(tool.section).toEqual({ id: 'tools', name: 'Tools' });
   });
 
-  it('that goes away is gone after a reload, and a tool held from before still works', async () => {
+  it('is unlisted after removal and a reload, but the loaded tool still works', async () => {
     const toolbox = await toolboxOf(folder.path, { 'a.xml': simple('') });
     const tool = toolbox.tool('t')!;
     await rm(join(folder.path, 'a.xml'));
@@ -73,7 +73,7 @@ describe('a wrapper written while the node runs', () => {
     expect(toolbox.expand(tool, {}, fakeContext([])).jobs).toHaveLength(1);
   });
 
-  it('in several versions answers with the newest unless one is named', async () => {
+  it('in several versions resolves to the newest unless a version is given', async () => {
     const toolbox = await toolboxOf(folder.path, {
       'a.xml': simple('').replace('"1.0"', '"1.9.0"'),
       'b/b.xml': simple('').replace('"1.0"', '"1.10.0"'),
@@ -84,7 +84,7 @@ describe('a wrapper written while the node runs', () => {
   });
 });
 
-describe('what is not supported is refused by name and line, and the other tools load', () => {
+describe('an unsupported feature is rejected by name and line, and other tools still load', () => {
   it.each([
     ['<param name="a" type="file"/>', 'the parameter type "file"'],
     ['<param name="a" type="directory_uri"/>', 'the parameter type "directory_uri"'],
@@ -124,7 +124,11 @@ describe('what is not supported is refused by name and line, and the other tools
       3,
       'neither type, type_source nor structured_like',
     ],
-    [wrapper('<command>x</command><outputs>\n<collection name="c" type="sets"/></outputs>'), 3, '"sets" is no type'],
+    [
+      wrapper('<command>x</command><outputs>\n<collection name="c" type="sets"/></outputs>'),
+      3,
+      '"sets" is not a valid collection type',
+    ],
     [
       wrapper('<command>x</command><outputs><data name="o">\n<discover_datasets pattern="__any__"/></data></outputs>'),
       3,
@@ -144,7 +148,7 @@ describe('what is not supported is refused by name and line, and the other tools
     [
       wrapper('\n<inputs action="ftp://a"/>', 'id="t" name="T" version="1" tool_type="data_source"'),
       3,
-      'names no site',
+      'a data source tool needs a URL',
     ],
     [wrapper('<command>x</command>', 'id="t" name="T" tool_type="node"'), 1, 'tool_type="node"'],
     [wrapper('<command>x</command>\n<entry_points/>'), 3, '<entry_points>'],
@@ -157,29 +161,29 @@ describe('what is not supported is refused by name and line, and the other tools
   });
 });
 
-describe('what is wrong is said with file and line', () => {
+describe('an invalid wrapper is reported with file and line', () => {
   it.each([
     ['<tool id="t">\n<command>', 'it is not well-formed XML', undefined],
-    ['<!DOCTYPE tool [<!ENTITY a "b">]><tool id="t"/>', 'entities of its own', 1],
+    ['<!DOCTYPE tool [<!ENTITY a "b">]><tool id="t"/>', 'entity declarations in a DOCTYPE', 1],
     [wrapper('<command>x</command>', 'name="T"'), 'the tool has no id', 1],
     [wrapper('<inputs/>'), 'the tool has no <command>', 1],
     [wrapper('<command>\n\n#if $x\n</command>'), "'#if' without '#end if'", 4],
-    [simple('<param type="text"/>'), 'a <param> without a name', 3],
-    [simple('<param name="a|b" type="text"/>'), "cannot be a parameter's name", 3],
-    [simple('<param name="__proto__" type="text"/>'), "cannot be a parameter's name", 3],
+    [simple('<param type="text"/>'), 'a <param> has no name', 3],
+    [simple('<param name="a|b" type="text"/>'), 'is not a valid parameter name', 3],
+    [simple('<param name="__proto__" type="text"/>'), 'is not a valid parameter name', 3],
     [simple('<param name="a" type="integer" value="x"/>'), 'value="x" is not a whole number', 3],
     [
       wrapper('<command>x</command><outputs><data name="o" from_work_dir="../x"/></outputs>'),
-      'leaves the working folder',
+      'is outside the working folder',
       2,
     ],
     [wrapper('<command>x</command><stdio><exit_code range="a"/></stdio>'), 'exit code range "a"', 2],
-    [wrapper('<macros><import>../../etc/x.xml</import></macros><command>x</command>'), 'leaves the tool folder', 2],
+    [wrapper('<macros><import>../../etc/x.xml</import></macros><command>x</command>'), 'is outside the tool folder', 2],
     [wrapper('<macros><import>none.xml</import></macros><command>x</command>'), 'there is no such file', 2],
     [wrapper('<command>x</command><expand macro="m"/><macros/>'), 'there is no macro "m"', 2],
     [
       wrapper('<macros><xml name="m"><expand macro="m"/></xml></macros><command>x</command><expand macro="m"/>'),
-      'uses a macro inside itself: m → m',
+      'uses a recursive macro: m → m',
       2,
     ],
   ])('%s', async (text, reason, line) => {
@@ -189,20 +193,20 @@ describe('what is wrong is said with file and line', () => {
     if (line !== undefined) expect(toolbox.problems()[0]?.line).toBe(line);
   });
 
-  it('a folder that is not there is a problem of that folder alone', async () => {
+  it('a missing tool folder does not affect other folders', async () => {
     const toolbox = await testToolbox([join(folder.path, 'none')], true);
     expect(toolbox.problems()).toHaveLength(1);
     expect(toolbox.tool('cat1')).toBeDefined();
   });
 
-  it('a sections file with an unknown key is refused', async () => {
+  it('a sections file with an unknown key is rejected', async () => {
     await writeFile(join(folder.path, 'sections.yml'), '- id: a\n  name: A\n  tolls: []\n');
     expect((await testToolbox([folder.path], false)).problems()[0]?.message).toContain('sections.yml');
   });
 });
 
 describe('macros', () => {
-  it("are imported, expanded with tokens and yields, and a wrapper's own win", async () => {
+  it("are imported and expanded with tokens and yields, and the wrapper's definitions win", async () => {
     const toolbox = await toolboxOf(folder.path, {
       'macros.xml': `<macros>
         <token name="@VERSION@">2.1</token>
@@ -230,7 +234,7 @@ describe('macros', () => {
     expect((await runTool(toolbox, 't', {})).outputs.out).toBe('3.0+x 4 e\n');
   });
 
-  it('a refusal inside an imported file names that file', async () => {
+  it('an error in an imported file names that file', async () => {
     const toolbox = await toolboxOf(folder.path, {
       'macros.xml': '<macros>\n<xml name="m">\n<param name="a" type="file"/></xml></macros>',
       'tool.xml': wrapper(
@@ -258,7 +262,7 @@ describe('failure rules follow profile, detect_errors and stdio', () => {
     { when: 'exit-code', from: -2147483648, to: -1, level: 'fatal', description: '' },
   ];
 
-  it('a legacy tool that says nothing fails on anything on stderr', async () => {
+  it('a legacy tool without rules fails on any output to stderr', async () => {
     const rules = await rulesOf('<command>x</command>', '', '');
     expect(rules).toMatchObject([{ when: 'output', source: 'stderr', level: 'fatal' }]);
   });
@@ -276,7 +280,7 @@ describe('failure rules follow profile, detect_errors and stdio', () => {
     );
   });
 
-  it('stdio is read as it stands', async () => {
+  it('stdio rules are used as written', async () => {
     const stdio = `<stdio><exit_code range="3:5" level="warning" description="odd"/><exit_code range=":-1"/><exit_code range="9" level="fatal_oom"/>
       <regex match="(?i)fail\\w+" source="stderr" level="fatal" description="failed"/></stdio>`;
     expect(await rulesOf('<command>x</command>', stdio, '')).toEqual([
@@ -306,8 +310,8 @@ second line
         <inputs><param name="mode" type="text" value="m'x"/></inputs>
         <outputs><data name="out" format="txt"/></outputs>`),
     });
-    const ran = await runTool(toolbox, 't', {});
-    expect(ran.outputs.out).toBe('2\n');
+    const result = await runTool(toolbox, 't', {});
+    expect(result.outputs.out).toBe('2\n');
     const tool = toolbox.tool('t')!;
     const context = fakeContext([]);
     const [job] = toolbox.expand(tool, {}, context).jobs;
@@ -325,14 +329,14 @@ second line
     expect(prepared.commandLine).toMatch(/^awk -f '.*\/count\.awk' '\/w\/\.configs\/settings' > '\/o'$/);
   });
 
-  it('is refused when a path could break out of its quotes', async () => {
+  it('is rejected if a path could break out of its quotes', async () => {
     const toolbox = await toolboxOf(folder.path, { 't.xml': simple('') });
     const tool = toolbox.tool('t')!;
     const context = fakeContext([]);
     const [job] = toolbox.expand(tool, {}, context).jobs;
     const files = { inputPath: () => '', outputPath: () => "/it's", workFolder: '/w' };
     expect(() => toolbox.prepare(tool, job!, context, files)).toThrow(
-      /holds a character that no command line can carry/,
+      /contains a character that is not safe in a command line/,
     );
   });
 
@@ -351,8 +355,8 @@ second line
   });
 });
 
-describe('what templates see of datasets', () => {
-  it('paths, names, types, metadata and collections of them', async () => {
+describe('datasets in templates', () => {
+  it('expose names, datatypes and metadata, singly and in lists', async () => {
     const toolbox = await toolboxOf(folder.path, {
       't.xml': simple(
         `<param name="one" type="data" format="txt"/><param name="none" type="data" format="txt" optional="true"/>
@@ -402,8 +406,8 @@ describe('what templates see of datasets', () => {
       's|deep': 'true',
       pick: 'a,b',
     };
-    const ran = await runTool(toolbox, 't', inputs, data);
-    expect(ran.outputs.out?.trimEnd().split('\n')).toEqual([
+    const result = await runTool(toolbox, 't', inputs, data);
+    expect(result.outputs.out?.trimEnd().split('\n')).toEqual([
       'bed',
       'my __dq__first__dq__ data',
       'my __dq__first__dq__ data',

@@ -1,4 +1,4 @@
-/** A dataset whose bytes are only at other nodes is read while they come. */
+/** Tests reading a dataset while its content is still being fetched from other nodes. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ const WAIT_MS = 30_000;
 const bytes = someBytes(20 * MiB + 5);
 let clock: ManualClock;
 let net: TransferFixture;
-let here: TransferNode;
+let local: TransferNode;
 let id: string;
 let holders: string[];
 let fetches: Promise<unknown>[];
@@ -21,7 +21,7 @@ let fetches: Promise<unknown>[];
 beforeEach(async () => {
   clock = new ManualClock();
   net = new TransferFixture(clock);
-  here = await net.node('here');
+  local = await net.node('here');
   holders = [];
   fetches = [];
   await addHolder('a');
@@ -37,9 +37,9 @@ async function addHolder(name: string): Promise<void> {
 function open() {
   const files = new DatasetFiles({
     clock,
-    blobs: here.blobs,
+    blobs: local.blobs,
     bringBlob: async (_account, blob, signal, onComing) => {
-      fetches.push(here.fetcher.fetch({ id: blob, sources: holders.map((peer) => ({ peer })), onComing }, signal));
+      fetches.push(local.fetcher.fetch({ id: blob, sources: holders.map((peer) => ({ peer })), onComing }, signal));
       await fetches.at(-1);
     },
   });
@@ -54,25 +54,25 @@ async function expectRange(read: Awaited<ReturnType<typeof open>>, start: number
   expect(Buffer.compare(await content(read({ start, end })), bytes.subarray(start, end))).toBe(0);
 }
 
-describe('a dataset that is only elsewhere', () => {
-  it('gives its end and its beginning before the rest has come, by one fetch', async () => {
+describe('a dataset stored only on other nodes', () => {
+  it('serves its last and first bytes from one fetch, before the rest has arrived', async () => {
     hangsAfter('a', 12);
     const read = await open();
     await expectRange(read, 20 * MiB - 7, bytes.length);
     await expectRange(read, 3, MiB + 9);
-    expect(here.blobs.has(id)).toBe(false);
+    expect(local.blobs.has(id)).toBe(false);
     expect(fetches).toHaveLength(1);
   });
 
-  it('gives no byte of a holder that lies, and is in the store when it was read whole', async () => {
+  it('never serves corrupt data from a holder, and is stored after a full read', async () => {
     await addHolder('b');
     net.network.onTheWire('a', 'here', (sent) => (sent.length < 10_000 ? sent : new Uint8Array(sent.length)));
     await expectRange(await open(), 0, bytes.length);
-    expect(here.wrong).toMatchObject([{ peer: 'a' }]);
-    expect(here.blobs.has(id)).toBe(true);
+    expect(local.wrong).toMatchObject([{ peer: 'a' }]);
+    expect(local.blobs.has(id)).toBe(true);
   });
 
-  it('goes on from a holder that is found after the only one has died midway', async () => {
+  it('resumes from a new holder after the only holder dies mid-transfer', async () => {
     hangsAfter('a', 3);
     const read = await open();
     const whole = expectRange(read, 3 * MiB, bytes.length);
@@ -86,7 +86,7 @@ describe('a dataset that is only elsewhere', () => {
     await whole;
   });
 
-  it('is asked of the next holder when the first says nothing', async () => {
+  it('is requested from the next holder when the first does not respond', async () => {
     await addHolder('b');
     hangsAfter('a', -1);
     const opened = open();
@@ -94,7 +94,7 @@ describe('a dataset that is only elsewhere', () => {
     await expectRange(await opened, 0, 10);
   });
 
-  it('says that it cannot be had: at once without a holder, after the wait with one that hangs', async () => {
+  it('is reported unavailable: immediately without a holder, after the timeout if the holder hangs', async () => {
     const all = holders.splice(0);
     await expect(open()).rejects.toMatchObject({ code: 'datasets/elsewhere' });
     holders = all;
@@ -104,27 +104,27 @@ describe('a dataset that is only elsewhere', () => {
     await expect(whole).rejects.toMatchObject({ code: 'datasets/elsewhere' });
   });
 
-  it('is not fetched further when nobody reads it any more', async () => {
+  it('stops being fetched when no reader is left', async () => {
     hangsAfter('a', 3);
     await expectRange(await open(), 0, 10);
     clock.advance(FETCH_LINGER_MS);
-    await expect(fetches[0]).rejects.toThrow('nobody reads it');
+    await expect(fetches[0]).rejects.toThrow('the fetch has no readers left');
   });
 
-  it('gives no chunk that the disk has changed, and fetches that one again', async () => {
+  it('does not serve a chunk that is corrupt on disk, and fetches it again', async () => {
     hangsAfter('a', 3);
     const read = await open();
     await expectRange(read, 0, 10);
-    await writeFile(join(here.fixture.folder, 'partial', `${id}.data`), 'rotten', { flag: 'r+' });
+    await writeFile(join(local.fixture.folder, 'partial', `${id}.data`), 'rotten', { flag: 'r+' });
     await expect(content(read())).rejects.toMatchObject({ cause: { code: 'blobs/damaged' } });
     await untilReleased();
     await expectRange(read, 0, 10);
   });
 });
 
-/** The fetches that ended have closed their files, so that the next one does not wait for the clock. */
+/** Waits until finished fetches have closed their files, so that the next fetch does not block on the manual clock. */
 async function untilReleased(): Promise<void> {
-  await here.fetcher.stop();
-  await here.serve();
+  await local.fetcher.stop();
+  await local.serve();
   await yieldToEventLoop();
 }

@@ -1,4 +1,4 @@
-/** Running totals and kept rows say what a walk over all records says, whatever came in whichever order. */
+/** Checks that running totals and cached history rows match a full scan of the records, for any order of entries. */
 import fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LocalJobActivity } from '../../../../../node/data/datasets/activity.js';
@@ -40,7 +40,7 @@ const BLOBS = ['a', 'b', 'c'].map((letter) => `bafkr4i${letter.repeat(52)}`);
 const among = (first: number, count: number) => fc.nat(count - 1).map((number) => hex(first + number));
 const [dataset, collection, job] = [among(0xc0, 8), among(0xd0, 3), among(0xe0, 3)];
 const history = fc.constantFrom(HISTORY, ...HISTORIES);
-/** They collide, and lie on both sides of the edges of blocks. */
+/** History item numbers, chosen to collide and to fall on both sides of row block boundaries. */
 const hid = fc.constantFrom(1, 2, 3, 255, 256, 257, 600, 5000);
 const content = fc.nat(2).map((number) => holding(BLOBS[number] as string, 5 + number));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) =>
@@ -122,13 +122,13 @@ type Step =
   | { history: string; query: ContentsQuery };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  // When an entry was written says nothing of when it arrives: that is a merge.
+  // An entry's write time is independent of its arrival order, as in a merge.
   { weight: 6, arbitrary: fc.record({ draft, written: fc.nat(100) }) },
   { weight: 2, arbitrary: fc.record({ job, state: fc.constantFrom('waiting', 'running', 'paused', 'forgotten') }) },
   { weight: 2, arbitrary: fc.record({ history, query }) },
 );
 
-function world() {
+function createFixture() {
   const clock = manualClock();
   const view = new MaterialisedAccountView(ACCOUNT);
   const locals = new Map<string, LocalJobState>();
@@ -142,8 +142,8 @@ function world() {
       onForgotten: (listener) => forgotten.add(listener),
     },
   });
-  /** It cannot be followed, so all that is asked with it is worked out anew. */
-  const walking: JobActivity = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
+  /** A `JobActivity` without change notifications, which forces every query to do a full scan. */
+  const scanning: JobActivity = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
   const apply = ({ type, payload }: DraftEntry, written: number) => {
     const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: hex(1) });
     for (const patch of entryToPatches(type, payload)) view.apply(patch, stamp, clock.ms);
@@ -163,10 +163,14 @@ function world() {
     changes.tell({ account: ACCOUNT, job: id, state });
   };
   for (const id of HISTORIES) apply(historyCreated(id), 0);
-  return { clock, view, activity, walking, apply, move };
+  return { clock, view, activity, walking: scanning, apply, move };
 }
 
-function expectAgreement({ view, activity, walking }: ReturnType<typeof world>, id: string, query: ContentsQuery) {
+function expectAgreement(
+  { view, activity, walking }: ReturnType<typeof createFixture>,
+  id: string,
+  query: ContentsQuery,
+) {
   const record = view.get('history', id) as HistoryRecord;
   const [kept, walked] = [activity, walking].map((by) => {
     const changedAt = getHistoryUpdateTime(view, record, by);
@@ -190,10 +194,10 @@ function expectAgreement({ view, activity, walking }: ReturnType<typeof world>, 
   expect(view.openJobs()).toEqual([...view.list('job')].filter(({ outcome }) => outcome === undefined));
 }
 
-it('totals, pages and lists of jobs are those of a walk, whenever they are first read and read again', () => {
+it('totals, pages and job lists match a full scan, whenever they are read', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 70 }), (steps) => {
-      const all = world();
+      const all = createFixture();
       for (const one of steps) {
         all.clock.ms += STEP_MS;
         if ('draft' in one) all.apply(one.draft, one.written);
@@ -206,9 +210,9 @@ it('totals, pages and lists of jobs are those of a walk, whenever they are first
   );
 });
 
-it('the totals of a history gather no id until the ids are read', async () => {
+it('history stats do not collect ids until the ids are read', async () => {
   onTestFinished(removeTestLogs);
-  const { view, activity, clock, apply } = world();
+  const { view, activity, clock, apply } = createFixture();
   apply(datasetCreated(hex(0xc0), 1, { content: holding('a-blob') }), 1);
   const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
   const idRuns = vi.spyOn(HistoryRowBlocks.prototype, 'idRuns');
@@ -218,8 +222,8 @@ it('the totals of a history gather no id until the ids are read', async () => {
   expect(stats.ids).toEqual({ ok: [hex(0xc0)] });
 });
 
-it('`related` finds an item, what it was made from and what was made of it', async () => {
-  const { view, activity, apply } = world();
+it('`related` finds an item, its inputs and the items derived from it', async () => {
+  const { view, activity, apply } = createFixture();
   apply(datasetCreated(hex(0xc1), 1), 1);
   for (const hid of [2, 3, 4]) {
     const { type, payload } = jobSubmitted(hex(0xe0 + hid), hex(0xc0 + hid));
@@ -232,7 +236,7 @@ it('`related` finds an item, what it was made from and what was made of it', asy
   expect(await hids({ q: ['hid-gt', 'related-eq'], qv: ['2', '3'], order: 'name,hid-dsc' })).toHaveLength(2);
 });
 
-it('indexes that are made in pieces miss nothing that changes between the pieces', () => {
+it('indexes built in batches include changes made between batches', () => {
   const [one, other] = HISTORIES as [string, string];
   const outline = (number: number, history: string) => ({ id: hex(number), history, from: [`job/${history}`] });
   const outlines = new RecordIndex();
@@ -253,11 +257,11 @@ it('indexes that are made in pieces miss nothing that changes between the pieces
   expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4996, 4996]);
 });
 
-it('a backlog takes one slice in a turn however many wait, and ends although more comes than it can take', async () => {
-  let [made, seen, most] = [0, 0, 0];
+it('a backlog runs one batch per tick for all waiters, and resolves even while it keeps growing', async () => {
+  let [added, seen, most] = [0, 0, 0];
   const ids = new Set<string>();
   const add = (count: number) => {
-    for (let left = count; left > 0; left--) ids.add(String(made++));
+    for (let left = count; left > 0; left--) ids.add(String(added++));
   };
   add(5 * INDEX_RECORDS_PER_BATCH);
   const backlog = new IndexBacklog([{ ids, look: () => seen++ }]);
@@ -275,7 +279,7 @@ it('a backlog takes one slice in a turn however many wait, and ends although mor
   await waiting;
 });
 
-it('a record that could not be read is tried again', async () => {
+it('a record that could not be read is retried', async () => {
   const ids = new Set(Array.from({ length: 2 * INDEX_RECORDS_PER_BATCH }, (_, number) => String(number)));
   const seen = new Set<string>();
   let isBroken = true;

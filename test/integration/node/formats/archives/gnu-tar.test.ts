@@ -60,7 +60,7 @@ describe('archives written by GNU tar', () => {
     expect((await tarMembers(createLimitedBufferReader(bytes))).map(({ name }) => name)).toEqual(['sparse', 'ü']);
   });
 
-  it.each(['gnu', 'pax'])('give a size above 8 GiB in the %s format', async (format) => {
+  it.each(['gnu', 'pax'])('report a size above 8 GiB in the %s format', async (format) => {
     const head = execFileSync('sh', ['-c', `tar -cf- --format=${format} large | head -c 2048`], { cwd });
     expect(await tarMembers(createLimitedBufferReader(head))).toEqual([
       { name: 'large', size: LARGE_BYTES, isFile: true },

@@ -8,7 +8,7 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 
-describe('looking at files while requests wait', () => {
+describe('file inspection in a worker thread', () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   beforeAll(async () => {
     folder = await temporaryFolder();
@@ -21,8 +21,8 @@ describe('looking at files while requests wait', () => {
     writeFileSync(path, content);
     return path;
   };
-  /** Says which files were looked at in the node's own thread. */
-  const looking = (options: { wallMs?: number } = {}) => {
+  /** Creates a threaded inspector. Its `here` lists the files that were inspected on the main thread. */
+  const createInspector = (options: { wallMs?: number } = {}) => {
     const here: string[] = [];
     const own = createDatatypes();
     const datatypes: typeof own = {
@@ -45,9 +45,9 @@ describe('looking at files while requests wait', () => {
     };
   };
 
-  it('leaves what takes long to a thread, packed or not, and sees the same', async () => {
+  it('inspects large files in the worker, compressed or not, with the same results', async () => {
     const rows = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(20_000);
-    const { here, sniff, inspect } = looking();
+    const { here, sniff, inspect } = createInspector();
     for (const path of [file('list', '- a\n'.repeat(100_000)), file('table', rows), file('table.gz', gzipSync(rows))]) {
       const own = createDatatypes();
       expect(await sniff(path)).toBe(await own.sniff(path));
@@ -59,9 +59,9 @@ describe('looking at files while requests wait', () => {
     expect(here).toEqual([small]);
   });
 
-  it('says why it saw nothing, and sees the next file', async () => {
+  it('reports a timeout and can still inspect the next file', async () => {
     const path = file('long', '- a\n'.repeat(100_000));
-    await expect(looking({ wallMs: 0 }).sniff(path)).rejects.toMatchObject({ code: 'datasets/not-seen' });
-    expect(await looking().sniff(path)).toBe('yaml');
+    await expect(createInspector({ wallMs: 0 }).sniff(path)).rejects.toMatchObject({ code: 'datasets/not-seen' });
+    expect(await createInspector().sniff(path)).toBe('yaml');
   });
 });

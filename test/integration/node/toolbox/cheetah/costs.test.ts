@@ -1,4 +1,7 @@
-/** What takes time or memory is counted by its size, so that the bounds on steps and on built values bound both. */
+/**
+ * Checks that template operations are charged by operand size, so that the step and allocation limits cap time and
+ * memory.
+ */
 import { describe, expect, it } from 'vitest';
 import { StepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
 import { faultOf, type Names, render } from '../../../../fixtures/node/toolbox/cheetah/render.js';
@@ -6,14 +9,14 @@ import { faultOf, type Names, render } from '../../../../fixtures/node/toolbox/c
 const text = (length: number, char = 'x') => char.repeat(length);
 const items = (length: number) => Array.from({ length }, (_, index) => index);
 
-/** Steps that a template takes. */
+/** Returns the number of steps that rendering a template uses. */
 function steps(template: string, names: Names = {}): number {
   const effort = new StepBudget(10_000_000);
   render(template, names, { effort });
   return 10_000_000 - effort.left;
 }
 
-describe('what is done with a long text costs steps', () => {
+describe('step cost grows with operand size', () => {
   it.each<[work: string, names: (length: number) => Names]>([
     ['${($a == $b)}', (length) => ({ a: `${text(length)}a`, b: `${text(length)}b` })],
     ['${($a < $b)}', (length) => ({ a: `${text(length)}a`, b: `${text(length)}b` })],
@@ -40,21 +43,21 @@ describe('what is done with a long text costs steps', () => {
     expect(steps(work, names(100_000)) - steps(work, names(1_000))).toBeGreaterThanOrEqual(900);
   });
 
-  it('of a set and a dictionary each entry', () => {
+  it('set comparisons are charged per entry', () => {
     const set = (length: number) => ({ a: items(length), b: items(length) });
     for (const work of ['${($x == $y)}', '${($x <= $y)}', '${$x.issubset($y)}']) {
       const template = `#set $x = set($a)\n#set $y = set($b)\n${work}`;
-      const made = '#set $x = set($a)\n#set $y = set($b)\n';
-      const cost = (length: number) => steps(template, set(length)) - steps(made, set(length));
+      const setup = '#set $x = set($a)\n#set $y = set($b)\n';
+      const cost = (length: number) => steps(template, set(length)) - steps(setup, set(length));
       expect([work, cost(100_000) - cost(1000) >= 900]).toEqual([work, true]);
     }
   });
 
-  it('a comparison of short texts costs none of its own', () => {
+  it('comparing short strings costs no extra steps', () => {
     expect(steps('${($a == $b)}', { a: text(99), b: text(99) })).toBe(steps('${($a == $b)}', { a: 'a', b: 'a' }));
   });
 
-  it('texts are ordered by code points, where JavaScript orders by units', () => {
+  it('strings are ordered by code point, not by UTF-16 code unit', () => {
     const order = '${($a < $b)} ${($b < $a)} ${($a <= $b)}';
     const cases: [string, string][] = [
       ['\uffff', '😀'],
@@ -67,14 +70,14 @@ describe('what is done with a long text costs steps', () => {
     for (const [a, b] of cases) expect([a, b, render(order, { a, b })]).toEqual([a, b, 'True False True']);
   });
 
-  it('hours of comparing end at the bound', () => {
+  it('an infinite loop of long comparisons stops at the step limit', () => {
     const names = { a: `${text(250_000, '😀')}a`, b: `${text(250_000, '😀')}b` };
     const fault = faultOf(() => render('#while $a < $b\n#end while', names));
     expect([fault.fault, fault.reason]).toEqual(['limit', 'more than 2000000 steps']);
   });
 });
 
-describe('what one rendering builds is bounded as a whole', () => {
+describe('total allocation per render is limited', () => {
   it.each([
     ['lists', '#set $l = []\n#for $i in range(200)\n#silent $l.append([0] * 1000000)\n#end for'],
     ['copies', '#set $s = [0] * 1000000\n#set $l = []\n#for $i in range(200)\n#silent $l.append($s[:])\n#end for'],
@@ -90,20 +93,20 @@ describe('what one rendering builds is bounded as a whole', () => {
     expect(heapUsed + external - before.heapUsed - before.external).toBeLessThan(1_000_000_000);
   });
 
-  it('a long text put together of short ones is no trouble', () => {
+  it('building a long string from short ones stays within the limit', () => {
     const template =
       '#set $s = ""\n#for $i in range(2000)\n#set $s = $s + "a line of some sixty characters, as a list of files has it\\n"\n#end for\n${len($s)}';
     expect(render(template)).toBe('118000');
   });
 });
 
-describe('steps that several renderings share', () => {
-  it('end all of them', () => {
+describe('a step budget shared by several renders', () => {
+  it('limits their combined steps', () => {
     const effort = new StepBudget(1000);
     render('#for $i in range(100)\n#silent $i\n#end for', {}, { effort });
     expect(effort.left).toBeLessThan(1000);
     const fault = faultOf(() => render('#while 1\n#end while', {}, { effort }));
-    expect([fault.fault, fault.reason]).toEqual(['limit', 'more steps than one request may take']);
+    expect([fault.fault, fault.reason]).toEqual(['limit', 'the step limit for this request was exceeded']);
     expect(effort.left).toBe(0);
   });
 });

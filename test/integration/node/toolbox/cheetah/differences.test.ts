@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Names, outcome } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 import { CheetahOracle, itWithCheetah } from '../../../../support/cheetah-oracle.js';
 
-/** The rows of docs/reference/cheetah.md, "Where it differs". */
+/** The differences from Cheetah that docs/reference/cheetah.md lists. */
 const differences: { what: string; template: string; names?: Names; ours: object; cheetah: object }[] = [
   {
     what: 'a body without a statement',
@@ -58,8 +58,8 @@ beforeAll(() => {
 });
 afterAll(() => oracle.stop());
 
-describe('where it differs from Cheetah, it does so as documented', () => {
-  it.each(differences)('here: $what', ({ template, names = {}, ours }) => {
+describe('documented differences from Cheetah', () => {
+  it.each(differences)('our engine: $what', ({ template, names = {}, ours }) => {
     expect(outcome(template, names)).toEqual(ours);
   });
   itWithCheetah.each(differences)('Cheetah: $what', async ({ template, names = {}, cheetah }) => {

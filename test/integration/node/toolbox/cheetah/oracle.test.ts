@@ -12,15 +12,15 @@ afterAll(() => oracle.stop());
 
 const short = (answer: Answer) => ('output' in answer ? answer : { type: answer.type });
 
-describe('compared with Cheetah itself', () => {
-  itWithCheetah.each(tables)('the table %s says what Cheetah says', async (file) => {
+describe('compared with real Cheetah', () => {
+  itWithCheetah.each(tables)('the expected results in %s match Cheetah', async (file) => {
     for (const { name, template, output, error } of readTable(file)) {
       const answer = short(await oracle.render(template, tableNames));
       expect({ name, ...answer }).toEqual({ name, ...(output === undefined ? { type: error } : { output }) });
     }
   });
 
-  itWithCheetah('templates from a grammar render the same, errors included', async () => {
+  itWithCheetah('generated templates give the same output and errors', async () => {
     await fc.assert(
       fc.asyncProperty(templates, names, async (template, given) => {
         expect(outcome(template, given)).toEqual(short(await oracle.render(template, given)));

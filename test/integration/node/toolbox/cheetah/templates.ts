@@ -1,10 +1,13 @@
-/** Templates made at random from a grammar: nested directives and typed expressions over the names that are given. */
+/** Generates random Cheetah templates from a grammar of nested directives and typed expressions. */
 import fc from 'fast-check';
 import type { Names } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 type Text = fc.Arbitrary<string>;
 
-/** Names, as tool parameters have them. `a b` are integers, `s u` texts, `l` integers, `w` texts, `d` a dictionary. */
+/**
+ * Generates template variables: integers `a` and `b`, strings `s` and `u`, integer list `l`, string list `w`,
+ * dictionary `d`.
+ */
 export const names: fc.Arbitrary<Names> = fc.record({
   a: fc.integer({ min: -20, max: 20 }),
   b: fc.oneof(fc.integer({ min: -3, max: 3 }), fc.integer({ min: 2 ** 40, max: 2 ** 52 })),
@@ -26,7 +29,7 @@ interface Grammar {
   truth: string;
 }
 
-/** Expressions by their type. Within comprehensions `v` is a plain name. */
+/** Expression generators by result type. Inside comprehensions, the loop variable `v` has no `$`. */
 const expressions = fc.letrec<Grammar>((tie) => {
   const int = tie('int') as Text;
   const float = tie('float') as Text;
@@ -171,7 +174,7 @@ const statements = fc.letrec<{ block: string; line: string }>((tie) => {
     ),
     block: fc
       .array(tie('line') as Text, { minLength: 1, maxLength: 3 })
-      // A body of comments alone is refused by Cheetah, and not here.
+      // Append text to every block: Cheetah rejects a block that has only comments, while our engine accepts it.
       .map((lines) => `${lines.join('')}.\n`),
   };
 });

@@ -29,14 +29,14 @@ const scratch = scratchFolder('shed-');
 const datatypes = createDatatypes();
 const quiet = { signal: new AbortController().signal, say: () => {} };
 let shed: ToolShed;
-let made = 0;
+let folderCount = 0;
 let folder: string;
 
 beforeAll(async () => {
   shed = await ToolShed.start();
 });
 beforeEach(() => {
-  folder = join(scratch.path, String(made++));
+  folder = join(scratch.path, String(folderCount++));
   mkdirSync(folder);
   shed.beforeArchive = async () => {};
 });
@@ -52,19 +52,19 @@ const options = () => ({
   sheds: [shed.url],
 });
 const installer = (path?: string) => new Installer(deps(path), options());
-const wish = (repository: string, more: Partial<RepositoryInstallRequest> = {}): RepositoryInstallRequest => {
+const installRequest = (repository: string, more: Partial<RepositoryInstallRequest> = {}): RepositoryInstallRequest => {
   const [owner = '', name = ''] = repository.split('/');
   return { shed: shed.url, owner, name, withDependencies: true, ...more };
 };
 const install = (repository: string, more?: Partial<RepositoryInstallRequest>) =>
-  installer().install(wish(repository, more), quiet);
+  installer().install(installRequest(repository, more), quiet);
 const toolbox = () =>
   createToolbox({ datatypes, log: silentLogger }, { folders: [], bundled: false, installed: join(folder, 'tools') });
 const one = (id: string, version = '1') => ({ [`${id}.xml`]: wrapperOf(id, version) });
-const left = () => readdirSync(join(folder, 'tools/.shed'));
+const leftoverFiles = () => readdirSync(join(folder, 'tools/.shed'));
 
 describe('a repository', () => {
-  it('has Galaxy’s ids, stands beside other revisions and owners, and is found by rules for jobs', async () => {
+  it('gets Galaxy’s tool ids, coexists with other revisions and owners, and matches routing rules', async () => {
     const first = shed.publish('ada/sort', { files: one('sort', '1.9') });
     shed.publish('ada/sort', { files: one('sort', '1.10') });
     shed.publish('bob/sort', { files: one('sort', '3') });
@@ -85,7 +85,7 @@ describe('a repository', () => {
     expect(matched.map(({ version }) => version)).toEqual(['1.10', '1.9']);
   });
 
-  it('brings what it needs, through a circle, and is not asked about a second time', async () => {
+  it('installs its dependencies despite a cycle, and reinstalling sends no request', async () => {
     const revision = shed.publish('ada/suite', { files: { README: 'all' }, needs: ['ada/hen', 'ada/egg', 'ada/odd'] });
     shed.publish('ada/hen', { files: one('hen'), needs: ['ada/egg'] });
     shed.publish('ada/egg', { files: one('egg'), needs: ['ada/hen'] });
@@ -93,13 +93,13 @@ describe('a repository', () => {
     expect((await install('ada/suite', { withDependencies: false })).added).toHaveLength(1);
     const { added } = await install('ada/suite');
     expect(added.map(({ name }) => name)).toEqual(['egg', 'hen', 'odd']);
-    expect(added[2]?.notes).toEqual([expect.stringMatching(/^Left out: .*odd\.xml.*<action>/)]);
-    const asked = shed.asked.length;
+    expect(added[2]?.notes).toEqual([expect.stringMatching(/^Skipped: .*odd\.xml.*<action>/)]);
+    const requests = shed.asked.length;
     expect((await install('ada/suite', { revision })).added).toEqual([]);
-    expect(shed.asked).toHaveLength(asked);
+    expect(shed.asked).toHaveLength(requests);
   });
 
-  it('whose revision was replaced comes in the later one, once, also when two install it at a time', async () => {
+  it('whose revision was superseded is installed once at the newer one, even by concurrent requests', async () => {
     const revision = shed.publish('ada/mended', { files: one('mended') });
     const later = shed.publish('ada/mended', { files: one('mended'), replaces: true });
     const both = await Promise.all([install('ada/mended', { revision }), install('ada/mended', { revision })]);
@@ -107,7 +107,7 @@ describe('a repository', () => {
     expect((await install('ada/mended', { revision })).added).toEqual([]);
   });
 
-  it('whose record is damaged is told, and mended by installing it again', async () => {
+  it('whose record is corrupt is reported, and repaired by reinstalling', async () => {
     shed.publish('ada/damaged', { files: one('damaged') });
     const [added] = (await install('ada/damaged')).added;
     writeFileSync(join(added?.files ?? '', '../repository.json'), '{');
@@ -116,7 +116,7 @@ describe('a repository', () => {
     expect((await toolbox()).tool('damaged')).toBeDefined();
   });
 
-  it('is refused whole, with the reason, and leaves nothing', async () => {
+  it('that fails to install reports the reason and leaves no files', async () => {
     shed.publish('ada/fine', { files: one('fine') });
     shed.publish('ada/cut', { files: {}, archive: gzipSync(tar([{ path: 'a/b', text: 'x' }])).subarray(0, 30) });
     shed.publish('ada/needy', { files: one('needy'), needs: ['ada/fine', 'ada/cut'] });
@@ -132,11 +132,13 @@ describe('a repository', () => {
     await expect(install('ada/fine', { tool })).rejects.toMatchObject({ code: 'shed/no-version' });
     const stop = new AbortController();
     shed.beforeArchive = async () => stop.abort(new Error('enough'));
-    await expect(installer().install(wish('ada/fine'), { ...quiet, signal: stop.signal })).rejects.toThrow('enough');
-    expect(left()).toEqual([]);
+    await expect(installer().install(installRequest('ada/fine'), { ...quiet, signal: stop.signal })).rejects.toThrow(
+      'enough',
+    );
+    expect(leftoverFiles()).toEqual([]);
   });
 
-  it('brings its tables and samples, and overwrites nothing', async () => {
+  it('installs its data tables and sample files without overwriting existing ones', async () => {
     const table = (name: string, columns: string, file: string) =>
       `<table name="${name}"><columns>${columns}</columns><file path="tool-data/${file}"/></table>`;
     const tables = [
@@ -158,24 +160,26 @@ describe('a repository', () => {
     expect(existsSync(join(folder, 'tool-data/twobit.loc'))).toBe(false);
   });
 
-  itWith('hg')('without an archive is cloned, where hg is installed', async () => {
+  itWith('hg')('without an archive is cloned if hg is installed', async () => {
     const files = { ...one('cloned'), 'bin/run.sh': 'true\n' };
     const revision = await shed.publishByMercurial('ada/cloned', files, join(scratch.path, 'mercurial'));
-    await expect(installer(folder).install(wish('ada/cloned'), quiet)).rejects.toThrow(/404.*hg is not installed/);
+    await expect(installer(folder).install(installRequest('ada/cloned'), quiet)).rejects.toThrow(
+      /404.*hg is not installed/,
+    );
     const [added] = (await install('ada/cloned')).added;
     expect(added).toMatchObject({ revision, fetchedBy: 'hg', tools: [`${shed.host}/repos/ada/cloned/cloned/1`] });
     expect(statSync(join(added?.files ?? '', 'bin/run.sh')).mode & 0o100).toBe(0o100);
   });
 
-  it('is listed as under way while a node installs it, and a failed one is known only by its id', async () => {
+  it('is listed while being installed; a failed installation is only found by id', async () => {
     const service = new ShedService({ ...deps(), toolbox: { reload: async () => {} }, log: silentLogger }, options());
     const revision = shed.publish('ada/slow', { files: one('slow') });
     let meanwhile: unknown;
     shed.beforeArchive = async () => {
       meanwhile = await service.list();
     };
-    await service.install({ ...wish('ada/slow'), revision });
-    const gone = { ...wish('ada/gone'), revision };
+    await service.install({ ...installRequest('ada/slow'), revision });
+    const gone = { ...installRequest('ada/gone'), revision };
     await expect(service.install(gone)).rejects.toThrow();
     expect([meanwhile, await service.list()]).toMatchObject([[{ status: 'Cloning' }], [{ status: 'Installed' }]]);
     expect(await service.get(getRevisionApiId(gone))).toMatchObject({ status: 'Error' });
@@ -185,38 +189,38 @@ describe('a repository', () => {
 describe('an archive', () => {
   const unpacked = (entries: TarEntry[]) => {
     writeFileSync(join(folder, 'a.tar.gz'), gzipSync(tar(entries)));
-    const of = { ...wish('ada/a'), revision: revisionOf('ada/a') };
+    const of = { ...installRequest('ada/a'), revision: revisionOf('ada/a') };
     const bounds = { filesMax: 4, bytesMax: 1000 };
     return unpackRepository(join(folder, 'a.tar.gz'), join(folder, 'files'), { of, signal: quiet.signal, bounds });
   };
 
   it.each<[string, TarEntry[]]>([
-    ['leads out', [{ path: 'r/../x' }]],
-    ['leads out', [{ path: `${scratch.path}/x` }]],
-    ['link a leads out', [{ path: 'r/a', type: '2', link: '..' }, { path: 'r/a/x' }]],
-    ['link a leads out', [{ path: 'r/a', type: '2', link: scratch.path }]],
-    ['leads out', [{ path: 'r/a', type: '1', link: '../x' }]],
+    ['is outside the repository', [{ path: 'r/../x' }]],
+    ['is outside the repository', [{ path: `${scratch.path}/x` }]],
+    ['link a points outside', [{ path: 'r/a', type: '2', link: '..' }, { path: 'r/a/x' }]],
+    ['link a points outside', [{ path: 'r/a', type: '2', link: scratch.path }]],
+    ['outside the repository', [{ path: 'r/a', type: '1', link: '../x' }]],
     ['neither a file', [{ path: 'r/a', type: '6' }]],
-    ['one folder', [{ path: 'r/a' }, { path: 's/a' }]],
+    ['top-level folder', [{ path: 'r/a' }, { path: 's/a' }]],
     ['twice', [{ path: 'r/a' }, { path: 'r/a' }]],
-    ['may not be named', [{ path: 'r/.hg/hgrc' }]],
+    ['the file name .hg/hgrc is not allowed', [{ path: 'r/.hg/hgrc' }]],
     ['more than 4 files', [1, 2, 3, 4, 5].map((n) => ({ path: `r/${n}` }))],
-    ['larger than', [{ path: 'r/a', text: 'x'.repeat(1001) }]],
+    ['its files exceed', [{ path: 'r/a', text: 'x'.repeat(1001) }]],
     [
-      'larger than',
+      'its files exceed',
       [
         { path: 'r/a', text: 'x'.repeat(600) },
         { path: 'r/b', type: '2', link: 'a' },
       ],
     ],
-    ['larger than', Array.from({ length: 50 }, () => ({ path: 'r/d/', type: '5' }))],
-    ['holds revision 111111111111', [{ path: 'r/.hg_archival.txt', text: `node: ${'1'.repeat(40)}\n` }]],
-  ])('is refused: %s', async (reason, entries) => {
+    ['its files exceed', Array.from({ length: 50 }, () => ({ path: 'r/d/', type: '5' }))],
+    ['contains the wrong revision (111111111111', [{ path: 'r/.hg_archival.txt', text: `node: ${'1'.repeat(40)}\n` }]],
+  ])('is rejected: %s', async (reason, entries) => {
     await expect(unpacked(entries)).rejects.toThrow(reason);
     expect(readdirSync(folder).sort()).toEqual(['a.tar.gz', 'files']);
   });
 
-  it('has its inner links made copies', async () => {
+  it('has its internal links replaced by copies', async () => {
     const links = Object.entries({ b: 'd/a', e: 'd', loop: 'loop' });
     const entries = links.map(([name, link]) => ({ path: `r/${name}`, type: '2', link }));
     expect(await unpacked([...entries, { path: 'r/d/a', text: 'x' }])).toEqual(['d/a', 'b', 'e/a']);
@@ -224,10 +228,10 @@ describe('an archive', () => {
   });
 });
 
-describe('a list of tools', () => {
+describe('a tool list', () => {
   const defaults = { shed: 'https://shed.example', withDependencies: true };
 
-  it('has defaults, keys for each tool and revisions that look like numbers; a wrong entry fails alone', () => {
+  it('supports defaults, per-tool keys and numeric-looking revisions; an invalid entry fails alone', () => {
     const text = `install_repository_dependencies: False
 tool_panel_section_label: All
 api_key: secret
@@ -255,22 +259,26 @@ tools:
       expect(() => readToolList(bad, 'f', defaults)).toThrow('cannot be used');
   });
 
-  it('is written of what is installed, and read back', async () => {
+  it('is exported from the installed repositories and can be read back', async () => {
     const revision = shed.publish('ada/listed', { files: one('listed') }, '000000000123');
     await install('ada/listed', { section: { label: 'Mine' } });
     const { entries } = readToolList(serializeToolList(await installer().folder.all()), 'f', defaults);
     expect(entries).toMatchObject([{ wish: { shed: shed.url, revision, section: { label: 'Mine' } } }]);
   });
 
-  it('stops asking a Tool Shed that was silent three times', async () => {
-    let asked = 0;
-    const silent = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++asked) })) };
-    const outcomes = await installRepositories(silent, new Array(6).fill({ wish: wish('ada/a') }), quiet);
-    expect([asked, outcomes.filter(({ state }) => state === 'failed').length]).toEqual([3, 6]);
+  it('stops contacting a Tool Shed after it was unreachable three times', async () => {
+    let requests = 0;
+    const unreachable = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++requests) })) };
+    const outcomes = await installRepositories(
+      unreachable,
+      new Array(6).fill({ wish: installRequest('ada/a') }),
+      quiet,
+    );
+    expect([requests, outcomes.filter(({ state }) => state === 'failed').length]).toEqual([3, 6]);
   });
 });
 
-it('names are told from paths, and a command is only made of an id that is safe in a shell', () => {
+it('distinguishes repository names from paths, and suggests commands only for shell-safe ids', () => {
   expect(MAIN_TOOL_SHED_URL).toBe('https://toolshed.g2.bx.psu.edu');
   expect(['a.example/x', 'ftp://a.example', 'u:p@a.example', '..'].map(tryParseShedOrigin)).toEqual(
     new Array(4).fill(undefined),
@@ -280,6 +288,6 @@ it('names are told from paths, and a command is only made of an id that is safe 
   expect(buildToolInstallHint(['cat1', 'a.example/repos/o/r/$(x)/1'])).toBe('');
   const many = Array.from({ length: 9 }, (_, n) => `a.example/repos/owner/repository/a tool/${n}`);
   expect(buildToolInstallHint(many)).toMatch(
-    /^ The administrator runs `galaxy-node tool install 'a.*`, and the same for 6 more\.$/,
+    /^ Ask the administrator to run `galaxy-node tool install 'a.*`, and the same for 6 more\.$/,
   );
 });

@@ -9,7 +9,7 @@ import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { hereIsolate } from '../../../../fixtures/node/toolbox/user-tool/here-isolate.js';
 
-const here = hereIsolate();
+const engine = hereIsolate();
 
 function request(code: string, inputs: unknown = {}, more: Partial<EvaluationRequest> = {}): EvaluationRequest {
   const json = JSON.stringify(inputs);
@@ -24,15 +24,15 @@ function request(code: string, inputs: unknown = {}, more: Partial<EvaluationReq
 }
 
 async function value(code: string, inputs: unknown = {}, more: Partial<EvaluationRequest> = {}): Promise<string> {
-  const result = await here.evaluate(request(code, inputs, more));
+  const result = await engine.evaluate(request(code, inputs, more));
   if ('fault' in result) throw new Error(result.fault.reason);
   return result.values[0]?.plain ?? '';
 }
 
 const fault = (result: EvaluationResult) => ('fault' in result ? result.fault : undefined);
 
-describe('the engine', () => {
-  it('gives texts as they are and everything else as JSON', async () => {
+describe('the JavaScript engine', () => {
+  it('returns strings unchanged and other values as JSON', async () => {
     expect(await value('inputs.a + "b"', { a: 'a' })).toBe('ab');
     expect(await value('inputs.n * 2', { n: 1.5 })).toBe('3');
     expect(await value('inputs.list.map((one) => one.path)', { list: [{ path: '/x' }] })).toBe('["/x"]');
@@ -40,7 +40,7 @@ describe('the engine', () => {
     expect(await value('runtime.cores')).toBe('4');
   });
 
-  it('evaluates function bodies, with the functions of the libraries', async () => {
+  it('evaluates function bodies with access to library functions', async () => {
     const expressions: EvaluationRequest['expressions'] = [
       { kind: 'body', code: 'const x = twice(inputs.n); return x;' },
     ];
@@ -48,18 +48,18 @@ describe('the engine', () => {
     expect(await value('', { n: 21 }, { expressions, libraries })).toBe('42');
   });
 
-  it('has no function of the host, no files, no time to wait and no network', async () => {
+  it('has no access to host functions, files, timers or the network', async () => {
     const names = ['process', 'require', 'console', 'fetch', 'setTimeout', 'std', 'os', 'WebAssembly', 'module'];
     for (const name of names) expect(await value(`typeof ${name}`)).toBe('undefined');
     expect(await value('(0, eval)("typeof this.process + typeof globalThis.require")')).toBe('undefinedundefined');
     expect(
-      fault(await here.evaluate(request('import("node:fs")')))?.reason ?? 'a promise, which is no file',
+      fault(await engine.evaluate(request('import("node:fs")')))?.reason ?? 'a promise, which is no file',
     ).toBeTruthy();
     expect(await value('[].constructor.constructor("return typeof process")()')).toBe('undefined');
   });
 
   it('does not let an expression change what the next one sees', async () => {
-    const result = await here.evaluate(
+    const result = await engine.evaluate(
       request(
         '',
         { a: { b: 1 } },
@@ -72,69 +72,67 @@ describe('the engine', () => {
       ),
     );
     expect('values' in result && result.values.map(({ plain }) => plain)).toEqual(['x', 'undefined1-2']);
-    expect(fault(await here.evaluate(request('inputs.a.b = 2', { a: { b: 1 } })))?.reason).toContain('TypeError');
+    expect(fault(await engine.evaluate(request('inputs.a.b = 2', { a: { b: 1 } })))?.reason).toContain('TypeError');
     expect(await value('(function () { try { delete inputs.a } catch (e) { return "no" } })()', { a: 1 })).toBe('no');
   });
 
   it.each([
-    ['a loop without end', 'while (true) {}', 'it does not come to an end'],
-    ['a pattern that goes back for ever', 'return /(a+)+$/.test("a".repeat(40) + "b")', 'it does not come to an end'],
-    ['text without end', 'let s = "x"; for (;;) s += s', 'it exhausts the memory that it may use'],
+    ['an infinite loop', 'while (true) {}', 'it exceeds the step limit and may contain an infinite loop'],
     [
-      'a list without end',
-      'const a = []; for (;;) a.push(new Uint8Array(1000000))',
-      'it exhausts the memory that it may use',
+      'catastrophic backtracking',
+      'return /(a+)+$/.test("a".repeat(40) + "b")',
+      'it exceeds the step limit and may contain an infinite loop',
     ],
+    ['an ever-growing string', 'let s = "x"; for (;;) s += s', 'it exceeds the memory limit'],
+    ['an ever-growing list', 'const a = []; for (;;) a.push(new Uint8Array(1000000))', 'it exceeds the memory limit'],
     [
-      'a list of more than the memory',
+      'a list larger than the memory limit',
       'const a = []; while (a.length < 200) a.push(new Uint8Array(1000000)); return a.length',
-      'it exhausts the memory that it may use',
+      'it exceeds the memory limit',
     ],
-    [
-      'small things without end',
-      'let a; for (;;) a = { a, b: "x".repeat(500) }',
-      'it exhausts the memory that it may use',
-    ],
-    ['calls without end', 'const f = () => f() + 1; return f()', 'it calls itself too deeply'],
-    ['a result that is too long', 'return "x".repeat(2000000)', 'it gives more than 1048576 characters'],
-    ['no result', 'return undefined', 'it gives no value'],
-    ['a function as result', 'return () => 1', 'it gives no value'],
-    ['an error of its own', 'throw new Error("no reads")', 'Error: no reads'],
-    ['a name that is not there', 'return nothing.x', "ReferenceError: 'nothing' is not defined"],
-  ])('stops %s and says what it was', async (_, code, reason) => {
-    const result = await here.evaluate(request('', {}, { expressions: [{ kind: 'body', code }] }));
+    ['endless small allocations', 'let a; for (;;) a = { a, b: "x".repeat(500) }', 'it exceeds the memory limit'],
+    ['infinite recursion', 'const f = () => f() + 1; return f()', 'it exceeds the recursion limit'],
+    ['a result that is too long', 'return "x".repeat(2000000)', 'it returns more than 1048576 characters'],
+    ['no result', 'return undefined', 'it returns no value'],
+    ['a function as result', 'return () => 1', 'it returns no value'],
+    ['a thrown error', 'throw new Error("no reads")', 'Error: no reads'],
+    ['an undefined variable', 'return nothing.x', "ReferenceError: 'nothing' is not defined"],
+  ])('fails on %s and reports the reason', async (_, code, reason) => {
+    const result = await engine.evaluate(request('', {}, { expressions: [{ kind: 'body', code }] }));
     expect(fault(result)).toMatchObject({ where: 'expression', index: 0, reason });
   });
 
-  it('does not blame the memory that one expression took for the mistake of the next', async () => {
+  it('does not report an ordinary error as out of memory after a memory-heavy expression', async () => {
     const large = 'const a = []; while (a.length < 118) a.push(new Uint8Array(1000000)); return 1';
     const expressions = [large, 'return nothing.x'].map((code) => ({ kind: 'body' as const, code }));
     const reason = "ReferenceError: 'nothing' is not defined";
-    expect(fault(await here.evaluate(request('', {}, { expressions })))).toMatchObject({ index: 1, reason });
+    expect(fault(await engine.evaluate(request('', {}, { expressions })))).toMatchObject({ index: 1, reason });
   });
 
-  it('has room for the largest inputs', async () => {
+  it('has enough memory for the largest allowed inputs', async () => {
     const elements = Array.from({ length: ISOLATE_LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
     expect(await value('inputs.elements.length', { elements })).toBe(String(elements.length));
   });
 
-  it('says the line of a mistake', async () => {
+  it('reports the line of an error', async () => {
     const body = (code: string) => request('', {}, { expressions: [{ kind: 'body', code }] });
-    expect(fault(await here.evaluate(body('const a = 1;\nconst b = 2;\nreturn nothing;')))?.line).toBe(2);
-    expect(fault(await here.evaluate(body('const a = 1;\nreturn a +;')))?.line).toBe(1);
+    expect(fault(await engine.evaluate(body('const a = 1;\nconst b = 2;\nreturn nothing;')))?.line).toBe(2);
+    expect(fault(await engine.evaluate(body('const a = 1;\nreturn a +;')))?.line).toBe(1);
     const library = request('f()', {}, { libraries: ['function ok() {}', '\n\nfunction f( {'] });
-    expect(fault(await here.evaluate(library))).toMatchObject({ where: 'library', index: 1, line: 2 });
+    expect(fault(await engine.evaluate(library))).toMatchObject({ where: 'library', index: 1, line: 2 });
   });
 
-  it('checks without running', async () => {
-    expect(fault(await here.evaluate(request('while(1);', {}, { checkOnly: true })))?.reason).toContain('SyntaxError');
-    expect(fault(await here.evaluate(request('nothing.at.all()', {}, { checkOnly: true })))).toBeUndefined();
+  it('checks syntax without running the code', async () => {
+    expect(fault(await engine.evaluate(request('while(1);', {}, { checkOnly: true })))?.reason).toContain(
+      'SyntaxError',
+    );
+    expect(fault(await engine.evaluate(request('nothing.at.all()', {}, { checkOnly: true })))).toBeUndefined();
   });
 
-  it('goes on after what broke it', async () => {
+  it('recovers after a fatal error', async () => {
     const deep = 'let o = {}; for (let i = 0; i < 100000; i++) o = { o }; return JSON.stringify(o)';
-    const result = await here.evaluate(request('', {}, { expressions: [{ kind: 'body', code: deep }] }));
-    expect(fault(result)?.reason).toMatch(/too deeply|memory|come to an end/);
+    const result = await engine.evaluate(request('', {}, { expressions: [{ kind: 'body', code: deep }] }));
+    expect(fault(result)?.reason).toMatch(/recursion limit|memory|step limit/);
     expect(await value('1 + 1')).toBe('2');
   });
 });
@@ -146,18 +144,18 @@ describe('the isolate', () => {
       { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs },
     );
 
-  it('answers requests in order, and again after it had nothing to do', async () => {
+  it('responds in order, and again after being idle', async () => {
     const one = isolate();
     const answers = await Promise.all([1, 2, 3].map((n) => one.evaluate(request('inputs.n', { n }))));
     expect(answers.map((answer) => 'values' in answer && answer.values[0]?.plain)).toEqual(['1', '2', '3']);
     expect(fault(await one.evaluate(request('nothing')))?.reason).toContain('ReferenceError');
   });
 
-  it('ends a loop that cannot be interrupted, and serves the next request', async () => {
+  it('terminates an uninterruptible loop and serves the next request', async () => {
     const one = isolate(1500);
     const endless = one.evaluate(request('Array.prototype.indexOf.call({ length: 2 ** 53 - 1 }, 1)'));
     const next = one.evaluate(request('"still here"'));
-    expect(fault(await endless)?.reason).toBe('it does not come to an end');
+    expect(fault(await endless)?.reason).toBe('it did not finish within the time limit');
     expect(await next).toMatchObject({ values: [{ plain: 'still here' }] });
   });
 });

@@ -1,4 +1,4 @@
-/** Users' own tools through the API, as Galaxy's client and scripts use it. */
+/** Tests user-defined tools through the API, as Galaxy's client and scripts call it. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -32,21 +32,21 @@ const REPRESENTATION = {
   outputs: [{ name: 'lines', type: 'data', format: 'txt', from_work_dir: 'out.txt' }],
 };
 
-async function open(who: 'nobody' | 'admins' | 'everyone') {
+async function open(allowed: 'nobody' | 'admins' | 'everyone') {
   const deps = { datatypes: createDatatypes(), log: silentLogger, isolate: hereIsolate() };
-  const toolbox = await createToolbox(deps, { folders: [], bundled: false, userTools: who !== 'nobody' });
-  const api = await openTestApi({ 'tools.userTools': who }, createDatatypes(), toolbox);
+  const toolbox = await createToolbox(deps, { folders: [], bundled: false, userTools: allowed !== 'nobody' });
+  const api = await openTestApi({ 'tools.userTools': allowed }, createDatatypes(), toolbox);
   const ana = await api.user('ana');
   const add = (change: object = {}, user = ana) =>
     user.post('/api/unprivileged_tools', { src: 'representation', representation: { ...REPRESENTATION, ...change } });
   return { ...api, toolbox, ana, add };
 }
 
-type Told = Record<string, unknown> & { uuid: string };
-const told = (answer: { text: string }) => JSON.parse(answer.text) as Told;
+type ToolResponse = Record<string, unknown> & { uuid: string };
+const parseTool = (response: { text: string }) => JSON.parse(response.text) as ToolResponse;
 
-describe('a tool of a user', () => {
-  it('has a model of what its expressions see, which the editor completes them by', async () => {
+describe('a user-defined tool', () => {
+  it('has a runtime model of its inputs for autocompletion in the editor', async () => {
     const { ana, user } = await open('admins');
     const body = { src: 'representation', representation: REPRESENTATION };
     expect((await ana.post('/api/unprivileged_tools/runtime_model', body)).status).toBe(403);
@@ -63,12 +63,12 @@ describe('a tool of a user', () => {
     expect((await root.post('/api/unprivileged_tools/runtime_model', wrong)).status).toBe(400);
   });
 
-  it('is added, listed, shown and put away, in the shapes of Galaxy', async () => {
+  it("is added, listed, shown and deactivated with Galaxy's response formats", async () => {
     const { ana, add } = await open('everyone');
     const added = await add();
     expect(added.status).toBe(200);
-    const { uuid } = told(added);
-    expect(told(added)).toMatchObject({
+    const { uuid } = parseTool(added);
+    expect(parseTool(added)).toMatchObject({
       id: expect.stringMatching(/^[0-9a-f]{16}$/),
       uuid: expect.stringMatching(/^[0-9a-f-]{36}$/),
       active: true,
@@ -78,8 +78,10 @@ describe('a tool of a user', () => {
       representation: REPRESENTATION,
       representation_status: 'ok',
     });
-    expect((await ana.get('/api/unprivileged_tools')).body.map((one) => (one as unknown as Told).uuid)).toEqual([uuid]);
-    expect(told(await ana.get(`/api/unprivileged_tools/${uuid}`))).toEqual(told(added));
+    expect((await ana.get('/api/unprivileged_tools')).body.map((one) => (one as unknown as ToolResponse).uuid)).toEqual(
+      [uuid],
+    );
+    expect(parseTool(await ana.get(`/api/unprivileged_tools/${uuid}`))).toEqual(parseTool(added));
     expect((await ana.delete(`/api/unprivileged_tools/${uuid}`)).status).toBe(200);
     expect((await ana.get('/api/unprivileged_tools')).body).toEqual([]);
     expect((await ana.get('/api/unprivileged_tools?active=false')).body).toHaveLength(1);
@@ -87,9 +89,9 @@ describe('a tool of a user', () => {
     expect((await ana.post('/api/tools', { history_id, tool_uuid: uuid, inputs: {} })).status).toBe(404);
   });
 
-  it('is nobody else’s: not listed, not shown, not run and not put away', async () => {
+  it('cannot be listed, shown, run or deactivated by another user', async () => {
     const { add, user } = await open('everyone');
-    const { uuid } = told(await add());
+    const { uuid } = parseTool(await add());
     const ben = await user('ben', { admin: true });
     expect((await ben.get('/api/unprivileged_tools')).body).toEqual([]);
     expect((await ben.get(`/api/unprivileged_tools/${uuid}`)).status).toBe(404);
@@ -100,9 +102,9 @@ describe('a tool of a user', () => {
     expect((await ben.get('/api/tools?in_panel=false')).body).toEqual([]);
   });
 
-  it('has a form and runs, and its job is prepared for a place that confines it, and for no other', async () => {
+  it('has a form and can be submitted, but its job is prepared only if a sandbox is available', async () => {
     const { ana, add, toolbox, core } = await open('everyone');
-    const { uuid } = told(await add());
+    const { uuid } = parseTool(await add());
     const history = (await ana.post('/api/histories', { name: 'mine' })).body.id;
     const input = (await ana.paste(history, 'a\nb\n')).body.outputs[0].id;
     const form = await ana.post(`/api/tools/${uuid}/build`, { tool_uuid: uuid, history_id: history, inputs: {} });
@@ -137,14 +139,14 @@ describe('a tool of a user', () => {
     await expect(prepared('/nowhere')).rejects.toMatchObject({ code: 'toolbox/unconfined' });
     const { spec, commandLine } = await prepared(programs.path);
     const { work } = spec;
-    if (work.kind !== 'command') throw new Error('it is no command');
+    if (work.kind !== 'command') throw new Error('expected a command job');
     expect(work.place).toMatchObject({ kind: 'sandbox' });
     expect(work.command.confine).toBe('sandbox');
     expect(work.command.script).toContain(`galaxy_value_1='it'\\''s $(id)'\n`);
     expect(commandLine).toContain(`echo 'it'\\''s $(id)' >> out.txt`);
   });
 
-  it('is shown as a form before it is kept', async () => {
+  it('can be previewed as a form before it is saved', async () => {
     const { ana } = await open('everyone');
     const built = await ana.post('/api/unprivileged_tools/build', { representation: REPRESENTATION });
     expect(built.body).toMatchObject({ name: 'Count lines', inputs: [{ name: 'text' }, { name: 'note' }] });
@@ -153,20 +155,20 @@ describe('a tool of a user', () => {
 
   it.each<[string, object, number, string]>([
     ['an unknown field', { comand: 'x' }, 400, '"comand"'],
-    ['no container', { container: undefined }, 400, 'names no container'],
-    ['an expression that is no JavaScript', { shell_command: 'echo $(1 +)' }, 400, 'SyntaxError'],
-    ['an expression without end', { shell_command: 'echo $(1' }, 400, 'does not end'],
+    ['no container', { container: undefined }, 400, 'has no container'],
+    ['an expression that is not JavaScript', { shell_command: 'echo $(1 +)' }, 400, 'SyntaxError'],
+    ['an unclosed expression', { shell_command: 'echo $(1' }, 400, 'is not closed'],
     ['another class', { class: 'GalaxyTool' }, 400, 'class'],
     ['more than an entry can hold', { help: 'x'.repeat(70_000) }, 413, 'bytes'],
-  ])('is refused for %s', async (_, change, status, words) => {
+  ])('is rejected for %s', async (_, change, status, words) => {
     const { ana, add } = await open('everyone');
-    const refused = await add(change);
-    expect(refused.status).toBe(status);
-    expect(refused.body.err_msg).toContain(words);
+    const rejected = await add(change);
+    expect(rejected.status).toBe(status);
+    expect(rejected.body.err_msg).toContain(words);
     expect((await ana.get('/api/unprivileged_tools')).body).toEqual([]);
   });
 
-  it('is for administrators alone where the option says so, and for nobody where it says that', async () => {
+  it('is restricted to administrators or disabled by tools.userTools', async () => {
     const admins = await open('admins');
     expect((await admins.add()).status).toBe(403);
     const boss = await admins.user('boss', { admin: true });

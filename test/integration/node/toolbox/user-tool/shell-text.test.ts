@@ -1,4 +1,4 @@
-/** What a real shell makes of values in every place of a command. */
+/** Checks with real shells that input values stay literal in every syntactic position of a command. */
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -11,9 +11,9 @@ import {
 import { buildSafeShellScript } from '../../../../../node/toolbox/user-tool/shell-text.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 
-const SPOT = { file: 'tool.yml', line: 7 };
+const LOCATION = { file: 'tool.yml', line: 7 };
 
-/** `@` stands for the value. */
+/** Builds a shell script from a template in which `@` stands for the user-supplied value. */
 function script(template: string, value: string): { script: string; shown: string } {
   const pieces = splitByTaint(
     value,
@@ -22,7 +22,7 @@ function script(template: string, value: string): { script: string; shown: strin
   );
   const parts = template
     .split('@')
-    .flatMap((text, index) => (index === 0 ? [{ text }] : [{ pieces, spot: SPOT }, { text }]));
+    .flatMap((text, index) => (index === 0 ? [{ text }] : [{ pieces, spot: LOCATION }, { text }]));
   return buildSafeShellScript(parts);
 }
 
@@ -61,7 +61,7 @@ const NASTY = [
   'x[$(touch /tmp/escaped)]',
 ];
 
-const PLACES: [name: string, template: string, expected: (value: string) => string][] = [
+const POSITIONS: [name: string, template: string, expected: (value: string) => string][] = [
   ['outside of quotes', 'printf "%s|" @ end', (value) => (value === '' ? 'end|' : `${value}|end|`)],
   ['within single quotes', `printf '%s|' 'a@z'`, (value) => `a${value}z|`],
   ['within double quotes', 'printf "%s|" "a@z"', (value) => `a${value}z|`],
@@ -78,13 +78,13 @@ const PLACES: [name: string, template: string, expected: (value: string) => stri
 ];
 
 describe('a value in a command', () => {
-  it.each(PLACES)('is one and the same text %s', (_, template, expected) => {
+  it.each(POSITIONS)('stays literal %s', (_, template, expected) => {
     for (const value of NASTY) {
       for (const shell of ['sh', 'bash']) expect(run(script(template, value).script, shell)).toBe(expected(value));
     }
   });
 
-  it.each(PLACES)('stays what it is, whatever it is, %s', (_, template, expected) => {
+  it.each(POSITIONS)('stays literal for random strings %s', (_, template, expected) => {
     const value = fc.string({ unit: fc.constantFrom(...`'"\\$\`(){};&|<>*?[]#~!= \n\tab-0@ü`), maxLength: 12 });
     fc.assert(
       fc.property(value, (text) => run(script(template, text).script) === expected(text)),
@@ -92,8 +92,8 @@ describe('a value in a command', () => {
     );
   });
 
-  it('is never part of what the shell reads as code', () => {
-    for (const [, template] of PLACES) {
+  it('is passed in a variable, never as shell code', () => {
+    for (const [, template] of POSITIONS) {
       for (const value of NASTY) {
         const lines = script(template, value).script.split('\n');
         const assignment = /^galaxy_value_\d+='/;
@@ -109,43 +109,43 @@ describe('a value in a command', () => {
     ['in arithmetic', 'echo $((1 + @))'],
     ['in arithmetic', 'echo "$(( (1) + @ ))"'],
     ['in arithmetic', '((@))'],
-    ['between back quotes', 'echo `cat @`'],
-    ['within braces of the shell', 'echo ${a:-@}'],
-    ['in a command that reads its arguments as commands', 'eval "echo @"'],
-    ['in a command that reads its arguments as commands', `sh -c 'echo @'`],
-    ['in a command that reads its arguments as commands', 'true; if bash -ec "@"; then :; fi'],
-    ['in a command that reads its arguments as commands', 'trap "@" EXIT'],
+    ['between backticks', 'echo `cat @`'],
+    ['inside a shell parameter expansion', 'echo ${a:-@}'],
+    ['in a command that executes its arguments', 'eval "echo @"'],
+    ['in a command that executes its arguments', `sh -c 'echo @'`],
+    ['in a command that executes its arguments', 'true; if bash -ec "@"; then :; fi'],
+    ['in a command that executes its arguments', 'trap "@" EXIT'],
     ['within [[ … ]]; write [ … ]', '[[ a && @ -eq 1 ]]'],
-    ['in a here-document whose word is quoted', `cat <<'EOF'\n@\nEOF\n`],
-    ['as the word of a here-document', 'cat << @\n'],
+    ['in a here-document with a quoted delimiter', `cat <<'EOF'\n@\nEOF\n`],
+    ['as the delimiter of a here-document', 'cat << @\n'],
     ['after a backslash', 'echo \\@'],
     ['after a dollar sign', 'echo $@'],
-  ])('is refused %s: %s', (place, template) => {
+  ])('is rejected %s: %s', (place, template) => {
     expect(() => script(template, 'a b')).toThrow(
       expect.objectContaining({
         code: 'toolbox/expression',
-        data: { file: 'tool.yml', line: 7, reason: `a value cannot stand ${place}` },
+        data: { file: 'tool.yml', line: 7, reason: `an input value cannot be used ${place}` },
       }),
     );
   });
 
-  it('may stand again where these have ended', () => {
+  it('is allowed again after an unsafe construct has closed', () => {
     expect(run(script('a=$((1 + 2)); [ 1 = 1 ] && printf "%s|" "$a" @', 'x y').script)).toBe('3|x y|');
     expect(run(script('sh -c "exit 0"; printf "%s|" @', 'x y').script)).toBe('x y|');
     expect(run(script('[[ 1 -eq 1 ]] && printf "%s|" @', 'x y').script, 'bash')).toBe('x y|');
   });
 
-  it('with a NUL character is refused', () => {
+  it('with a NUL character is rejected', () => {
     expect(() => script('echo @', 'a\u0000b')).toThrow('NUL');
   });
 
-  it('is shown to people as if it stood there', () => {
+  it('is inlined in the displayed command line', () => {
     expect(script(`grep @ "@" '@'`, `it's $5`).shown).toBe(`grep 'it'\\''s $5' "it's \\$5" 'it'\\''s $5'`);
   });
 });
 
-describe('marks', () => {
-  it('come off again', () => {
+describe('taint marks', () => {
+  it('can be removed to restore the original text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary-ascii' }), (text) =>
         TAINT_MODES.every((marking) => removeTaintMarks(addTaintMarks(text, marking)) === text),
@@ -153,7 +153,7 @@ describe('marks', () => {
     );
   });
 
-  it('tell what the author wrote from what a user wrote', () => {
+  it("separate the tool author's text from the user's", () => {
     const user = `a b'c`;
     expect(
       splitByTaint(
@@ -168,7 +168,7 @@ describe('marks', () => {
     ]);
   });
 
-  it('give everything to the user when the expression looked at a marked character', () => {
+  it('attribute the whole result to the user if the expression depends on a marked character', () => {
     expect(
       splitByTaint(`'a' 'b'`, [`'${addTaintMarks('a b', 'all')}'`, `'${addTaintMarks('a b', 'special')}'`], true),
     ).toEqual([{ by: 'user', text: `'a' 'b'` }]);
@@ -176,7 +176,7 @@ describe('marks', () => {
     expect(splitByTaint(`it's`, [], true)).toEqual([{ by: 'user', text: `it's` }]);
   });
 
-  it('leave numbers and words of JSON to the command, and take lists and objects as one text', () => {
+  it('treat JSON numbers and keywords as trusted, and lists and objects as one user value', () => {
     expect(splitByTaint('-1.5e+3', [], false)).toEqual([{ by: 'author', text: '-1.5e+3' }]);
     expect(splitByTaint('true', [], false)).toEqual([{ by: 'author', text: 'true' }]);
     expect(splitByTaint('["a"]', [], false)).toEqual([{ by: 'user', text: '["a"]' }]);

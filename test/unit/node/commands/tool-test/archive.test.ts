@@ -7,8 +7,8 @@ import { tarOf, zipOf } from '../../../../fixtures/node/commands/tool-test/archi
 const named = (bytes: Buffer) =>
   listArchiveMembersSync(bytes, 'x')?.map(({ name, bytes: read }) => [name, read().toString('utf8')]);
 
-describe('members of an archive', () => {
-  it('of a zip, packed and plain', () => {
+describe('listing archive members', () => {
+  it('reads a zip archive', () => {
     const zip = zipOf([
       ['a/one.txt', 'one'],
       ['two', 'two '.repeat(100)],
@@ -19,7 +19,7 @@ describe('members of an archive', () => {
     ]);
   });
 
-  it('of a tar, and of one in gzip, under the names that they were given', () => {
+  it('reads tar and tar.gz archives, preserving member names', () => {
     const tar = tarOf([
       ['./a/one.txt', 'one'],
       ['empty/', ''],
@@ -32,11 +32,11 @@ describe('members of an archive', () => {
     expect(named(gzipSync(tar))).toEqual(expected);
   });
 
-  it('of what is no archive: there are none', () => {
+  it('returns undefined for a file that is not an archive', () => {
     expect(listArchiveMembersSync(Buffer.from('text'), 'x')).toBeUndefined();
   });
 
-  it('of a damaged archive: said by name', () => {
+  it('reports a damaged archive by name', () => {
     const zip = zipOf([['a', 'b']]);
     expect(() => listArchiveMembersSync(zip.subarray(0, zip.length - 30), 'x')).toThrow(UnreadableTestFileError);
     expect(() => listArchiveMembersSync(Buffer.concat([Buffer.from('PK'), Buffer.alloc(100)]), 'x')).toThrow(
@@ -44,9 +44,9 @@ describe('members of an archive', () => {
     );
   });
 
-  it('packed by a method that cannot be opened: said when it is read', () => {
+  it('reports an unsupported compression method when the member is read', () => {
     const zip = zipOf([['a', 'b']], { method: 12, pack: deflateRawSync });
     const [member] = listArchiveMembersSync(zip, 'x') ?? [];
-    expect(() => member?.bytes()).toThrow('packed by a method (12)');
+    expect(() => member?.bytes()).toThrow('uses a compression method (12)');
   });
 });

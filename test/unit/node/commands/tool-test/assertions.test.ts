@@ -10,7 +10,7 @@ function assertion(name: string, attributes: Record<string, string> = {}, childr
   return { spot, name, attributes, children };
 }
 
-function holds(content: string | Buffer, ...assertions: Assertion[]): boolean {
+function passes(content: string | Buffer, ...assertions: Assertion[]): boolean {
   const { problems, notRun } = checkAssertions(new ToolTestFile(Buffer.from(content), 'out'), assertions);
   expect(notRun).toEqual([]);
   return problems.length === 0;
@@ -18,7 +18,7 @@ function holds(content: string | Buffer, ...assertions: Assertion[]): boolean {
 
 const TEXT = 'chr1\t10\nchr2\t20\nchr2\t30\n';
 
-describe('of texts', () => {
+describe('text assertions', () => {
   it.each<[string, Record<string, string>, boolean]>([
     ['has_text', { text: 'chr2' }, true],
     ['has_text', { text: 'chr3' }, false],
@@ -48,24 +48,24 @@ describe('of texts', () => {
     ['has_size', { min: '1k' }, false],
     ['has_size', { max: '1Ki' }, true],
   ])('%s %o is %s', (name, attributes, expected) => {
-    expect(holds(TEXT, assertion(name, attributes))).toBe(expected);
+    expect(passes(TEXT, assertion(name, attributes))).toBe(expected);
   });
 
-  it('lines are those of Python: a form feed ends one as well, and nothing has none', () => {
-    expect(holds('a\fb\nc', assertion('has_n_lines', { n: '3' }))).toBe(true);
-    expect(holds('a\r\nb\r\n', assertion('has_n_lines', { n: '2' }))).toBe(true);
-    expect(holds('', assertion('has_n_lines', { n: '0' }))).toBe(true);
+  it('count lines as Python does: a form feed ends a line, and empty text has no lines', () => {
+    expect(passes('a\fb\nc', assertion('has_n_lines', { n: '3' }))).toBe(true);
+    expect(passes('a\r\nb\r\n', assertion('has_n_lines', { n: '2' }))).toBe(true);
+    expect(passes('', assertion('has_n_lines', { n: '0' }))).toBe(true);
   });
 
-  it('columns are counted in the first line that is neither empty nor a comment', () => {
+  it('count columns in the first line that is neither empty nor a comment', () => {
     const table = '# one\n! two\n\na\tb\tc\n';
-    expect(holds(table, assertion('has_n_columns', { n: '3', comment: '#!' }))).toBe(true);
-    expect(holds(table, assertion('has_n_columns', { n: '1' }))).toBe(true);
-    expect(holds('', assertion('has_n_columns', { n: '1' }))).toBe(true);
+    expect(passes(table, assertion('has_n_columns', { n: '3', comment: '#!' }))).toBe(true);
+    expect(passes(table, assertion('has_n_columns', { n: '1' }))).toBe(true);
+    expect(passes('', assertion('has_n_columns', { n: '1' }))).toBe(true);
   });
 });
 
-describe('of archives', () => {
+describe('archive assertions', () => {
   const members = [
     ['b/two.txt', 'second'],
     ['a/one.txt', 'first'],
@@ -73,24 +73,24 @@ describe('of archives', () => {
   it.each([
     ['zip', zipOf(members)],
     ['tar', tarOf(members)],
-  ])('a %s is asked for members, and the first by name for what it holds', (_, archive) => {
+  ])('match members of a %s, and check the content of the first by name', (_, archive) => {
     const first = assertion('has_text', { text: 'first' });
     const second = assertion('has_text', { text: 'second' });
-    expect(holds(archive, assertion('has_archive_member', { path: 'a/one.txt' }))).toBe(true);
-    expect(holds(archive, assertion('has_archive_member', { path: 'one.txt' }))).toBe(false);
-    expect(holds(archive, assertion('has_archive_member', { path: '.*txt', n: '2' }))).toBe(true);
-    expect(holds(archive, assertion('has_archive_member', { path: '.*txt' }, [first]))).toBe(true);
-    expect(holds(archive, assertion('has_archive_member', { path: '.*txt' }, [second]))).toBe(false);
-    expect(holds(archive, assertion('has_archive_member', { path: '.*txt', all: 'true' }, [first]))).toBe(false);
-    expect(holds(archive, assertion('has_archive_member', { path: 'c', negate: 'true' }))).toBe(true);
+    expect(passes(archive, assertion('has_archive_member', { path: 'a/one.txt' }))).toBe(true);
+    expect(passes(archive, assertion('has_archive_member', { path: 'one.txt' }))).toBe(false);
+    expect(passes(archive, assertion('has_archive_member', { path: '.*txt', n: '2' }))).toBe(true);
+    expect(passes(archive, assertion('has_archive_member', { path: '.*txt' }, [first]))).toBe(true);
+    expect(passes(archive, assertion('has_archive_member', { path: '.*txt' }, [second]))).toBe(false);
+    expect(passes(archive, assertion('has_archive_member', { path: '.*txt', all: 'true' }, [first]))).toBe(false);
+    expect(passes(archive, assertion('has_archive_member', { path: 'c', negate: 'true' }))).toBe(true);
   });
 
-  it('a text is none', () => {
-    expect(holds('x', assertion('has_archive_member', { path: '.*' }))).toBe(false);
+  it('fail on plain text', () => {
+    expect(passes('x', assertion('has_archive_member', { path: '.*' }))).toBe(false);
   });
 });
 
-describe('of XML', () => {
+describe('XML assertions', () => {
   const xml = '<r><a k="1">one</a><a k="2">two</a></r>';
   it.each<[string, Record<string, string>, boolean]>([
     ['is_valid_xml', {}, true],
@@ -105,25 +105,25 @@ describe('of XML', () => {
     ['attribute_matches', { path: 'a', attribute: 'k', expression: '[2-9]' }, false],
     ['attribute_is', { path: 'a', attribute: 'none', text: '' }, false],
   ])('%s %o is %s', (name, attributes, expected) => {
-    expect(holds(xml, assertion(name, attributes))).toBe(expected);
+    expect(passes(xml, assertion(name, attributes))).toBe(expected);
   });
 
-  it('what is within an assertion is asked of the text or the attribute', () => {
+  it("apply nested assertions to the element's text or attribute", () => {
     const one = assertion('has_text', { text: 'one' });
-    expect(holds(xml, assertion('element_text', { path: 'a' }, [one]))).toBe(true);
-    expect(holds(xml, assertion('element_text', { path: 'a[2]' }, [one]))).toBe(false);
-    expect(holds(xml, assertion('xml_element', { path: 'a', n: '2' }, [one]))).toBe(true);
-    expect(holds(xml, assertion('xml_element', { path: 'a', all: 'true' }, [one]))).toBe(false);
+    expect(passes(xml, assertion('element_text', { path: 'a' }, [one]))).toBe(true);
+    expect(passes(xml, assertion('element_text', { path: 'a[2]' }, [one]))).toBe(false);
+    expect(passes(xml, assertion('xml_element', { path: 'a', n: '2' }, [one]))).toBe(true);
+    expect(passes(xml, assertion('xml_element', { path: 'a', all: 'true' }, [one]))).toBe(false);
     const two = assertion('has_text', { text: '2' });
-    expect(holds(xml, assertion('xml_element', { path: 'a[2]', attribute: 'k' }, [two]))).toBe(true);
+    expect(passes(xml, assertion('xml_element', { path: 'a[2]', attribute: 'k' }, [two]))).toBe(true);
   });
 
-  it('what is no XML fails', () => {
-    expect(holds('<r>', assertion('is_valid_xml'))).toBe(false);
+  it('fail on invalid XML', () => {
+    expect(passes('<r>', assertion('is_valid_xml'))).toBe(false);
   });
 });
 
-describe('of JSON', () => {
+describe('JSON assertions', () => {
   const json = '{"a": {"n": [1, {"k": 2, "j": 1}]}, "t": "text"}';
   it.each<[string, Record<string, string>, boolean]>([
     ['has_json_property_with_value', { property: 'k', value: '2' }, true],
@@ -132,14 +132,14 @@ describe('of JSON', () => {
     ['has_json_property_with_text', { property: 't', text: 'text' }, true],
     ['has_json_property_with_text', { property: 't', text: 'other' }, false],
   ])('%s %o is %s', (name, attributes, expected) => {
-    expect(holds(json, assertion(name, attributes))).toBe(expected);
+    expect(passes(json, assertion(name, attributes))).toBe(expected);
   });
 });
 
-describe('what cannot be asked', () => {
+describe('an assertion that cannot be evaluated', () => {
   const check = (one: Assertion) => checkAssertions(new ToolTestFile(Buffer.from('x'), 'out'), [one]);
 
-  it('because a library is missing: the test is not run, and says so', () => {
+  it('is reported as not run if it needs a missing library', () => {
     expect(check(assertion('has_h5_keys', { keys: 'a' }))).toEqual({
       problems: [],
       notRun: ['has_h5_keys needs HDF5'],
@@ -149,16 +149,16 @@ describe('what cannot be asked', () => {
     ]);
   });
 
-  it('because it is not known, or lacks its attribute: the test fails', () => {
-    expect(check(assertion('has_txt')).problems).toEqual(['has_txt: the assertion is not known']);
-    expect(check(assertion('has_line')).problems).toEqual(['has_line: it has no line']);
+  it('fails if it is unknown or has a missing or invalid attribute', () => {
+    expect(check(assertion('has_txt')).problems).toEqual(['has_txt: this assertion type is not supported']);
+    expect(check(assertion('has_line')).problems).toEqual(['has_line: the attribute line is missing']);
     expect(check(assertion('has_n_lines', { n: 'x' })).problems).toEqual(['has_n_lines n="x": n="x" is not a number']);
     expect(check(assertion('has_text_matching', { expression: '(' })).problems[0]).toContain(
       'not a regular expression',
     );
   });
 
-  it('is not in the list of those that are known', () => {
+  it('is not listed as supported', () => {
     expect(listSupportedAssertions()).toContain('has_archive_member');
     expect(listSupportedAssertions()).not.toContain('has_h5_keys');
   });

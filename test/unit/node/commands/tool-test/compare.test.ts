@@ -20,35 +20,35 @@ const PLAIN: FileComparisonOptions = {
 function compared(
   expected: string | Buffer,
   produced: string | Buffer,
-  how: Partial<FileComparisonOptions> = {},
+  options: Partial<FileComparisonOptions> = {},
   name = 'e.txt',
 ) {
   const file = (content: string | Buffer, label: string) => new ToolTestFile(Buffer.from(content), label);
-  return compareFiles(file(expected, name), file(produced, 'out'), { ...PLAIN, ...how });
+  return compareFiles(file(expected, name), file(produced, 'out'), { ...PLAIN, ...options });
 }
 
 describe('diff', () => {
-  it('takes the same bytes, and other line ends', () => {
+  it('accepts identical content and different line endings', () => {
     expect(compared('a\nb\n', 'a\nb\n')).toEqual({});
     expect(compared('a\nb\n', 'a\r\nb\r\n')).toEqual({});
   });
 
-  it('says in how many lines two texts differ, and shows them', () => {
+  it('reports the number of differing lines and shows them', () => {
     const { problem } = compared('a\nb\nc\n', 'a\nx\nc\n');
     expect(problem).toBe('out differs from e.txt in 2 lines\n@@ line 2 @@\n-b\n+x');
   });
 
-  it('takes as many differing lines as lines_diff allows: a changed line is two', () => {
+  it('allows up to lines_diff differing lines, counting a changed line as two', () => {
     expect(compared('a\nb\n', 'a\nx\n', { linesDiff: 2 })).toEqual({});
-    expect(compared('a\nb\n', 'a\nx\n', { linesDiff: 1 }).problem).toContain('in 2 lines, 1 may');
+    expect(compared('a\nb\n', 'a\nx\n', { linesDiff: 1 }).problem).toContain('in 2 lines (1 allowed)');
   });
 
-  it('takes another order when the test sorts', () => {
+  it('ignores line order with sort', () => {
     expect(compared('a\nb\n', 'b\na\n').problem).toBeDefined();
     expect(compared('a\nb\n', 'b\na\n', { sort: true })).toEqual({});
   });
 
-  it('looks into gzip files when the test says decompress', () => {
+  it('compares the content of gzip files with decompress', () => {
     const [one, two] = [gzipSync('a\n', { level: 1 }), gzipSync('a\n', { level: 9 })];
     two[8] = 9;
     expect(compared(one, two).problem).toContain('is not text');
@@ -56,22 +56,22 @@ describe('diff', () => {
     expect(compared('a\n', two, { decompress: true })).toEqual({});
   });
 
-  it('shows no bytes of what is not text', () => {
+  it('does not show the content of binary files', () => {
     expect(compared('a\0b', 'a\0c').problem).toBe('out is not text and differs from e.txt (3 bytes, 3 expected)');
   });
 
-  it('lets dates and ids of a PDF differ, and nothing else', () => {
+  it('ignores only dates and ids in a PDF', () => {
     const page = (date: string, text: string) => `%PDF-1.4\n/CreationDate (${date})\n${text}\n`;
     expect(compared(page('1', 'Tj\0'), page('2', 'Tj\0'), {}, 'e.pdf')).toEqual({});
     expect(compared(page('1', 'Tj\0'), page('2', 'Other\0'), {}, 'e.pdf').problem).toContain(
-      'in 2 lines that hold more',
+      'in 2 lines other than PDF metadata',
     );
     expect(compared(page('1', 'Tj\0'), page('2', 'Tj\0')).problem).toBeDefined();
   });
 });
 
 describe('sim_size', () => {
-  const how = { compare: 'sim_size' } as const;
+  const options = { compare: 'sim_size' } as const;
   it.each([
     [100, 110, { delta: 10 }, true],
     [100, 111, { delta: 10 }, false],
@@ -79,59 +79,59 @@ describe('sim_size', () => {
     [100, 106, { delta: 10, deltaFrac: 0.05 }, false],
     [100, 105, { delta: 10, deltaFrac: 0.05 }, true],
   ])('of %i and %i bytes with %o is %s', (expected, produced, bounds, fits) => {
-    const { problem } = compared('x'.repeat(expected), 'x'.repeat(produced), { ...how, ...bounds });
+    const { problem } = compared('x'.repeat(expected), 'x'.repeat(produced), { ...options, ...bounds });
     expect(problem === undefined).toBe(fits);
   });
 });
 
 describe('contains', () => {
-  const how = { compare: 'contains' } as const;
-  it('wants each line of the test somewhere in what came out, also within a line', () => {
-    expect(compared('b\na\n', 'xxa\nbyy\n', how)).toEqual({});
-    expect(compared('a\nq\n', 'a\n', how).problem).toBe('out lacks 1 lines of e.txt\n-q');
-    expect(compared('a\nq\n', 'a\n', { ...how, linesDiff: 1 })).toEqual({});
+  const options = { compare: 'contains' } as const;
+  it('requires each expected line as a substring of the output', () => {
+    expect(compared('b\na\n', 'xxa\nbyy\n', options)).toEqual({});
+    expect(compared('a\nq\n', 'a\n', options).problem).toBe('out lacks 1 line of e.txt\n-q');
+    expect(compared('a\nq\n', 'a\n', { ...options, linesDiff: 1 })).toEqual({});
   });
 });
 
 describe('re_match', () => {
-  const how = { compare: 're_match' } as const;
+  const options = { compare: 're_match' } as const;
   it('matches line by line, from the start of each', () => {
-    expect(compared('a\\d+\n.*\n', 'a12 and more\nanything\n', how)).toEqual({});
-    expect(compared('\\d\n', 'a1\n', how).problem).toContain('1 lines of out do not match');
+    expect(compared('a\\d+\n.*\n', 'a12 and more\nanything\n', options)).toEqual({});
+    expect(compared('\\d\n', 'a1\n', options).problem).toContain('1 line of out did not match');
   });
 
-  it('wants as many lines as there are patterns', () => {
-    expect(compared('.*\n', 'a\nb\n', how).problem).toBe('out has 2 lines, e.txt has 1 patterns');
+  it('requires as many lines as there are patterns', () => {
+    expect(compared('.*\n', 'a\nb\n', options).problem).toBe('out has 2 lines, e.txt has 1 pattern');
   });
 
-  it('says that a pattern is none', () => {
-    expect(compared('(\n', 'a\n', how).problem).toContain('is not a regular expression');
+  it('reports an invalid pattern', () => {
+    expect(compared('(\n', 'a\n', options).problem).toContain('is not a regular expression');
   });
 });
 
 describe('re_match_multiline', () => {
-  const how = { compare: 're_match_multiline' } as const;
-  it('takes the whole file as one pattern', () => {
-    expect(compared('a\\d\nb$', 'a1\nb\nrest\n', how)).toEqual({});
-    expect(compared('a\nc', 'a\nb\n', how).problem).toBe('out does not match the pattern in e.txt');
+  const options = { compare: 're_match_multiline' } as const;
+  it('treats the whole file as one pattern', () => {
+    expect(compared('a\\d\nb$', 'a1\nb\nrest\n', options)).toEqual({});
+    expect(compared('a\nc', 'a\nb\n', options).problem).toBe('out does not match the pattern in e.txt');
   });
 
-  it('sorts what came out, not the pattern', () => {
-    expect(compared('a\nb', 'b\na\n', { ...how, sort: true })).toEqual({});
+  it('sorts the output, not the pattern', () => {
+    expect(compared('a\nb', 'b\na\n', { ...options, sort: true })).toEqual({});
   });
 });
 
-it('a comparison of images is not made here, and says what it needs', () => {
+it('image comparison is skipped and reports the missing library', () => {
   expect(compared('a', 'b', { compare: 'image_diff' })).toEqual({
     needs: 'compare="image_diff" needs an image library',
   });
 });
 
-describe('sums', () => {
+describe('checksums', () => {
   const file = new ToolTestFile(Buffer.from('abc'), 'out');
   const sum = (algorithm: string) => createHash(algorithm).update('abc').digest('hex');
 
-  it('are taken as md5 and as checksum with its algorithm', () => {
+  it('are accepted as md5, or as checksum with an algorithm prefix', () => {
     expect(verifyOutputChecksums(file, { md5: sum('md5'), checksum: undefined })).toBeUndefined();
     for (const algorithm of ['sha1', 'sha256', 'sha512']) {
       expect(
@@ -140,7 +140,7 @@ describe('sums', () => {
     }
   });
 
-  it('that differ are said with both values', () => {
+  it('that differ are reported with both values', () => {
     expect(verifyOutputChecksums(file, { md5: 'aa', checksum: undefined })).toBe(
       `the md5 of out is ${sum('md5')}, not aa`,
     );

@@ -11,15 +11,15 @@ const view = { get: (_kind: string, id: string) => records[id] } as unknown as A
 const job = { id: 'j', outputs: { out: 'd1' }, outputCollections: { many: 'c2' } } as unknown as JobRecord;
 const blobs = { path: (blob: string) => blob, has: () => false };
 
-describe('what a job made, by name', () => {
-  it('are its own outputs and collections', () => {
+describe('job outputs by name', () => {
+  it("include the job's datasets and collections", () => {
     const outputs = new JobOutputs(view, job, { blobs, found: [] });
     expect(outputs.names).toBe('out, many');
     expect(outputs.collection('many')?.id).toBe('c2');
     expect(outputs.collection('out')).toBeUndefined();
   });
 
-  it('and the collection of each output of a tool that is run over a collection', () => {
+  it('include the implicit collections of a mapped-over tool', () => {
     const outputs = new JobOutputs(view, job, { blobs, found: [], implicit: { out: 'c1' } });
     expect(outputs.names).toBe('out, many');
     const collection = outputs.collection('out');

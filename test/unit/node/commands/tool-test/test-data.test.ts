@@ -19,8 +19,8 @@ function write(path: string, text = path): string {
   return join(root, path);
 }
 
-describe('files of a test', () => {
-  it('are beside the wrapper, or beside a folder above it, the nearest first', () => {
+describe('test data files', () => {
+  it("are found in the wrapper's folder or a parent folder, nearest first", () => {
     mkdirSync(join(root, '.git'));
     const wrapper = write('tools/one/t.xml');
     const near = write('tools/one/test-data/a');
@@ -32,7 +32,7 @@ describe('files of a test', () => {
     expect(data.find('c')).toBeUndefined();
   });
 
-  it('never lead out of test-data', () => {
+  it('cannot be outside test-data', () => {
     const wrapper = write('t.xml');
     write('test-data/a');
     const data = new TestDataLocator(wrapper, root);
@@ -41,7 +41,7 @@ describe('files of a test', () => {
     expect(data.find('a\0')).toBeUndefined();
   });
 
-  it('below a folder are listed with their way to it; links are not followed', () => {
+  it('in a folder are listed by relative path, without following links', () => {
     const wrapper = write('t.xml');
     write('test-data/d/one');
     write('test-data/d/e/two');
@@ -51,12 +51,12 @@ describe('files of a test', () => {
   });
 });
 
-describe('data tables of a test', () => {
+describe('test data tables', () => {
   const TABLES =
     '<tables><table name="mine" comment_char="#"><columns>value, name, path</columns><file path="${' +
     '__HERE__}/test-data/mine.loc"/></table></tables>';
 
-  it('are those of the configurations below a folder and above a wrapper', () => {
+  it("are found in a folder's subfolders and in a wrapper's parent folders", () => {
     mkdirSync(join(root, '.git'));
     const wrapper = write('tools/one/sub/t.xml');
     const one = write('tools/one/tool_data_table_conf.xml.test');

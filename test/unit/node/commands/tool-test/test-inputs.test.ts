@@ -13,7 +13,7 @@ afterAll(() => folder.remove());
 const SELECT = '<option value="a">Letter A</option><option value="b">Letter B</option>';
 const DATA = '<param name="in" type="data" format="txt"/>';
 
-/** What a wrapper with these inputs makes of these inputs of a test. */
+/** Plans the inputs of a `<test>` for a wrapper with the given `<inputs>`. */
 async function planned(inputs: string, test: string) {
   const toolbox = await toolboxOf(folder.path, {
     't.xml': `<tool id="t" name="T" version="1"><command>x</command><inputs>${inputs}</inputs><outputs/>
@@ -56,7 +56,7 @@ describe('plain values', () => {
     expect(await stateOf(inputs, test)).toEqual(state);
   });
 
-  it('of a name that is there twice the last counts', async () => {
+  it('the last value of a duplicate name wins', async () => {
     const { state, unknown } = await planned(
       '<param name="n" type="integer" value="1"/>',
       '<param name="n" value="2"/><param name="n" value="3"/>',
@@ -65,7 +65,7 @@ describe('plain values', () => {
     expect(unknown).toEqual([]);
   });
 
-  it('names that are no parameters are told', async () => {
+  it('unknown parameter names are reported', async () => {
     expect((await planned('<param name="n" type="text"/>', '<param name="m" value="2"/>')).unknown).toEqual(['m']);
   });
 });
@@ -76,7 +76,7 @@ describe('parameters in groups', () => {
       <when value="x"><param name="v" type="text"/></when><when value="y"><param name="w" type="text"/></when>
     </conditional></section><section name="other" title="O"><param name="v" type="text"/></section>`;
 
-  it('are named by elements, by their whole path, by its end, or alone', async () => {
+  it('are addressed by nested elements, full path, path suffix or bare name', async () => {
     const nested =
       '<section name="s"><conditional name="c"><param name="mode" value="x"/><param name="v" value="1"/></conditional></section>';
     const expected = { s: { c: { mode: 'x', v: '1' } }, other: {} };
@@ -88,7 +88,7 @@ describe('parameters in groups', () => {
     expect(await stateOf(GROUPS, '<param name="mode" value="x"/><param name="v" value="1"/>')).toEqual(expected);
   });
 
-  it('do not share one value: a bare name goes to the first that takes it, a second one to the next', async () => {
+  it('with the same bare name each consume a separate value', async () => {
     expect(
       await stateOf(GROUPS, '<param name="mode" value="x"/><param name="v" value="1"/><param name="v" value="2"/>'),
     ).toEqual({
@@ -97,11 +97,11 @@ describe('parameters in groups', () => {
     });
   });
 
-  it('of a case that was not said are those of the default', async () => {
+  it('use the default case if the test selects none', async () => {
     expect(await stateOf(GROUPS, '<param name="w" value="1"/>')).toEqual({ s: { c: { w: '1' } }, other: {} });
   });
 
-  it('of a truth value are chosen by what the test says of it in any of its words', async () => {
+  it('select the case of a boolean conditional from any spelling of its value', async () => {
     const inputs = `<conditional name="c"><param name="on" type="boolean" truevalue="yes" falsevalue="no"/>
       <when value="yes"><param name="v" type="text"/></when><when value="no"/></conditional>`;
     for (const word of ['true', 'yes', 'True']) {
@@ -115,7 +115,7 @@ describe('parameters in groups', () => {
 describe('repeats', () => {
   const REPEAT = '<repeat name="r" title="R"><param name="v" type="text"/><param name="w" type="text"/></repeat>';
 
-  it('have as many instances as elements or numbered names say', async () => {
+  it('get one instance per <repeat> element or numbered name', async () => {
     const two = { r: [{ v: '1' }, { v: '2', w: '3' }] };
     expect(
       await stateOf(
@@ -131,21 +131,21 @@ describe('repeats', () => {
     ).toEqual(two);
   });
 
-  it('have an instance for each time that a bare name is there', async () => {
+  it('get one instance per occurrence of a bare name', async () => {
     expect(await stateOf(REPEAT, '<param name="v" value="1"/><param name="v" value="1"/>')).toEqual({
       r: [{ v: '1' }, { v: '1' }],
     });
     expect(await stateOf(REPEAT, '')).toEqual({});
   });
 
-  it('two repeats with parameters of one name are told apart by their own', async () => {
+  it('with identical parameter names are distinguished by the repeat name', async () => {
     const two = `${REPEAT}<repeat name="q" title="Q"><param name="v" type="text"/></repeat>`;
     expect(await stateOf(two, '<param name="q_0|v" value="1"/>')).toEqual({ q: [{ v: '1' }] });
   });
 });
 
 describe('datasets', () => {
-  it('are files of test-data, with all that is said of them', async () => {
+  it('are test-data files with all their declared attributes', async () => {
     const { state, files } = await planned(
       DATA,
       '<param name="in" value="dir/a.bed" ftype="bed" dbkey="hg38" tags="group:x"><metadata name="columns" value="3"/></param>',
@@ -165,13 +165,13 @@ describe('datasets', () => {
     ]);
   });
 
-  it('of a parameter that takes several are told apart by commas', async () => {
+  it('of a multiple parameter are separated by commas', async () => {
     const inputs = '<param name="in" type="data" format="txt" multiple="true" optional="true"/>';
     expect(await stateOf(inputs, '<param name="in" value="a,b"/>')).toEqual({ in: ['a', 'b'] });
     expect(await stateOf(inputs, '<param name="in" value=""/>')).toEqual({ in: [] });
   });
 
-  it('in a collection keep its shape', async () => {
+  it('in a collection keep its structure', async () => {
     const { state, collections } = await planned(
       '<param name="in" type="data_collection" collection_type="list:paired" format="txt"/>',
       `<param name="in"><collection type="list:paired"><element name="s"><collection type="paired">
@@ -191,11 +191,13 @@ describe('datasets', () => {
     ]);
   });
 
-  it('that cannot be made here are said, and the test is not run', async () => {
+  it('of an unsupported kind are reported, and the test is not run', async () => {
     const composite = '<param name="in"><composite_data value="a"/></param>';
-    expect((await planned(DATA, composite)).notRun).toEqual(['it needs a composite dataset as input']);
+    expect((await planned(DATA, composite)).notRun).toEqual([
+      'the test needs a composite dataset as input, which is not supported',
+    ]);
     expect((await planned(DATA, '<param name="in" class="Directory" value="d"/>')).notRun).toEqual([
-      'it needs a directory as input',
+      'the test needs a directory as input, which is not supported',
     ]);
   });
 });

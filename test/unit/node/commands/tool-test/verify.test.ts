@@ -21,14 +21,14 @@ function write(path: string, text: string): string {
   return join(root, path);
 }
 
-/** `<output …>` of a test. */
+/** Parses the `<output>` element of a tool test. */
 function expectation(output: string): TestExpectation {
   const [test] = parseTests([parseXml(Buffer.from(`<tests><test>${output}</test></tests>`), 't.xml')]);
   expect(test?.problems).toEqual([]);
   return test!.outputs[0]!;
 }
 
-async function verdict(output: string, text: string | undefined, more: Partial<TestOutputDataset> = {}) {
+async function verify(output: string, text: string | undefined, more: Partial<TestOutputDataset> = {}) {
   const produced: TestOutputDataset = {
     name: 'Made',
     extension: 'txt',
@@ -45,10 +45,10 @@ async function verdict(output: string, text: string | undefined, more: Partial<T
   return verifyDataset('out', expectation(output), produced, { data, signal: new AbortController().signal });
 }
 
-const problems = async (...given: Parameters<typeof verdict>) => (await verdict(...given)).problems;
+const problems = async (...given: Parameters<typeof verify>) => (await verify(...given)).problems;
 
-describe('a dataset that came out', () => {
-  it('is compared with its file, by its datatype and its sums', async () => {
+describe('an output dataset', () => {
+  it('is checked against the expected file, datatype and checksums', async () => {
     write('test-data/e.txt', 'a\n');
     expect(await problems('<output name="o" file="e.txt" ftype="txt"/>', 'a\n')).toEqual([]);
     expect(await problems('<output name="o" file="e.txt" ftype="bed"/>', 'b\n')).toEqual([
@@ -59,20 +59,20 @@ describe('a dataset that came out', () => {
     expect(await problems('<output name="o" file="none"/>', 'a\n')).toEqual(['out: test-data has no file none']);
   });
 
-  it('is compared with JSON whatever the order of its keys', async () => {
+  it('is compared as JSON regardless of key order', async () => {
     const output = `<output name="o" value_json='{"a": 1, "b": [2]}'/>`;
     expect(await problems(output, '{"b": [2], "a": 1}')).toEqual([]);
-    expect(await problems(output, '{"b": [3], "a": 1}')).toEqual(['out: it is not the JSON that was expected']);
+    expect(await problems(output, '{"b": [3], "a": 1}')).toEqual(['out: the output differs from the expected JSON']);
   });
 
-  it('has the metadata that the test names', async () => {
+  it('is checked against the expected metadata', async () => {
     const more = {
       metadata: { columns: 3, column_names: ['a', 'b'] },
       genomeBuild: 'hg38',
       tags: ['x', 'y'],
       info: 'i',
     };
-    const said = (pairs: [string, string][]) =>
+    const outputXml = (pairs: [string, string][]) =>
       `<output name="o">${pairs.map(([name, value]) => `<metadata name="${name}" value="${value}"/>`).join('')}</output>`;
     const right: [string, string][] = [
       ['columns', '3'],
@@ -82,18 +82,18 @@ describe('a dataset that came out', () => {
       ['tags', 'x,y'],
       ['info', 'i'],
     ];
-    expect(await problems(said(right), 'a\n', more)).toEqual([]);
-    expect(await problems(said([['columns', '4']]), 'a\n', more)).toEqual(['out: columns is "3", not "4"']);
+    expect(await problems(outputXml(right), 'a\n', more)).toEqual([]);
+    expect(await problems(outputXml([['columns', '4']]), 'a\n', more)).toEqual(['out: columns is "3", not "4"']);
   });
 
-  it('of which nothing was kept fails with what its job said', async () => {
+  it("without a file fails with its job's message", async () => {
     const output = '<output name="o"><assert_contents><has_text text="a"/></assert_contents></output>';
     expect(await problems(output, undefined, { info: 'no room' })).toEqual(['out: there is no file (no room)']);
   });
 
-  it('of a remote file is not run', async () => {
+  it('is not checked if the expected file is remote', async () => {
     const output = '<output name="o" location="https://example.org/e.txt"/>';
-    expect(await verdict(output, 'a\n')).toEqual({ problems: [], notRun: ['the file e.txt is remote (location=)'] });
+    expect(await verify(output, 'a\n')).toEqual({ problems: [], notRun: ['the file e.txt is remote (location=)'] });
   });
 });
 
@@ -111,7 +111,7 @@ describe('extra files', () => {
     expect(await problems(output, 'a', { extraFiles: extra() })).toEqual(['out: there is no extra file no']);
   });
 
-  it('are compared with all that is in a folder', async () => {
+  it('are compared with every file in a folder', async () => {
     write('test-data/folder/one', '1\n');
     write('test-data/folder/d/two', '3\n');
     const output = '<output name="o"><extra_files type="directory" value="folder"/></output>';
@@ -122,7 +122,7 @@ describe('extra files', () => {
     expect(await problems(output, 'a', { extraFiles: extra() })).toContain('out: there is no extra file missing');
   });
 
-  it('of a folder that is not there fail', async () => {
+  it('fail if the expected folder is missing', async () => {
     const output = '<output name="o"><extra_files type="directory" value="none"/></output>';
     expect(await problems(output, 'a')).toEqual(['out: test-data has no files in a folder none']);
   });

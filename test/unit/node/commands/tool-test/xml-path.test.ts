@@ -12,7 +12,7 @@ const DOCUMENT = `<?xml version="1.0"?>
 const root = parseOutputXml(DOCUMENT);
 const found = (path: string) => findXmlElements(root, path).map(({ tag, text }) => `${tag}:${text.trim()}`);
 
-describe('paths to elements, as ElementTree has them', () => {
+describe('ElementTree paths', () => {
   it.each([
     ['book', ['book:', 'book:']],
     ['./book/title', ['title:One', 'title:Two & more']],
@@ -34,16 +34,16 @@ describe('paths to elements, as ElementTree has them', () => {
     expect(found(path)).toEqual(elements);
   });
 
-  it('that cannot be read are said', () => {
-    expect(() => findXmlElements(root, 'book[')).toThrow('cannot be read');
+  it('with invalid syntax are reported', () => {
+    expect(() => findXmlElements(root, 'book[')).toThrow('has invalid syntax');
   });
 });
 
-it('an element as text has its attributes, its text and its children', () => {
+it('a serialised element includes its attributes, text and children', () => {
   const [book] = findXmlElements(root, 'book[2]');
   expect(serializeXmlNode(book!)).toBe('<book id="2"><title>Two &amp; more</title><page></page></book>');
 });
 
-it('what is not XML is said with its line', () => {
-  expect(() => parseOutputXml('<a>\n<b></a>')).toThrow(/it is not valid XML: .* \(line 2\)/);
+it('invalid XML is reported with its line number', () => {
+  expect(() => parseOutputXml('<a>\n<b></a>')).toThrow(/the output is not valid XML: .* \(line 2\)/);
 });

@@ -1,4 +1,6 @@
-/** Changes that are larger than a slice, on a real log: what a refusal, a crash and other writers leave of them. */
+/**
+ * Tests bulk changes that span several slices on a real account log, with rejections, crashes and concurrent writers.
+ */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { BulkChanges, type BulkChangesDeps } from '../../../../../node/data/bulk/changes.js';
@@ -35,15 +37,17 @@ const PURGE: BulkPlan = {
   steps: (view) => generateHistoryDeletion(view, view.get('history', HISTORY) as HistoryRecord, true),
 };
 
-async function filled(): Promise<TestLog> {
+async function openFilledLog(): Promise<TestLog> {
   const test = await openTestLog();
   const datasets = IDS.map((id, index) => datasetCreated(id, index + 1, { content: holding('a-blob') }));
   await test.log.append(ACCOUNT, () => [historyCreated(), ...datasets]);
   return test;
 }
 
-/** `before` is awaited before each append, with its number. Two of them come before the first stored slice. */
-function changesOn(test: TestLog, before?: (append: number) => unknown, more: Partial<BulkChangesDeps> = {}) {
+/**
+ * Creates a `BulkChanges` that awaits `before(n)` ahead of its nth append. Two appends precede the first stored slice.
+ */
+function createChanges(test: TestLog, before?: (append: number) => unknown, more: Partial<BulkChangesDeps> = {}) {
   let [appends, id] = [0, 0x9000];
   const ids = { next: () => hex(++id) };
   const append: TestLog['log']['append'] = async (...given) => {
@@ -61,8 +65,8 @@ function changesOn(test: TestLog, before?: (append: number) => unknown, more: Pa
 const failsAt = (wanted: number) => (append: number) => {
   if (append === wanted) throw new Error('no more');
 };
-const left = async ({ store }: TestLog) => (await collect(store.iterate(NODE_NAMESPACE.changes))).length;
-const finished = (test: TestLog) => eventually('no slice is left', async () => (await left(test)) === 0);
+const countStoredSlices = async ({ store }: TestLog) => (await collect(store.iterate(NODE_NAMESPACE.changes))).length;
+const finished = (test: TestLog) => eventually('no slice is left', async () => (await countStoredSlices(test)) === 0);
 
 async function purged({ log }: TestLog) {
   const view = await log.view(ACCOUNT);
@@ -70,10 +74,10 @@ async function purged({ log }: TestLog) {
   return { history: view.get('history', HISTORY)?.purged, datasets };
 }
 
-/** The process ends after two slices of a purge. */
-async function crashed(): Promise<TestLog> {
-  const test = await filled();
-  const { changes } = changesOn(test, failsAt(4));
+/** Simulates a crash after two slices of a purge, and returns the reopened account log. */
+async function crashMidPurge(): Promise<TestLog> {
+  const test = await openFilledLog();
+  const { changes } = createChanges(test, failsAt(4));
   await expect(changes.write(ACCOUNT, PURGE)).rejects.toThrow('no more');
   await changes.stop();
   await test.close();
@@ -82,12 +86,12 @@ async function crashed(): Promise<TestLog> {
   return again;
 }
 
-describe('a large change', () => {
-  it('is written in bounded batches, and is on the disk when it is answered', async () => {
-    const test = await filled();
+describe('a bulk change', () => {
+  it('is written in batches of limited size, and is on disk when the call returns', async () => {
+    const test = await openFilledLog();
     const sizes: number[] = [];
     test.log.onApplied(({ entries }) => sizes.push(entries.length));
-    await changesOn(test).changes.write(ACCOUNT, PURGE);
+    await createChanges(test).changes.write(ACCOUNT, PURGE);
     expect(sizes).toEqual([
       BULK_SLICE_WEIGHT_MAX,
       BULK_SLICE_WEIGHT_MAX,
@@ -95,21 +99,23 @@ describe('a large change', () => {
       BULK_SLICE_WEIGHT_MAX,
       2,
     ]);
-    expect(await left(test)).toBe(0);
+    expect(await countStoredSlices(test)).toBe(0);
   });
 
-  it('writes nothing when its last step is refused', async () => {
-    const test = await filled();
+  it('writes nothing when its last step is rejected', async () => {
+    const test = await openFilledLog();
     const steps: BulkPlan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
-    const written = changesOn(test).changes.write(ACCOUNT, { ...PURGE, steps });
+    const written = createChanges(test).changes.write(ACCOUNT, { ...PURGE, steps });
     await expect(written).rejects.toMatchObject({ code: 'log/invalid-entry' });
-    expect([await purged(test), await left(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
+    expect([await purged(test), await countStoredSlices(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
   });
 
-  it('is finished after a crash, and keeps the folder from an older program until then', async () => {
-    const test = await crashed();
-    expect(await NODE_MIGRATIONS[0]?.obstacles?.(test.store)).toContainEqual(expect.stringContaining('cut short'));
-    const { changes } = changesOn(test);
+  it('is finished after a crash, and blocks a downgrade until then', async () => {
+    const test = await crashMidPurge();
+    expect(await NODE_MIGRATIONS[0]?.obstacles?.(test.store)).toContainEqual(
+      expect.stringContaining('a bulk change was interrupted'),
+    );
+    const { changes } = createChanges(test);
     await changes.start();
     changes.open();
     await finished(test);
@@ -117,78 +123,78 @@ describe('a large change', () => {
   });
 
   it('is finished after a failed write without a restart', async () => {
-    const test = await filled();
+    const test = await openFilledLog();
     const clock = { ...systemClock, after: (_ms: number, run: () => void) => systemClock.after(0, run) };
-    await expect(changesOn(test, failsAt(4), { clock }).changes.write(ACCOUNT, PURGE)).rejects.toThrow('no more');
+    await expect(createChanges(test, failsAt(4), { clock }).changes.write(ACCOUNT, PURGE)).rejects.toThrow('no more');
     await finished(test);
     expect(await purged(test)).toEqual({ history: true, datasets: IDS.length });
   });
 
-  it('is not finished when the account has had another home since', async () => {
-    const test = await crashed();
+  it('is abandoned if the account has had another home node in the meantime', async () => {
+    const test = await crashMidPurge();
     const before = await purged(test);
     const leases = { current: (account: string) => ({ account, epoch: 3, token: '' }) };
-    const { changes } = changesOn(test, undefined, { leases });
+    const { changes } = createChanges(test, undefined, { leases });
     await changes.start();
     changes.open();
     await finished(test);
     expect(await purged(test)).toEqual(before);
   });
 
-  it('says that it will be finished when the disk fills up after its beginning', async () => {
+  it('is reported as interrupted if the disk fills up after it has started', async () => {
     const fullAt = (wanted: number) => (append: number) => {
       if (append === wanted) throw storeErrors('full', { folder: 'store' });
     };
-    const test = await filled();
-    const write = (append: number) => changesOn(test, fullAt(append)).changes.write(ACCOUNT, PURGE);
+    const test = await openFilledLog();
+    const write = (append: number) => createChanges(test, fullAt(append)).changes.write(ACCOUNT, PURGE);
     await expect(write(2)).rejects.toMatchObject({ code: 'store/full' });
     await expect(write(3)).rejects.toMatchObject({ code: 'changes/cut-short' });
   });
 
-  it('stores a long plan in bounded commits, and forgets it when it never began', async () => {
-    const test = await filled();
+  it('stores a long plan in commits of limited size, and discards it if it never started', async () => {
+    const test = await openFilledLog();
     const annotation = 'words '.repeat(2000);
     const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, annotation } }));
-    const { changes } = changesOn(test, failsAt(2));
+    const { changes } = createChanges(test, failsAt(2));
     const commit = vi.spyOn(test.store, 'commit');
     await expect(changes.write(ACCOUNT, { name: 'notes', steps })).rejects.toThrow('no more');
     await changes.stop();
     const sizes = commit.mock.calls.map(([ops]) => JSON.stringify(ops).length);
     expect(sizes.length).toBeGreaterThan(3);
     expect(Math.max(...sizes)).toBeLessThan(600_000);
-    const next = changesOn(test).changes;
+    const next = createChanges(test).changes;
     await next.start();
     next.open();
     await finished(test);
     expect([...(await test.log.view(ACCOUNT)).list('dataset')].filter((one) => one.annotation)).toEqual([]);
   });
 
-  it('never leaves an imported job without its outcome, for which it would be run', async () => {
-    const test = await filled();
+  it('never writes an imported job without its outcome, which would make the job run', async () => {
+    const test = await openFilledLog();
     const view = await test.log.view(ACCOUNT);
     const open: number[] = [];
     const jobs = IDS.flatMap((id, index) => [jobSubmitted(hex(0x7000 + index), id), jobEnded(hex(0x7000 + index), {})]);
-    const { changes } = changesOn(test, () => open.push(view.openJobs().length));
+    const { changes } = createChanges(test, () => open.push(view.openJobs().length));
     await changes.write(ACCOUNT, { name: 'import', steps: () => [datasetCreated(hex(0x6000), 999), ...jobs] });
     expect(open.length).toBeGreaterThan(5);
     expect(Math.max(...open)).toBe(0);
   });
 
-  it('keeps a tag that was given while it was written', async () => {
-    const test = await filled();
+  it('keeps a tag that was added concurrently', async () => {
+    const test = await openFilledLog();
     const last = IDS.at(-1) as string;
     const tag = () =>
       test.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: last, tags: ['own'] } }]);
     const retag = { add: ['all'], remove: [] };
     const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
-    const { changes } = changesOn(test, (append) => append === 3 && tag());
+    const { changes } = createChanges(test, (append) => append === 3 && tag());
     expect((await changes.write(ACCOUNT, { name: 'tags', steps })).get('dataset', last)?.tags).toEqual(['own', 'all']);
   });
 
-  it('shows a collection only when it is whole, and shares no number with items that come meanwhile', async () => {
-    const test = await filled();
+  it('shows a collection only when it is complete, and shares no hid with items added concurrently', async () => {
+    const test = await openFilledLog();
     const shown = new Set<number>();
-    const { changes, ids } = changesOn(test, (append) =>
+    const { changes, ids } = createChanges(test, (append) =>
       test.log.append(ACCOUNT, (now) => {
         for (const one of now.items(HISTORY).collections) if (!one.deleted) shown.add(one.elements.length);
         return [datasetCreated(hex(0x5000 + append), now.nextHid(HISTORY))];
@@ -203,7 +209,7 @@ describe('a large change', () => {
   });
 });
 
-it('sorting in slices gives the order of a plain sort, also among equals', async () => {
+it('a sort that yields to the event loop matches a plain stable sort', async () => {
   const items = Array.from({ length: 2345 }, (_, index) => ({ index, key: (index * 7919) % 101 }));
   const byKey = (a: { key: number }, b: { key: number }) => a.key - b.key;
   expect(await new EventLoopYielder('sorting').sorted(items, byKey)).toEqual([...items].sort(byKey));

@@ -11,8 +11,8 @@ import type { AccountView, CollectionRecord } from '../../../../../protocol/acco
 const base = { history: '00000000000000b1', hid: 1, createdAt: 1, collectionType: 'list' };
 const dataset = (id: string, ...identifiers: string[]): ElementWithPath => ({ identifiers, kind: 'dataset', id });
 
-describe('what is in a new collection', () => {
-  it('is told in parts that fit into entries', () => {
+describe('the elements of a new collection', () => {
+  it('are split into parts that fit in log entries', () => {
     const members = Array.from({ length: 2500 }, (_, index) => dataset(String(index).padStart(16, '0'), `s${index}`));
     const parts = buildElementTreeDrafts('c1', buildElementTree(members), base);
     expect(parts.map(({ payload }) => payload.part)).toEqual(parts.map((_, index) => index));
@@ -20,7 +20,7 @@ describe('what is in a new collection', () => {
     for (const { payload } of parts) expect(Buffer.byteLength(JSON.stringify(payload))).toBeLessThan(50 * 1024);
   });
 
-  it('is put together from names: the lists first, and of two with the same names the last', () => {
+  it('are nested by identifier, with lists first and the last duplicate winning', () => {
     const members = [dataset('d1', 'a'), dataset('d2', 's', 'x'), dataset('d3', 'a'), dataset('d4', 's', 'y')];
     expect(buildElementTree([...members, dataset('d5', 's')])).toEqual([
       {
@@ -35,7 +35,7 @@ describe('what is in a new collection', () => {
     ]);
   });
 
-  it('may be a list with nothing in it, also of a copy, and is not what no element was found for', () => {
+  it('may include an empty list when copied, but not a missing dataset', () => {
     const outer = { id: 'c', elements: [{ identifier: 's', kind: 'collection', id: 'e' }] } as CollectionRecord;
     const empty = { id: 'e', elements: [] as CollectionRecord['elements'] } as CollectionRecord;
     const all: Record<string, unknown> = { c: outer, e: empty };

@@ -14,7 +14,7 @@ function creation(samples: number) {
   return { id, history: id, hid: 1, name: 'sheet', collectionType: 'sample_sheet', elements: [], createdAt: 0, sheet };
 }
 
-function fold(drafts: DraftEntry[]): CollectionRecord {
+function applyDrafts(drafts: DraftEntry[]): CollectionRecord {
   let stored: StoredRecord | undefined;
   for (const patch of drafts.flatMap(({ type, payload }) => entryToPatches(type, payload))) {
     stored = mergePatch(stored, patch, '1' as WriteStamp);
@@ -31,9 +31,9 @@ it('joins the parts of a larger sheet in any order, and reports a missing part',
   const created = creation(3000);
   const drafts = buildNewCollectionDrafts(created);
   const view = {} as AccountView;
-  expect(fold([...drafts].reverse()).sheet).toEqual(created.sheet);
-  expect(getPopulatedState(view, fold(drafts))).toEqual({ is: 'ok' });
-  expect(getPopulatedState(view, fold(drafts.slice(0, -1)))).toEqual({
+  expect(applyDrafts([...drafts].reverse()).sheet).toEqual(created.sheet);
+  expect(getPopulatedState(view, applyDrafts(drafts))).toEqual({ is: 'ok' });
+  expect(getPopulatedState(view, applyDrafts(drafts.slice(0, -1)))).toEqual({
     is: 'failed',
     reason: '1000 of its 3000 rows have not reached this node yet.',
   });

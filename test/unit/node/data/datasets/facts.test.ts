@@ -8,7 +8,7 @@ import { entrySchemas } from '../../../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-const quiet: JobActivity = { local: () => undefined, touchedAt: () => 0 };
+const noActivity: JobActivity = { local: () => undefined, touchedAt: () => 0 };
 const JOB = '00000000000000c1';
 
 const dataset: DatasetRecord = {
@@ -85,9 +85,9 @@ function viewOf(...records: (DatasetRecord | JobRecord)[]): AccountView {
   } as unknown as AccountView;
 }
 
-it('the state of a dataset is that of its content, else that of its job, else what can be said', () => {
+it("a dataset's state comes from its content, then from its job, and defaults to new", () => {
   const stateWith = (job: JobRecord | undefined, local?: LocalJobState) =>
-    getDatasetInfo(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...quiet, local: () => local }).state;
+    getDatasetInfo(viewOf(dataset, ...(job ? [job] : [])), dataset, { ...noActivity, local: () => local }).state;
   expect(stateWith(jobWith(outcome('ok', { out: content })))).toBe('ok');
   expect(stateWith(jobWith(outcome('error', { out: { ...content, state: 'error' } })))).toBe('error');
   expect(stateWith(jobWith(outcome('ok', {})))).toBe('error');
@@ -102,33 +102,33 @@ it('the state of a dataset is that of its content, else that of its job, else wh
   expect(stateWith(undefined)).toBe('new');
 });
 
-it('a type that was left open is the one found, and one that a user set stays', () => {
+it('the datatype auto resolves to the detected one, and a datatype set by the user is kept', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  expect(getDatasetInfo(view, dataset, quiet).extension).toBe('bed');
-  expect(getDatasetInfo(view, { ...dataset, extension: 'tabular' }, quiet).extension).toBe('tabular');
+  expect(getDatasetInfo(view, dataset, noActivity).extension).toBe('bed');
+  expect(getDatasetInfo(view, { ...dataset, extension: 'tabular' }, noActivity).extension).toBe('tabular');
 });
 
-it('what a user changed of the metadata stands over what was found', () => {
+it('metadata edited by the user overrides detected metadata', () => {
   const view = viewOf(jobWith(outcome('ok', { out: content })));
-  const facts = getDatasetInfo(view, { ...dataset, metadata: { columns: 4 } }, quiet);
-  expect(facts.metadata).toEqual({ columns: 4, data_lines: 1 });
-  expect(facts).toMatchObject({ size: 7, info: 'from the content', genomeBuild: '?', updatedAt: 30 });
+  const info = getDatasetInfo(view, { ...dataset, metadata: { columns: 4 } }, noActivity);
+  expect(info.metadata).toEqual({ columns: 4, data_lines: 1 });
+  expect(info).toMatchObject({ size: 7, info: 'from the content', genomeBuild: '?', updatedAt: 30 });
 });
 
-it('why a job failed is what its outputs say', () => {
+it("a failed job's message is shown as the info of its outputs", () => {
   const view = viewOf(jobWith(outcome('error', {}, 'It ended with code 1.')));
-  expect(getDatasetInfo(view, dataset, quiet).info).toBe('It ended with code 1.');
+  expect(getDatasetInfo(view, dataset, noActivity).info).toBe('It ended with code 1.');
 });
 
-it('what a paused job waits for is what its outputs say, unless a user wrote something there', () => {
-  const local = { state: 'paused' as const, reason: 'Dataset 3 failed; the job waits for it to be made again' };
-  const paused = { ...quiet, local: () => local };
+it("a paused job's reason is shown as the info of its outputs, unless the user set the info", () => {
+  const local = { state: 'paused' as const, reason: 'Dataset 3 failed; the job is paused' };
+  const paused = { ...noActivity, local: () => local };
   expect(getDatasetInfo(viewOf(jobWith({})), dataset, paused).info).toBe(local.reason);
   expect(getDatasetInfo(viewOf(jobWith({})), { ...dataset, info: 'mine' }, paused).info).toBe('mine');
   expect(getDatasetInfo(viewOf(jobWith(outcome('ok', { out: content }))), dataset, paused).info).toBe(content.info);
 });
 
-it('a collection is in the state of the element that is worst off', () => {
+it('a collection has the worst state of its elements', () => {
   const done = { ...dataset, id: '00000000000000d2', job: undefined, output: undefined, content } as DatasetRecord;
   const view = viewOf(dataset, done, jobWith({}));
   const record = {
@@ -142,13 +142,13 @@ it('a collection is in the state of the element that is worst off', () => {
     writtenAt: 2,
     elements: [done.id, dataset.id, '00000000000000ff'].map((id) => ({ identifier: id, kind: 'dataset' as const, id })),
   };
-  const facts = getCollectionInfo(view, record, quiet);
-  expect(facts).toMatchObject({ state: 'new', states: { ok: 1, new: 1 }, extensions: ['auto', 'bed'], updatedAt: 30 });
-  const whole = getCollectionInfo(view, { ...record, elements: record.elements.slice(0, 1) }, quiet);
+  const info = getCollectionInfo(view, record, noActivity);
+  expect(info).toMatchObject({ state: 'new', states: { ok: 1, new: 1 }, extensions: ['auto', 'bed'], updatedAt: 30 });
+  const whole = getCollectionInfo(view, { ...record, elements: record.elements.slice(0, 1) }, noActivity);
   expect(whole.state).toBe('ok');
 });
 
-it('a copy is a valid entry: with the content, or with the job that will decide it', () => {
+it('a copy is a valid entry with either the content or the job that will produce it', () => {
   const to = { id: '00000000000000d9', history: '00000000000000b2', hid: 8, at: 99, sharesJob: true };
   const finished = buildDatasetCopyDraft(
     viewOf(jobWith(outcome('ok', { out: content }))),
@@ -168,36 +168,36 @@ it('a copy is a valid entry: with the content, or with the job that will decide 
   expect(buildDatasetCopyDraft(viewOf(jobWith({})), dataset, { ...to, sharesJob: false })).toBeUndefined();
 });
 
-it('two ids have two UUIDs, and one id always the same', () => {
+it('dataset UUIDs are deterministic and differ between ids', () => {
   const uuid = deriveDatasetUuid('00000000000000d1');
   expect(uuid).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
   expect(deriveDatasetUuid('00000000000000d1')).toBe(uuid);
   expect(deriveDatasetUuid('00000000000000d2')).not.toBe(uuid);
 });
 
-it('what happens to a job on this node is remembered until the job has ended', () => {
+it("the time of a job's last local state change is tracked until the job finishes", () => {
   const clock = new ManualClock(1000);
-  let tell: (change: { account: string; job: string; state: JobState }) => void = () => {};
+  let notify: (change: { account: string; job: string; state: JobState }) => void = () => {};
   const jobs = {
     local: () => undefined,
-    onChange: (listener: typeof tell) => {
-      tell = listener;
+    onChange: (listener: typeof notify) => {
+      notify = listener;
       return () => {};
     },
   };
   const activity = new LocalJobActivity({ jobs, clock });
   expect(activity.touchedAt(JOB)).toBe(0);
   clock.advance(500);
-  tell({ account: 'a', job: JOB, state: 'paused' });
+  notify({ account: 'a', job: JOB, state: 'paused' });
   expect(activity.touchedAt(JOB)).toBe(1500);
   expect(getDatasetInfo(viewOf(dataset, jobWith({})), dataset, activity).updatedAt).toBe(1500);
-  tell({ account: 'a', job: JOB, state: 'ok' });
+  notify({ account: 'a', job: JOB, state: 'ok' });
   expect(activity.touchedAt(JOB)).toBe(0);
 });
 
-it('what is said of one uploaded file does not stand at another', () => {
+it('an error about one uploaded file is not shown on another', () => {
   const found = outcome('ok', { out: { ...content, info: '' } }, 'the other file is damaged');
-  const info = (tool: string) => getDatasetInfo(viewOf(jobWith({ tool, ...found })), dataset, quiet).info;
+  const info = (tool: string) => getDatasetInfo(viewOf(jobWith({ tool, ...found })), dataset, noActivity).info;
   expect(info('__DATA_FETCH__')).toBe('');
   expect(info('cat1')).toBe('the other file is damaged');
 });

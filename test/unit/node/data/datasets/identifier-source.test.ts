@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => folder.remove());
 
-it('elements of an output are called as those of the collection that it names', () => {
+it('output elements take their identifiers from the default_identifier_source collection', () => {
   const list = (name: string, hid: number, elements: [string, string][]) => ({ name, hid, type: 'list', elements });
   const context = fakeContext(
     [1, 2, 3, 4].map((number) => ({ id: id(number), hid: number })),
@@ -57,7 +57,7 @@ it('elements of an output are called as those of the collection that it names', 
     named: [['x'], ['y']],
     short: [['x'], ['y']],
   });
-  // Each with each: no single collection has the shape of what comes out.
+  // In a cross product, no single input collection has the structure of the output.
   const product = names({ left: batch('l'), 'more|right': batch('r', false) });
   expect(product.named).toEqual(product.first);
   expect(product.named).toHaveLength(4);

@@ -7,7 +7,7 @@ import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
 
 const [FIRST, SECOND, HISTORY] = ['00000000000000a1', '00000000000000a2', '00000000000000b1'];
 
-it('orders jobs by their last change also where all of them came at once', () => {
+it('orders jobs by update time even if all entries were applied at the same time', () => {
   const view = new MaterialisedAccountView('00000000000000c1');
   const write = (type: EntryType, ms: number, payload: JsonObject) => {
     for (const patch of entryToPatches(type, payload))

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { OpenDataset } from '../../../../../node/data/datasets/datasets.js';
 import { RowReader } from '../../../../../node/data/datasets/row-reader.js';
 
-it('a table of nothing but empty rows is more than an answer holds, too', async () => {
+it('empty rows count towards the response size limit', async () => {
   const bytes = Buffer.alloc(600_000, '\n');
   const open = {
     facts: { record: { name: 'empty' } },

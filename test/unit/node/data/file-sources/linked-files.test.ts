@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true, force: true }));
 
-async function world() {
+async function createFixture() {
   const sources = [{ id: 'a', label: 'A', doc: '', folder }];
   const links = new LinkedFiles({ node: 'here', sources });
   const { size, changedAt } = getSizeAndMtime(await stat(join(folder, 'run.txt')));
@@ -24,8 +24,8 @@ async function world() {
   return { links, linked };
 }
 
-it('reads the file where it lies, whole or in part', async () => {
-  const { links, linked } = await world();
+it('reads the file in place, in full or by range', async () => {
+  const { links, linked } = await createFixture();
   const read = async (range?: { start: number; end: number }) => {
     const parts: Buffer[] = [];
     for await (const part of links.read(linked, 'run', range)) parts.push(part);
@@ -36,21 +36,21 @@ it('reads the file where it lies, whole or in part', async () => {
   expect(await read({ start: 6, end: 12 })).toBe('second');
 });
 
-it('says where a file stays that is elsewhere', async () => {
-  const { links, linked } = await world();
+it('reports which node has a file that is linked on another node', async () => {
+  const { links, linked } = await createFixture();
   const away = links.path({ ...linked, node: 'there', nodeName: 'Freiburg' }, 'run');
   await expect(away).rejects.toMatchObject({ code: 'file-sources/linked-elsewhere', data: { node: 'Freiburg' } });
 });
 
-it('takes no other file for the one that was linked', async () => {
-  const { links, linked } = await world();
+it('rejects a linked file that was changed, removed or replaced', async () => {
+  const { links, linked } = await createFixture();
   const file = join(folder, 'run.txt');
   const changed = { code: 'file-sources/linked-changed' };
   utimesSync(file, 1, 1);
   await expect(links.path(linked, 'run')).rejects.toMatchObject(changed);
   rmSync(file);
   await expect(links.path(linked, 'run')).rejects.toMatchObject(changed);
-  // Another file of the same bytes, outside the folder.
+  // Replace the file with a link to an identical file outside the source folder.
   writeFileSync(join(base, 'secret'), 'first\nsecond\n');
   utimesSync(join(base, 'secret'), linked.changedAt / 1000, linked.changedAt / 1000);
   symlinkSync(join(base, 'secret'), file);
@@ -58,6 +58,6 @@ it('takes no other file for the one that was linked', async () => {
   const withoutSource = new LinkedFiles({ node: 'here', sources: [] });
   await expect(withoutSource.path(linked, 'run')).rejects.toMatchObject({
     ...changed,
-    data: { reason: expect.stringContaining('no file source "a" any more') },
+    data: { reason: expect.stringContaining('no longer has the file source "a"') },
   });
 });

@@ -29,7 +29,7 @@ async function read(path: string, { bytesMax = 1000, onSize = async () => {} } =
   return Buffer.concat(chunks).toString();
 }
 
-it('reads a file as long as it was when it was opened, also through a link inside the folder', async () => {
+it('reads a file up to its size when opened, including through a link inside the folder', async () => {
   writeFileSync(join(folder, 'run.txt'), 'first');
   symlinkSync('run.txt', join(folder, 'latest'));
   const grows = async () => appendFileSync(join(folder, 'run.txt'), ' and more');
@@ -37,7 +37,7 @@ it('reads a file as long as it was when it was opened, also through a link insid
   expect(await read('run.txt')).toBe('first and more');
 });
 
-it('reads nothing outside the folder, no folder and nothing that is too large', async () => {
+it('rejects paths outside the folder, folders and oversized files', async () => {
   writeFileSync(join(base, 'secret'), 'secret');
   symlinkSync(join(base, 'secret'), join(folder, 'link'));
   symlinkSync(base, join(folder, 'up'));
@@ -45,10 +45,10 @@ it('reads nothing outside the folder, no folder and nothing that is too large', 
   for (const path of ['link', 'up/secret', 'none', '']) {
     await expect(read(path)).rejects.toMatchObject({ code: 'file-sources/not-there' });
   }
-  await expect(read('large', { bytesMax: 4 })).rejects.toThrow('larger than this node takes');
+  await expect(read('large', { bytesMax: 4 })).rejects.toThrow("exceeds this node's size limit");
 });
 
-it('looks at a bounded number of names, and a link to a folder around it ends no search', async () => {
+it('limits the number of listed entries, and tolerates a link to a parent folder', async () => {
   mkdirSync(join(folder, 'inner'));
   symlinkSync('..', join(folder, 'inner', 'around'));
   for (const name of ['1', '2', '3']) writeFileSync(join(folder, 'inner', name), '');
@@ -57,7 +57,7 @@ it('looks at a bounded number of names, and a link to a folder around it ends no
   await expect(listFolder(at(''), options, 4)).rejects.toMatchObject({ code: 'file-sources/too-many' });
 });
 
-it('no source may show what the node keeps for its users', async () => {
+it("rejects a file source that overlaps the node's data folder", async () => {
   const source = (path: string) => [{ id: 'a', label: 'A', doc: '', folder: path }];
   for (const path of [base, folder, join(folder, 'blobs')]) {
     await expect(rejectDataFolderOverlap(source(path), folder)).rejects.toMatchObject({

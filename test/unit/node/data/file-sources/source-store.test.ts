@@ -21,33 +21,33 @@ const FILES: Record<string, string> = {
 let folder: string;
 let store: Server;
 
-/** A store of one bucket that answers two names at a time, and only who signs as it does itself. */
-function answer(url: URL, headers: NodeJS.Dict<string | string[]>): { status: number; body: string } {
+/** Handles a request to a mock S3 server with one bucket. It verifies signatures and lists two keys per page. */
+function respond(url: URL, headers: NodeJS.Dict<string | string[]>): { status: number; body: string } {
   const time = String(headers['x-amz-date']).replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, '$1-$2-$3:$4:');
   if (headers.authorization !== signS3Request(url, KEY, 'us-east-1', new Date(time)).authorization) {
     return { status: 403, body: '' };
   }
-  const { searchParams: asked, pathname } = url;
-  if (!asked.has('list-type')) {
+  const { searchParams: query, pathname } = url;
+  if (!query.has('list-type')) {
     const body = FILES[decodeURIComponent(pathname.replace('/bucket/', ''))];
     return body === undefined ? { status: 404, body: '' } : { status: 200, body };
   }
-  const prefix = asked.get('prefix') ?? '';
+  const prefix = query.get('prefix') ?? '';
   const names = Object.keys(FILES).filter((name) => name.startsWith(prefix));
   const folderOf = (name: string) => /^[^/]*\//.exec(name.slice(prefix.length))?.[0];
   const shown = [
-    ...new Set(names.map((name) => (asked.has('delimiter') && folderOf(name) ? prefix + folderOf(name) : name))),
+    ...new Set(names.map((name) => (query.has('delimiter') && folderOf(name) ? prefix + folderOf(name) : name))),
   ];
-  const from = Number(asked.get('continuation-token') ?? 0);
+  const from = Number(query.get('continuation-token') ?? 0);
   const items = shown.slice(from, from + 2).map((name) => {
     const text = escapeHtml(encodeS3UriComponent(name).replaceAll('%2F', '/').replaceAll('%20', '+'));
     return name.endsWith('/')
       ? `<CommonPrefixes><Prefix>${text}</Prefix></CommonPrefixes>`
       : `<Contents><Key>${text}</Key><LastModified>2026-05-01T10:00:00.000Z</LastModified><Size>3</Size></Contents>`;
   });
-  const isCut = from + 2 < shown.length;
-  const next = isCut ? `<NextContinuationToken>${from + 2}</NextContinuationToken>` : '';
-  const body = `<ListBucketResult><IsTruncated>${isCut}</IsTruncated>${next}${items.join('')}</ListBucketResult>`;
+  const isTruncated = from + 2 < shown.length;
+  const next = isTruncated ? `<NextContinuationToken>${from + 2}</NextContinuationToken>` : '';
+  const body = `<ListBucketResult><IsTruncated>${isTruncated}</IsTruncated>${next}${items.join('')}</ListBucketResult>`;
   return { status: 200, body };
 }
 
@@ -56,7 +56,7 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'right'), `${KEY.id}\n${KEY.secret}\n`);
   writeFileSync(join(folder, 'wrong'), `${KEY.id} another`);
   store = createServer((request, response) => {
-    const { status, body } = answer(new URL(request.url ?? '/', `http://${request.headers.host}`), request.headers);
+    const { status, body } = respond(new URL(request.url ?? '/', `http://${request.headers.host}`), request.headers);
     response.writeHead(status, { 'content-length': Buffer.byteLength(body) }).end(body);
   });
   await new Promise<void>((done) => store.listen(0, '127.0.0.1', done));
@@ -79,13 +79,13 @@ const list = async (path: string, more: { recursive?: boolean; query?: string; k
   return (await listFileSource({ clock: systemClock }, at(path, keyFile), options)).entries.map((entry) => entry.path);
 };
 
-it('signs as the documentation of S3 does in its examples', () => {
+it('produces the signature from the example in the S3 documentation', () => {
   const url = new URL('https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J');
   const { authorization } = signS3Request(url, KEY, 'us-east-1', new Date('2013-05-24T00:00:00Z'));
   expect(authorization).toContain('Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7');
 });
 
-it('shows what stands before a slash as folders, and nothing outside the prefix', async () => {
+it('lists key prefixes as folders, and nothing outside the configured prefix', async () => {
   expect(await list('')).toEqual(['May 2026', 'readme.txt']);
   expect(await list('May 2026')).toEqual(['May 2026/a+b (1).txt', 'May 2026/c.txt']);
   expect(await list('', { recursive: true, query: 'TXT' })).toHaveLength(3);
@@ -94,7 +94,7 @@ it('shows what stands before a slash as folders, and nothing outside the prefix'
   await expect(list('', { keyFile: 'none' })).rejects.toMatchObject({ code: 'file-sources/unreadable' });
 });
 
-it('reads a file by its name, whatever letters are in it', async () => {
+it('reads a file whose name contains special characters', async () => {
   const options = { bytesMax: 100, signal: new AbortController().signal };
   const chunks: Buffer[] = [];
   for await (const chunk of readFromFileSource({ clock: systemClock }, at('May 2026/a+b (1).txt'), options))

@@ -26,10 +26,10 @@ const FIELDS: QueryFields<Thing> = {
   kind: { kind: 'text', of: () => 'a', values: ['a', 'b'] },
 };
 const thing: Thing = { name: 'Reads.fastq', n: 5, at: Date.UTC(2026, 0, 1), on: true, tags: ['x', 'y'] };
-const fits = (q: string, qv: string) => compileFilters(FIELDS, [q], [qv])(thing);
+const matches = (q: string, qv: string) => compileFilters(FIELDS, [q], [qv])(thing);
 
-it('each operation compares as its name says', () => {
-  const truths: [string, string, boolean][] = [
+it('applies each filter operator', () => {
+  const cases: [string, string, boolean][] = [
     ['name', 'Reads.fastq', true],
     ['name-ne', 'Reads.fastq', false],
     ['name-contains', 'FASTQ', true],
@@ -48,10 +48,10 @@ it('each operation compares as its name says', () => {
     ['at-ge', '2026-01-01T00:00:01.001Z', false],
     ['at-le', '2025-12-31T23:59:59.999', false],
   ];
-  for (const [q, qv, truth] of truths) expect([q, qv, fits(q, qv)]).toEqual([q, qv, truth]);
+  for (const [q, qv, expected] of cases) expect([q, qv, matches(q, qv)]).toEqual([q, qv, expected]);
 });
 
-it('a filter that means nothing is refused with its name', () => {
+it('rejects an invalid filter and names it in the error', () => {
   const wrong = [
     ['colour', 'red'],
     ['name-ge', 'a'],
@@ -61,8 +61,10 @@ it('a filter that means nothing is refused with its name', () => {
     ['at-ge', 'soon'],
     ['constructor', 'x'],
   ] as const;
-  for (const [q, qv] of wrong) expect(() => fits(q, qv)).toThrow(q);
-  expect(() => compileFilters(FIELDS, ['name'], [])).toThrow('1 q and 0 qv');
+  for (const [q, qv] of wrong) expect(() => matches(q, qv)).toThrow(q);
+  expect(() => compileFilters(FIELDS, ['name'], [])).toThrow(
+    'q parameters (1) differs from the number of qv parameters (0)',
+  );
 });
 
 it('times without a zone are UTC', () => {
@@ -75,7 +77,7 @@ it('times without a zone are UTC', () => {
   expect(parseTime('22')).toBeUndefined();
 });
 
-it('a % in a pattern stands for anything, as the regular expression says', () => {
+it('a % in a pattern matches like .* in a regular expression', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '.'), maxLength: 12 });
   const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '.', '%'), maxLength: 8 });
   fc.assert(
@@ -89,7 +91,7 @@ it('a % in a pattern stands for anything, as the regular expression says', () =>
   );
 });
 
-it('orders are read from left to right, with a direction of their own', () => {
+it('sort keys apply from left to right, each with its own direction', () => {
   const things = [
     { ...thing, name: 'b', n: 1 },
     { ...thing, name: 'a', n: 1 },
@@ -98,10 +100,10 @@ it('orders are read from left to right, with a direction of their own', () => {
   const names = (order: string) => [...things].sort(compileOrder(FIELDS, order)).map(({ name }) => name);
   expect(names('n,name')).toEqual(['c', 'a', 'b']);
   expect(names('n-asc,name-dsc')).toEqual(['b', 'a', 'c']);
-  expect(() => names('tag')).toThrow('cannot be ordered by tag');
+  expect(() => names('tag')).toThrow('cannot be sorted by tag');
 });
 
-it('pages put together are the list', () => {
+it('concatenated pages equal the full list', () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer({ min: 1, max: 5 }), (list, size) => {
       const pages: number[] = [];

@@ -5,7 +5,7 @@ import type { ToolParameter } from '../../../../../node/toolbox/tool.js';
 const parameter = (name: string, type: string, more: object = {}): ToolParameter =>
   ({ name, type, label: name, ...more }) as ToolParameter;
 
-it('takes a value that fits one of several cases while none is chosen, and refuses what fits none', () => {
+it('accepts a value that is valid for any case if none is selected, and rejects other values', () => {
   const cases = [
     { value: 'few', inputs: [parameter('limit', 'integer')] },
     { value: 'named', inputs: [parameter('limit', 'text')] },

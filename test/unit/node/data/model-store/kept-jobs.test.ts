@@ -6,7 +6,7 @@ import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js'
 
 const [HISTORY, READS, TABLE] = ['00000000000000b1', '00000000000000d1', '00000000000000d2'];
 
-function kept(change: object) {
+function importJob(change: object) {
   let last = 0xa0;
   const ids = new Map([
     ['old reads', READS],
@@ -24,8 +24,8 @@ function kept(change: object) {
   return buildImportedJobs([{ tool_id: 'cut', tool_version: '1', state: 'ok', ...change }], into);
 }
 
-it('names its datasets by their new ids, and leaves out those that did not come along', () => {
-  const { drafts, makers } = kept({
+it('an imported job refers to datasets by their new ids, and omits those that were not imported', () => {
+  const { drafts, makers } = importJob({
     params: {
       input: JSON.stringify({ src: 'hda', id: 'old reads' }),
       other: JSON.stringify([{ src: 'hda', id: 'gone' }]),
@@ -42,16 +42,16 @@ it('names its datasets by their new ids, and leaves out those that did not come 
   expect(makers.get(TABLE ?? '')).toEqual({ job: drafts[0]?.payload.id, output: 'out' });
 });
 
-it('one that had not ended is not begun again here', () => {
-  const { drafts } = kept({ state: 'running' });
+it('an unfinished job is not restarted after import', () => {
+  const { drafts } = importJob({ state: 'running' });
   expect(drafts.map(({ type }) => type)).toEqual(['job.submitted', 'job.outcome']);
-  expect(drafts[1]?.payload).toMatchObject({ state: 'error', message: expect.stringContaining('had not ended') });
+  expect(drafts[1]?.payload).toMatchObject({ state: 'error', message: expect.stringContaining('had not finished') });
 });
 
-it('fits into entries of the log, however much the archive says', () => {
+it('an imported job fits in log entries, however large it is in the archive', () => {
   const long = 'x'.repeat(60_000);
   const many = Object.fromEntries(Array.from({ length: 1000 }, (_, n) => [`${n}${'y'.repeat(200)}`, ['old reads']]));
-  const { drafts } = kept({
+  const { drafts } = importJob({
     ...{ params: { long }, command_line: long, stdout: long, stderr: long },
     ...{ input_dataset_mapping: many, output_dataset_mapping: { out: ['old table'] } },
   });

@@ -23,8 +23,8 @@ const XML = `<?xml version="1.0"?>
   <help format="markdown"><![CDATA[# What <b>is</b> it?]]></help>
 </visualization>`;
 
-describe('the XML of a visualisation', () => {
-  it('says what it is called, what it shows, and passes its forms on as JSON', () => {
+describe('visualisation plugin XML', () => {
+  it('is parsed into its name, data sources and JSON form definitions', () => {
     expect(parsePluginXml('lines', XML, 'lines.xml')).toEqual({
       name: 'lines',
       title: 'Lines & Bars',
@@ -65,14 +65,14 @@ describe('the XML of a visualisation', () => {
     });
   });
 
-  it('offers it for the very datatypes that it names', () => {
+  it('offers the plugin only for the exact datatypes listed', () => {
     const plugin = parsePluginXml('lines', XML, 'lines.xml');
     expect(
       plugin && ['tabular', 'csv', 'bed', 'tabular.gz'].map((extension) => canPluginShowDatatype(plugin, extension)),
     ).toEqual([true, true, false, false]);
   });
 
-  it('does not offer it for what it names in vain', () => {
+  it('does not offer the plugin for excluded datatypes', () => {
     const plugin = parsePluginXml('lines', XML, 'lines.xml', ['csv']);
     expect(plugin && ['tabular', 'csv'].map((extension) => canPluginShowDatatype(plugin, extension))).toEqual([
       true,
@@ -80,7 +80,7 @@ describe('the XML of a visualisation', () => {
     ]);
   });
 
-  it('leaves out one that is switched off', () => {
+  it('skips a disabled plugin', () => {
     expect(parsePluginXml('lines', XML.replace('embeddable', 'disabled'), 'lines.xml')).toBeUndefined();
   });
 });

@@ -1,4 +1,4 @@
-/** Which genome the genome browser begins with. */
+/** Tests the initial configuration of visualisations, such as the genome that the genome browser opens with. */
 import { describe, expect, it } from 'vitest';
 import type { DatasetInfo } from '../../../../../node/data/datasets/item-info.js';
 import {
@@ -8,7 +8,7 @@ import {
   usesHistoryGenome,
 } from '../../../../../node/data/visualizations/initial-config.js';
 
-const facts = (id: string, extension: string, more: Partial<DatasetInfo> = {}): DatasetInfo =>
+const datasetInfo = (id: string, extension: string, more: Partial<DatasetInfo> = {}): DatasetInfo =>
   ({
     kind: 'dataset',
     id,
@@ -34,7 +34,7 @@ const madeFrom = (inputs: Record<string, string[]>) =>
   }) as unknown as Partial<DatasetInfo>;
 
 const sequence = (id: string, first: string) =>
-  facts(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetInfo>);
+  datasetInfo(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetInfo>);
 
 const source = (all: DatasetInfo[]): GenomeSource => ({
   find: (id) => all.find((one) => one.id === id),
@@ -52,42 +52,42 @@ const genomeOf = (
   return settings?.source.genome.id;
 };
 
-describe('the genome of a dataset that is looked at', () => {
-  it('is the reference that went into the job that made it, or into one before', () => {
+describe('the initial genome for a dataset', () => {
+  it('is the reference used by the job that created it, or by an upstream job', () => {
     const all = [
       sequence('reads', 'r1'),
       sequence('phage', 'lambda'),
       sequence('other', 'x'),
-      facts('aligned', 'bam', madeFrom({ 'single|reads': ['reads'], 'reference_source|ref_file': ['phage'] })),
+      datasetInfo('aligned', 'bam', madeFrom({ 'single|reads': ['reads'], 'reference_source|ref_file': ['phage'] })),
     ];
-    const sorted = facts('sorted', 'bam', madeFrom({ input1: ['aligned'] }));
+    const sorted = datasetInfo('sorted', 'bam', madeFrom({ input1: ['aligned'] }));
     expect(genomeOf(sorted, all)).toBe('phage');
   });
 
-  it('is the one of the history that the data speaks of, when it was uploaded', () => {
+  it("is the history's FASTA with matching sequence names, for an uploaded dataset", () => {
     const all = [sequence('a', 'chr1'), sequence('b', 'lambda')];
-    expect(genomeOf(facts('bam', 'bam', { metadata: { reference_names: ['lambda'] } }), all)).toBe('b');
-    const bed = facts('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetInfo>);
+    expect(genomeOf(datasetInfo('bam', 'bam', { metadata: { reference_names: ['lambda'] } }), all)).toBe('b');
+    const bed = datasetInfo('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetInfo>);
     expect(genomeOf(bed, all)).toBe('a');
-    expect(genomeOf(facts('vcf', 'vcf'), all)).toBeUndefined();
+    expect(genomeOf(datasetInfo('vcf', 'vcf'), all)).toBeUndefined();
   });
 
-  it('is left to the browser for a build that the node has a sequence of, or that is known everywhere', () => {
+  it('is left to the plugin for a build that is installed or well known', () => {
     const table = { name: 'fasta_indexes', columns: new Map([['value', 0]]), rows: [['hg38', 'hg38']] };
     const tables = { table: (name: string) => (name === 'fasta_indexes' ? table : undefined) };
     const all = [sequence('only', 'chr1')];
-    expect(genomeOf(facts('bam', 'bam', { genomeBuild: 'hg38' }), all, tables)).toBeUndefined();
-    expect(genomeOf(facts('bam', 'bam', { genomeBuild: 'mm10' }), all)).toBeUndefined();
-    expect(genomeOf(facts('bam', 'bam'), all)).toBe('only');
+    expect(genomeOf(datasetInfo('bam', 'bam', { genomeBuild: 'hg38' }), all, tables)).toBeUndefined();
+    expect(genomeOf(datasetInfo('bam', 'bam', { genomeBuild: 'mm10' }), all)).toBeUndefined();
+    expect(genomeOf(datasetInfo('bam', 'bam'), all)).toBe('only');
   });
 
-  it('is itself, for a sequence; and a job that uses its own output ends the search', () => {
+  it('is the dataset itself for FASTA; a provenance cycle ends the search', () => {
     expect(genomeOf(sequence('a', 'chr1'), [])).toBe('a');
-    const circle = facts('circle', 'bam', madeFrom({ input: ['circle'] }));
-    expect(genomeOf(circle, [circle])).toBeUndefined();
+    const cyclic = datasetInfo('circle', 'bam', madeFrom({ input: ['circle'] }));
+    expect(genomeOf(cyclic, [cyclic])).toBeUndefined();
   });
 
-  it('leaves no choice of genomes from elsewhere in the form, where no other server may be asked', () => {
+  it('cannot be a remote genome if external servers are not allowed', () => {
     const choice = (value: string) => ({ label: value, value });
     const form = {
       name: 'source',
@@ -109,12 +109,12 @@ describe('the genome of a dataset that is looked at', () => {
   });
 });
 
-describe('a network', () => {
-  it('gets a layout where its file says nothing of places, and keeps its own otherwise', () => {
+describe('a Cytoscape network', () => {
+  it('gets a default layout only if its file has no node positions', () => {
     const network = (peek: string) =>
       buildInitialPluginConfig(
         'cytoscape',
-        facts('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetInfo>),
+        datasetInfo('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetInfo>),
         source([]),
         noTables,
       );

@@ -1,4 +1,4 @@
-/** Sample sheets as people and spreadsheet programs save them. */
+/** Tests parsing sample sheets in the layouts that users and spreadsheet programs produce. */
 import { expect, it } from 'vitest';
 import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
 import { parseUploadWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
@@ -19,7 +19,7 @@ it.each([
   ['a row of units', `${TITLES}\n,,mg\na,1,2.5\nb,2,3`, 'Line 2 was skipped'],
   ['empty rows and columns', ',Sample,batch,,dose\n,a,1,,2.5\n,,,,\n\n,b,2,,3', 'was read as'],
   ['decimal commas', 'Study 7, May\nSample;batch;dose\na;1,0;2,5\nb;2;3,000', ''],
-  ['integers with a point', 'Sample\tremark\tbatch\tdose\na\tx\t1.0\t2.5\nb\t\t2.0\t3', 'was not read'],
+  ['integers with a point', 'Sample\tremark\tbatch\tdose\na\tx\t1.0\t2.5\nb\t\t2.0\t3', 'was ignored'],
 ])('reads a sheet with %s', async (_, text, note) => {
   const { rows, parse_log: log } = await parse(text);
   expect(rows).toEqual([
@@ -39,7 +39,7 @@ it.each([
   ['no column titled "dose"', 'Sample,batch,dose (g),dose (mg)\na,1,2,3'],
   ['"1,234" in line 2, column "dose"', `${TITLES}\na,1,"1,234"`],
   ['"1.000" in line 2, column "batch"', `${TITLES}\na,1.000,1`],
-])('refuses a sheet with the reason: %s', async (reason, text) => {
+])('rejects a sheet with the reason: %s', async (reason, text) => {
   await expect(parse(text)).rejects.toThrow(reason);
 });
 
@@ -48,7 +48,7 @@ it('reads an upload workbook below a heading and past an empty row', async () =>
   expect(parseUploadWorkbook(sheet, undefined).rows.map(({ name }) => name)).toEqual(['a', 'b']);
 });
 
-it('tells columns apart by their remarks, and mates by R1 and R2', async () => {
+it('distinguishes columns by their bracketed suffix, and mates by R1 and R2', async () => {
   const columns = ['weight (before)', 'weight (after)'].map(
     (name): SheetColumn => ({ name, type: 'int', optional: false }),
   );

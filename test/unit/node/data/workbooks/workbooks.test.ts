@@ -30,7 +30,10 @@ const COLUMNS: SheetColumn[] = [
   { name: 'control', type: 'element_identifier', optional: true },
 ];
 
-/** An .xlsx as other programs write it: prefixes, texts in pieces, dates that only a style tells. */
+/**
+ * Builds an .xlsx file as other programs write it, with namespace prefixes, rich text runs and dates marked only by
+ * style.
+ */
 function workbook(rows: string, more: [string, string][] = []): Buffer {
   const relation = (id: string, type: string, target: string) =>
     `<Relationship Id="${id}" Type="http://schemas.openxmlformats.org/x/relationships/${type}" Target="${target}"/>`;
@@ -49,7 +52,7 @@ function workbook(rows: string, more: [string, string][] = []): Buffer {
   ]);
 }
 
-it('a template is a workbook with titles, rules for its cells and what is wanted', async () => {
+it('a template is a workbook with column titles, cell validations and prefilled rows', async () => {
   const template = buildSampleSheetTemplate('Doses: [1]', 'sample_sheet:paired', COLUMNS, [
     ['https://a.org/1', '=1+1'],
   ]);
@@ -59,7 +62,7 @@ it('a template is a workbook with titles, rules for its cells and what is wanted
   expect(parts['xl/workbook.xml']).toContain('name="Doses   1"');
   expect(sheet.match(/<dataValidation [^>]*type="\w+"/g)).toHaveLength(5);
   expect(sheet).toContain('<formula1>"007,b &amp; c"</formula1>');
-  // The order of its parts is prescribed: Excel calls another one damaged.
+  // The order of these elements is mandatory: Excel reports any other order as corrupt.
   expect(sheet.indexOf('</sheetData>')).toBeLessThan(sheet.indexOf('<dataValidations'));
   const { rows } = await read(bytes);
   expect(rows[0]?.slice(0, 7)).toEqual([
@@ -69,7 +72,7 @@ it('a template is a workbook with titles, rules for its cells and what is wanted
   expect(rows[1]?.slice(0, 2)).toEqual(['https://a.org/1', '=1+1']);
 });
 
-it('a filled sample sheet says its files, its values by their types, and what else is known of the data', async () => {
+it('a filled sample sheet yields its URLs, typed values and extra dataset attributes', async () => {
   const template = buildSampleSheetTemplate('S', 'sample_sheet', COLUMNS, []);
   const more = { ...template, columns: [...template.columns, { title: 'Genome', help: '' }] };
   const sheet = await filled(more, [['https://a.org/1', 's1', 5, true, 7, null, 'hg38']]);
@@ -78,7 +81,7 @@ it('a filled sample sheet says its files, its values by their types, and what el
   expect(rows).toEqual([{ ...common, sample: '7', dbkey: 'hg38' }]);
   expect(extra).toEqual([{ type: 'dbkey', type_index: 0, title: 'Genome' }]);
 
-  for (const [sign, type] of [
+  for (const [delimiter, type] of [
     ['\t', 'text/tab-separated-values'],
     [',', 'text/csv'],
     [';', 'text/plain'],
@@ -87,23 +90,23 @@ it('a filled sample sheet says its files, its values by their types, and what el
       ['URI', 'Element identifier', 'dose', 'treated', 'sample', 'control', 'Genome'],
       ['https://a.org/1', 's1', '5', 'TRUE', '007', '', 'hg38'],
     ];
-    const text = await read(lines.map((line) => line.join(sign)).join('\r\n'));
+    const text = await read(lines.map((line) => line.join(delimiter)).join('\r\n'));
     expect(text.contentType).toBe(type);
     const parsed = parseSampleSheetWorkbook(text, 'sample_sheet', COLUMNS);
     expect(parsed.rows).toEqual([{ ...common, sample: '007', dbkey: 'hg38' }]);
-    expect(parsed.parse_log).toMatchObject([{ content_type: type }, { dialect: { delimiter: sign } }, {}]);
+    expect(parsed.parse_log).toMatchObject([{ content_type: type }, { dialect: { delimiter } }, {}]);
   }
 });
 
-it('a sheet for what is in a collection is about its elements only, about each once', async () => {
+it("a sheet for an existing collection may only list that collection's elements, once each", async () => {
   const sheet = await filled(buildCollectionSheetTemplate('S', ['a', 'b'], COLUMNS), [['b', 1, false, 'b & c', 'a']]);
   const names = new Set(['a', 'b']);
   const { rows, identifiers } = parseCollectionSheet(sheet, names, COLUMNS);
   expect(rows).toEqual([{ list_identifiers: 'b', dose: 1, treated: false, sample: 'b & c', control: 'a' }]);
   expect(identifiers).toEqual(['b']);
   expect(parseSampleSheetWorkbook(sheet, 'sample_sheet', COLUMNS, true).rows).toEqual(rows);
-  expect(() => parseCollectionSheet(sheetOf(['Element'], ['c']), names, [])).toThrow(/line 2 is about "c"/);
-  expect(() => parseCollectionSheet(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 is about "a"/);
+  expect(() => parseCollectionSheet(sheetOf(['Element'], ['c']), names, [])).toThrow(/line 2 refers to "c"/);
+  expect(() => parseCollectionSheet(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 refers to "a"/);
 });
 
 it.each<[FetchCollectionType, SpreadsheetCell[]]>([
@@ -112,12 +115,12 @@ it.each<[FetchCollectionType, SpreadsheetCell[]]>([
   ['list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', null]],
   ['list:list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', 'outer', 'inner']],
   ['list:paired_or_unpaired', ['https://a.org/s1_1.fastq', null, 's1']],
-])('a filled template for a %s says that it is one', async (type, row) => {
+])('a filled template for a %s is parsed as that collection type', async (type, row) => {
   const fill = { fill_inner_list_identifiers: true, deduplication_pattern: '_{#}', deduplication_index_from: 1 };
   const parsed = parseUploadWorkbook(await filled(buildUploadWorkbookTemplate('collection', type), [row, row]), fill);
   expect(parsed).toMatchObject({ workbook_type: 'collection', collection_type: type });
   expect(parsed.rows).toHaveLength(type.endsWith(':paired') ? 4 : 2);
-  // The client refuses a row that lacks one of the columns.
+  // Galaxy's client rejects a row that lacks one of the columns.
   const keys = parsed.columns.map((one) => (one.type_index ? `${one.type}_${one.type_index}` : one.type));
   for (const one of parsed.rows) expect(Object.keys(one).sort()).toEqual([...keys].sort());
   if (type === 'list') expect(parsed.rows.map((one) => one.list_identifiers)).toEqual(['s1', 's1_1']);
@@ -129,7 +132,7 @@ it.each<[FetchCollectionType, SpreadsheetCell[]]>([
   }
 });
 
-it('a table of addresses without lists is one of datasets; without addresses, or with three, it is refused', () => {
+it('a URL table without identifiers describes datasets; zero or too many URL columns are rejected', () => {
   const row = ['https://a.org/1', 'x', 'mine', 'abc'];
   const parsed = parseUploadWorkbook(sheetOf(['URL', 'Name', 'remarks of mine', 'MD5 Sum'], row), undefined);
   expect(parsed.workbook_type).toBe('datasets');
@@ -139,7 +142,7 @@ it('a table of addresses without lists is one of datasets; without addresses, or
   expect(() => parseUploadWorkbook(sheetOf(['URI 1', 'URI 2']), undefined)).toThrow(/describe a paired/);
 });
 
-it('titles are understood however they are written', () => {
+it('column titles are recognised in different spellings', () => {
   const titles = {
     'SHA-256 Hash': 'hash_sha256',
     'list name': 'collection_name',
@@ -149,7 +152,7 @@ it('titles are understood however they are written', () => {
   for (const [title, target] of Object.entries(titles)) expect(inferColumnTypeFromTitle(title)).toBe(target);
 });
 
-it('workbooks of other programs are read: pieces of text, dates, gaps, and one cell far outside', async () => {
+it('reads workbooks from other programs, with rich text, dates, gaps and a distant cell', async () => {
   const { rows } = await read(
     workbook(`<x:row r="1"><x:c r="A1" t="s"><x:v>0</x:v></x:c><x:c r="C1" t="inlineStr"><x:is><x:t>a &lt; b</x:t></x:is></x:c></x:row>
     <x:row r="3"><x:c r="A3" s="1"><x:v>46000</x:v></x:c><x:c r="B3" s="1"><x:v>46000.5</x:v></x:c><x:c r="C3" t="b"><x:v>1</x:v></x:c>
@@ -159,15 +162,15 @@ it('workbooks of other programs are read: pieces of text, dates, gaps, and one c
   expect(rows).toEqual([['Name', null, 'a < b'], [], ['2025-12-09', '2025-12-09T12:00:00', true, 'Name']]);
 });
 
-it('what is no sheet, damaged, too long or too large when unpacked is refused with a reason', async () => {
+it('rejects non-spreadsheets and damaged or oversized workbooks with a reason', async () => {
   const book = workbook('<x:row r="1"/>');
   await expect(read('')).rejects.toThrow(/empty/);
   await expect(read(Buffer.from([0, 1, 2, 3, 0, 0, 0, 1]))).rejects.toThrow(/neither an .xlsx workbook nor text/);
   await expect(read(book.subarray(0, -40))).rejects.toThrow(/damaged/);
   await expect(read(workbook('<x:row r="1"></x:c>'))).rejects.toThrow(/damaged/);
-  await expect(read(zipOf([['a.txt', 'a']]))).rejects.toThrow(/damaged, or no Excel workbook/);
+  await expect(read(zipOf([['a.txt', 'a']]))).rejects.toThrow(/damaged, or is not an Excel workbook/);
   await expect(read('a\n'.repeat(20_002))).rejects.toThrow(/more than 20000 rows/);
   await expect(read(workbook(' '.repeat(33 * 1024 * 1024)))).rejects.toThrow(
-    /unpacked workbook exceeds the limit of 32 MiB/,
+    /decompressed workbook exceeds the limit of 32 MiB/,
   );
 });

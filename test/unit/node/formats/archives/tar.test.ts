@@ -38,12 +38,12 @@ describe('reading a tar archive', () => {
     ['a negative size', tar([{ path: 'a', size: -(8 ** 9) }])],
     ['an extended header above 1 MiB', tar([{ ...pax(''), size: 2 ** 20 + 1 }])],
   ])('rejects %s', async (_, bytes) => {
-    await expect(read(bytes)).rejects.toThrow('The tar data is damaged.');
+    await expect(read(bytes)).rejects.toThrow('The tar file is damaged.');
   });
 
   it('accepts a checksum over signed bytes, as GNU tar does', async () => {
     const bytes = tar([{ path: 'é', text: 'one' }]);
-    // Each of the name's two bytes counts 256 less.
+    // Read as signed, each of the name's two bytes adds 256 less to the checksum.
     const signed = Number.parseInt(bytes.toString('latin1', 148, 154), 8) - 2 * 256;
     bytes.write(signed.toString(8).padStart(6, '0'), 148);
     expect(await read(bytes)).toEqual(['é:one']);
@@ -55,7 +55,7 @@ describe('reading a tar archive', () => {
     await expect(files.next()).rejects.toThrow('invalid size');
   });
 
-  it('tells a file from a folder by the full name, not the shortened one', async () => {
+  it('distinguishes files from folders by the full name, not the truncated one', async () => {
     const kinds = [];
     const bytes = tar([pax('12 path=a/b\n'), { path: 'a/' }, { path: 'c/' }]);
     for await (const { kind } of readTarEntries(Readable.from(bytes))) kinds.push(kind);
@@ -88,17 +88,19 @@ describe('writing a tar archive', () => {
 
   it.each([2, 4])('fails if a member of 3 bytes is declared with %i', async (size) => {
     const open = () => Readable.from(Buffer.from('one'));
-    await expect(buffer(streamTarArchive([{ path: 'a', size, open }]))).rejects.toThrow('not as long');
+    await expect(buffer(streamTarArchive([{ path: 'a', size, open }]))).rejects.toThrow(
+      'differs from its declared size',
+    );
   });
 
-  it('knows its length in advance', async () => {
+  it('computes the archive length in advance', async () => {
     const members = ['a', 'ü', `/${'b'.repeat(99)}`, 'c'.repeat(600)].flatMap((path) =>
       [0, 1, 512, 513].map((size) => ({ path, size, open: () => Readable.from(Buffer.alloc(size)) })),
     );
     expect(computeTarLength(members)).toBe((await buffer(streamTarArchive(members))).length);
   });
 
-  it('passes on the error of a source', async () => {
+  it('propagates the error of a source', async () => {
     const error = new Error('read failed');
     await expect(buffer(streamTarArchive([{ path: 'a', size: 1, open: () => Promise.reject(error) }]))).rejects.toBe(
       error,

@@ -13,7 +13,7 @@ it.each([
   ['pbed', 'rgenetics'],
   ['anvio_pan_db', 'anvio_composite'],
   ['ttl', 'triples'],
-])('takes %s as %s, but not the reverse', (extension, format) => {
+])('accepts %s as %s, but not the reverse', (extension, format) => {
   expect(datatypes.accepts([format], extension)).toBe(true);
   expect(datatypes.accepts([extension], format)).toBe(false);
 });

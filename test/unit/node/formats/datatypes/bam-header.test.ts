@@ -30,12 +30,12 @@ const TWO: Sequence[] = [
 const KNOWN = { reference_names: ['chr1', 'chrM'], reference_lengths: [248_956_422, 16_569] };
 
 describe('the header of a BAM file', () => {
-  it('says the sequences and how long they are', () => {
+  it('yields the reference names and lengths', () => {
     expect(bamMetadata(header(TWO))).toEqual(KNOWN);
     expect(bamMetadata(header([]))).toEqual({ reference_names: [], reference_lengths: [] });
   });
 
-  it('that is cut, or is none, says nothing', () => {
+  it('yields no metadata if truncated or invalid', () => {
     const whole = header(TWO);
     for (let length = 0; length < whole.length; length++) expect(bamMetadata(whole.subarray(0, length))).toEqual({});
     expect(bamMetadata(Buffer.from('CRAM and more of it'))).toEqual({});
@@ -47,7 +47,7 @@ describe('the header of a BAM file', () => {
     expect(bamMetadata(many)).toEqual({});
   });
 
-  it('with more than an entry has room for says nothing of it, instead of a part', () => {
+  it('omits a list that is too large for a log entry instead of truncating it', () => {
     expect(bamMetadata(header(Array.from({ length: 2000 }, (_, index): Sequence => [`contig_${index}`, 1])))).toEqual({
       reference_lengths: Array.from({ length: 2000 }, () => 1),
     });
@@ -57,7 +57,7 @@ describe('the header of a BAM file', () => {
     ['bam', KNOWN],
     ['qname_sorted.bam', KNOWN],
     ['data', {}],
-  ])('is read when a %s file is looked at, through its blocks', async (extension, metadata) => {
+  ])('is read across gzip blocks as applicable when a %s file is inspected', async (extension, metadata) => {
     const folder = mkdtempSync(join(tmpdir(), 'galaxy-bam-'));
     try {
       const bytes = header(TWO);

@@ -27,7 +27,7 @@ const FASTQ = '@read1\nACGT\n+\nIIII\n@read2\nAC\n+read2\n!~\n';
 const FASTA = '>one a b\nACGT\nAC\n>two\nTTNN\n';
 const VCF = '##fileformat=VCFv4.2\n#CHROM\tPOS\tID\nchr1\t5\t.\n';
 
-describe('sniffing says', () => {
+describe('sniffing detects', () => {
   it.each<[extension: string, content: string | Buffer]>([
     ['txt', 'line 1\nline 2\rline 3\r\nline 4'],
     ['txt', ''],
@@ -82,7 +82,7 @@ describe('sniffing says', () => {
     expect(await datatypes.sniff(await file(content))).toBe(extension);
   });
 
-  it('something of any bytes, and inspecting never fails', async () => {
+  it('a datatype for arbitrary bytes, and inspection never fails', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (bytes) => {
         const path = await file(Buffer.from(bytes));
@@ -95,7 +95,7 @@ describe('sniffing says', () => {
   });
 });
 
-describe('inspecting gives', () => {
+describe('inspection reports', () => {
   it('an empty file as empty', async () => {
     expect(await datatypes.inspect(await file(''), 'tabular')).toEqual({
       extension: 'tabular',
@@ -106,7 +106,7 @@ describe('inspecting gives', () => {
     });
   });
 
-  it('the lines of a text', async () => {
+  it('the line count of a text file', async () => {
     expect(await datatypes.inspect(await file('1\n2\n\n#3\n5\n6\n7'), 'auto')).toEqual({
       extension: 'txt',
       state: 'ok',
@@ -132,18 +132,18 @@ describe('inspecting gives', () => {
   });
 
   it.each<[what: string, text: string, types: string[]]>([
-    ['a header line makes no column a text', 'gene\tscore\nMYC\t1\nTP53\t2\n', ['str', 'int']],
-    ['without a header the first line counts where it is alone', 'a\t1\t\n', ['str', 'int', 'str']],
-    ['a header may stand below comments', '# from plate 7\ngene\tscore\nMYC\t1\n', ['str', 'int']],
-    ['below them a row of data is none', '#gene\tscore\nMYC\t1\n5\t2\n', ['str', 'int']],
+    ['a header line does not affect the types', 'gene\tscore\nMYC\t1\nTP53\t2\n', ['str', 'int']],
+    ['a single line is treated as data', 'a\t1\t\n', ['str', 'int', 'str']],
+    ['a header may follow comments', '# from plate 7\ngene\tscore\nMYC\t1\n', ['str', 'int']],
+    ['a data row after comments is not a header', '#gene\tscore\nMYC\t1\n5\t2\n', ['str', 'int']],
     ['missing values are numbers', 'p\t1.5\nq\tNA\nr\t3\ns\tNaN\nt\t-inf\n', ['str', 'float']],
     ['lists are a type of their own', 'a\tb\n1,2\t3\n', ['list', 'int']],
-    ['a text far below counts', `a\tb\n${'1\t1\n'.repeat(90_000)}X\t1\n`, ['str', 'int']],
+    ['a string far down the file counts', `a\tb\n${'1\t1\n'.repeat(90_000)}X\t1\n`, ['str', 'int']],
   ])('the types of columns: %s', async (_what, text, types) => {
     expect((await datatypes.inspect(await file(text), 'tabular')).metadata.column_types).toEqual(types);
   });
 
-  it('all columns of a header that is longer than any usual one', async () => {
+  it('all columns of a very long header', async () => {
     const names = Array.from({ length: 40_000 }, (_, i) => `sample_${i}`);
     const text = `${names.join('\t')}\n${names.map(() => '1').join('\t')}\n`;
     const { metadata } = await datatypes.inspect(await file(text), 'tabular');
@@ -151,7 +151,7 @@ describe('inspecting gives', () => {
     expect((metadata.column_types as string[])[0]).toBe('int');
   });
 
-  it('the rows of a CSV whose fields hold quotes, commas and line ends', async () => {
+  it('the columns of a CSV whose fields contain quotes, commas and line breaks', async () => {
     const text = 'name,note,n\n"Lee, Bo","a ""b""\nc",4\n';
     expect((await datatypes.inspect(await file(text), 'csv')).metadata).toMatchObject({
       columns: 3,
@@ -164,7 +164,7 @@ describe('inspecting gives', () => {
     ['id,size,n\n1,3.5",3\n2,"a\nb",4\n3,,5\n', ['int', 'str', 'int']],
     ['id;name;val\n1;a;2,5\n2;"b;c";3\n', ['int', 'str', 'list']],
     ['a;b,n\n1;2,3\n', ['str', 'int']],
-  ])('the same columns of a CSV as its converter makes (example %#)', async (text, types) => {
+  ])('the same CSV columns as the converter produces (example %#)', async (text, types) => {
     const path = await file(text);
     expect((await datatypes.inspect(path, 'csv')).metadata).toMatchObject({
       columns: types.length,
@@ -186,15 +186,15 @@ describe('inspecting gives', () => {
       '#name\tchrom\tstrand\ttxStart\ttxEnd\nn\tc\t-\t1\t2\n',
       { nameCol: 1, chromCol: 2, strandCol: 3, startCol: 4, endCol: 5 },
     ],
-  ])('which column of the intervals %j holds what', async (text, columns) => {
+  ])('the column assignment of the interval file %j', async (text, columns) => {
     expect((await datatypes.inspect(await file(text), 'interval')).metadata).toMatchObject(columns);
   });
 
-  it('lines of blanks as blank', async () => {
+  it('whitespace-only lines as blank', async () => {
     expect((await datatypes.inspect(await file(`${BED}  \n\t\n \r\n`), 'bed')).blurb).toBe('2 regions');
   });
 
-  it('the header of a CSV as names', async () => {
+  it('the header of a CSV as column names', async () => {
     expect((await datatypes.inspect(await file('name,age\n"Lee, Bo",4\n'), 'csv')).metadata).toMatchObject({
       columns: 2,
       column_names: ['name', 'age'],
@@ -240,7 +240,7 @@ describe('inspecting gives', () => {
     });
   });
 
-  it('a peek of bounded lines without control characters', async () => {
+  it('a peek with truncated lines and no control characters', async () => {
     const { peek } = await datatypes.inspect(await file(`${'é'.repeat(100_000)}\n\x1b[31mred\x07\tx\n`), 'txt');
     expect(peek.split('\n').map((line) => line.length)).toEqual([256, 11]);
     expect(peek).toContain('?[31mred?\tx');
@@ -256,11 +256,11 @@ describe('inspecting gives', () => {
     expect((await datatypes.inspect(await file('\n'.repeat(600_000)), 'txt')).blurb).toBe('600,000 lines');
   });
 
-  it('the size instead of counts when a gzip file holds too much', async () => {
+  it('the size instead of counts when a gzip file exceeds the decompression limit', async () => {
     const small = createDatatypes({ countedBytesMax: 1e9, decompressedBytesMax: 1000 });
-    const packed = gzipSync(FASTQ.repeat(1000));
-    const { blurb, metadata, peek } = await small.inspect(await file(packed), 'fastqsanger.gz');
-    expect(blurb).toBe(formatGalaxySize(packed.length));
+    const compressed = gzipSync(FASTQ.repeat(1000));
+    const { blurb, metadata, peek } = await small.inspect(await file(compressed), 'fastqsanger.gz');
+    expect(blurb).toBe(formatGalaxySize(compressed.length));
     expect(metadata).toEqual({});
     expect(peek).toMatch(/^@read1/);
   });
@@ -272,8 +272,8 @@ describe('inspecting gives', () => {
   });
 });
 
-describe('the table of datatypes', () => {
-  it('knows parents, nearest first', () => {
+describe('the datatype registry', () => {
+  it('lists parents, nearest first', () => {
     expect(datatypes.get('bed')).toMatchObject({
       className: 'galaxy.datatypes.interval.Bed',
       parents: ['interval', 'tabular', 'txt', 'data'],
@@ -284,7 +284,7 @@ describe('the table of datatypes', () => {
     expect(datatypes.get('constructor')).toBeUndefined();
   });
 
-  it('has no extension twice and every parent in it', () => {
+  it('has no duplicate extensions and contains every parent', () => {
     const extensions = datatypes.all().map(({ extension }) => extension);
     expect(new Set(extensions).size).toBe(extensions.length);
     for (const { extension, parents } of datatypes.all()) {
@@ -311,7 +311,7 @@ describe('the table of datatypes', () => {
   });
 });
 
-it('sizes are written as Galaxy writes them', () => {
+it('sizes are formatted as in Galaxy', () => {
   expect([0, 1023, 1024, 1_500_000, 5 * 1024 ** 3].map(formatGalaxySize)).toEqual([
     '0 bytes',
     '1023 bytes',

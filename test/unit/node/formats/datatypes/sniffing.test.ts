@@ -1,4 +1,4 @@
-/** Types as Galaxy's rules find them, from small texts; and that the registry knows every type that can be found. */
+/** Tests datatype sniffing on small samples, and that every detectable datatype is registered. */
 import { expect, test } from 'vitest';
 import { DATATYPE_TABLE } from '../../../../../node/formats/datatypes/datatypes-table.js';
 import { GALAXY_SNIFF_ORDER } from '../../../../../node/formats/datatypes/sniffing/order.js';
@@ -32,7 +32,7 @@ test.each([
   expect(sniffSample(new FileSample({ bytes, truncated: false, size: bytes.length }))).toBe(extension);
 });
 
-test('every type that can be found is in the registry', () => {
+test('every detectable datatype is in the registry', () => {
   const known = new Set(DATATYPE_TABLE.map(({ extension }) => extension));
   const found = [...GALAXY_SNIFF_ORDER, ...SNIFF_OVERRIDES.map(({ rule }) => rule)].flatMap(
     ([extension, , , packings = '']) => [
@@ -43,6 +43,6 @@ test('every type that can be found is in the registry', () => {
   expect(found.filter((extension) => !known.has(extension))).toEqual([]);
 });
 
-test('reads stay packed, intervals do not', () => {
+test('reads stay compressed, interval files do not', () => {
   expect(['fastqsanger.gz', 'bam', 'bed.gz', 'gz'].map(isKeptCompressed)).toEqual([true, true, false, false]);
 });

@@ -7,20 +7,20 @@ import {
   transcodeToUtf8,
 } from '../../../../../node/formats/datatypes/text-encoding.js';
 
-describe('a text', () => {
+describe('text encoding', () => {
   it.each<[what: string, bytes: Buffer, encoding: string | undefined]>([
     ['UTF-8', Buffer.from('Köln\n'), 'utf-8'],
     ['a code page', Buffer.from('K\u00f6ln\n', 'latin1'), 'utf-8'],
     ['UTF-16', Buffer.from('\ufeffKöln\n', 'utf16le'), 'utf-16le'],
-    ['UTF-16 without a mark', Buffer.from('Köln\n', 'utf16le').swap16(), 'utf-16be'],
+    ['UTF-16 without a BOM', Buffer.from('Köln\n', 'utf16le').swap16(), 'utf-16be'],
     ['bytes with a NUL', Buffer.from('a\0b'), undefined],
     ['an image that begins as UTF-16 does', Buffer.from([0xff, 0xfe, 0x00, 0x00, 0x01, 0x00, 0x02, 0x00]), undefined],
     ['numbers of two bytes', Buffer.from([5, 0, 6, 0, 7, 0, 8, 0, 9, 0]), undefined],
-  ])('is told from its bytes: %s', (_what, bytes, encoding) => {
+  ])('is detected from the bytes: %s', (_what, bytes, encoding) => {
     expect(detectTextEncoding(bytes)?.encoding).toBe(encoding);
   });
 
-  it('is read line by line where one of them is in a code page', () => {
+  it('is chosen per line when one line uses a legacy code page', () => {
     const bytes = Buffer.concat([
       Buffer.from('Köln\n'),
       Buffer.from('M\u00fcnchen\n', 'latin1'),
@@ -29,7 +29,7 @@ describe('a text', () => {
     expect(decodeText(bytes)).toBe('Köln\nMünchen\nZürich');
   });
 
-  it('becomes the same UTF-8 however it was cut', async () => {
+  it('is converted to the same UTF-8 for any chunk size', async () => {
     const encodings = fc.constantFrom('utf8' as const, 'utf16le' as const);
     const letters = fc.string({ unit: fc.constantFrom('a', 'é', '€', '😀', '\n'), minLength: 1, maxLength: 30 });
     await fc.assert(
@@ -50,7 +50,7 @@ describe('a text', () => {
     );
   });
 
-  it('has half a character at its end or none', () => {
+  it('excludes an incomplete final character from the UTF-8 length', () => {
     const bytes = Buffer.from('a😀');
     expect([1, 2, 3, 4, 5].map((end) => getCompleteUtf8Length(bytes.subarray(0, end)))).toEqual([1, 1, 1, 1, 5]);
   });

@@ -16,32 +16,32 @@ const FIXED = '#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\tFORMAT';
 const RECORD = 'chr1\t5\t.\tA\tC\t50\t.\tDP=4\tGT\t1\t0';
 
 describe('the header of a VCF file', () => {
-  it('names the samples and the sequences', () => {
+  it('yields the sample names and contigs', () => {
     expect(vcfMetadata(`${HEADER}\n${FIXED}\tmother\ta child\n${RECORD}\n`)).toEqual({
       sample_names: ['mother', 'a child'],
       contigs: ['chr1', 'chr2'],
     });
   });
 
-  it('without genotypes has no samples, and without declared sequences says nothing of them', () => {
+  it('yields no samples without genotypes, and no contigs if none are declared', () => {
     expect(vcfMetadata('##fileformat=VCFv4.2\n#CHROM\tPOS\tID\tREF\tALT\tQUAL\tFILTER\tINFO\n')).toEqual({
       sample_names: [],
     });
   });
 
-  it('that is cut off, or is none, says only what stands there in whole lines', () => {
+  it('is read only from complete header lines if truncated or invalid', () => {
     expect(vcfMetadata(`${HEADER}\n${FIXED}\tmoth`)).toEqual({ contigs: ['chr1', 'chr2'] });
     expect(vcfMetadata(`${RECORD}\n${FIXED}\tlate\n`)).toEqual({});
     expect(vcfMetadata('')).toEqual({});
   });
 
-  it('with more names than travel in a log says none of them, and control characters are replaced', () => {
+  it('omits sample names that are too many for a log entry, and replaces control characters', () => {
     const many = Array.from({ length: 251 }, (_, index) => `s${index}`).join('\t');
     expect(vcfMetadata(`${HEADER}\n${FIXED}\t${many}\n`)).toEqual({ contigs: ['chr1', 'chr2'] });
     expect(vcfMetadata(`${FIXED}\ta\u0007b\n`)).toEqual({ sample_names: ['a?b'] });
   });
 
-  it('is metadata of the dataset, compressed or not', async () => {
+  it('becomes dataset metadata, whether compressed or not', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'vcf-'));
     try {
       const text = `${HEADER}\n${FIXED}\tmother\n${RECORD}\n`;

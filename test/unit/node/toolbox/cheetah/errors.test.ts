@@ -10,7 +10,7 @@ import {
   tableNames,
 } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
-describe('what is not supported is refused by name when the template is compiled', () => {
+describe('unsupported features are rejected by name at compile time', () => {
   it.each([
     ['#include "x"\n', 10, 1, '#include'],
     ['#extends x\n', 10, 1, '#extends'],
@@ -63,43 +63,43 @@ describe('what is not supported is refused by name when the template is compiled
     expect(fault.reason).toContain(name);
   });
 
-  it('a function of that name that the template makes itself is its own', () => {
+  it('a template may define its own function with a forbidden name', () => {
     expect(render('#def open($x)\n<$x>\n#end def\n$open(1)')).toBe('<1>\n');
   });
 
-  it('a module that is imported and never read is none that is needed', () => {
+  it('an unsupported module may be imported if it is never used', () => {
     expect(
       render('#import numpy as np\n#import shutil, os.path\n#from galaxy.util import x\n${os.path.basename("a/b")}'),
     ).toBe('b');
     expect(faultOf(() => render('#import numpy\n${f"{numpy.pi}"}')).reason).toContain('the module numpy');
   });
 
-  it('a parameter of that name is a parameter', () => {
+  it('a parameter may have the name of a forbidden function', () => {
     expect(render('$input $file.name $compile', { input: 1, file: { name: 'a' }, compile: 'x' })).toBe('1 a x');
   });
 });
 
-describe('a malformed template is refused with line, column and reason', () => {
+describe('a malformed template is rejected with line, column and reason', () => {
   it.each([
     ['#if $x\na\n', 10, 1, "'#if' without '#end if'"],
-    ['a\n#end if\n', 11, 1, "'#end if' without its beginning"],
+    ['a\n#end if\n', 11, 1, "'#end if' without a matching '#if'"],
     ['#for $i in $l\n#end if\n', 11, 1, "expected '#end for'"],
-    ['#end\n', 10, 1, 'ends nothing'],
+    ['#end\n', 10, 1, 'does not name a block directive'],
     ['a\n${x', 11, 4, "expected '}'"],
     ['#if $x ==\n#end if', 10, 10, 'expected a value'],
     ['#set $x\n', 10, 8, "expected '='"],
-    ['${("open}', 10, 4, 'does not end'],
-    ["${('open\n')}", 10, 4, 'does not end on its line'],
+    ['${("open}', 10, 4, 'unterminated string literal'],
+    ["${('open\n')}", 10, 4, 'unterminated string literal'],
     ['#for $i of $l\n#end for', 10, 9, "expected 'in'"],
-    ['#if $x\n#else\n#else\n#end if', 12, 1, "'#else' without its beginning"],
-    ['#else\n', 10, 1, "'#else' without its beginning"],
-    ['#if $x\n#except\n#end if', 11, 1, "'#except' without its beginning"],
+    ['#if $x\n#else\n#else\n#end if', 12, 1, "'#else' without a matching opening directive"],
+    ['#else\n', 10, 1, "'#else' without a matching opening directive"],
+    ['#if $x\n#except\n#end if', 11, 1, "'#except' without a matching opening directive"],
     ['#try\na\n#end try', 10, 1, "'#try' without '#except'"],
     ['#break\n', 10, 1, "'#break' outside a loop"],
     ['#raw\n', 10, 1, "'#raw' without '#end raw'"],
-    ['$f(1, $x', 10, 3, "'(' without its ')'"],
+    ['$f(1, $x', 10, 3, "'(' has no matching ')'"],
     ['${(1, 2]}', 10, 8, "expected ')'"],
-    ['$x[0', 10, 3, "'[' without its ']'"],
+    ['$x[0', 10, 3, "'[' has no matching ']'"],
     ['${f(a=1, 2)}', 10, 10, 'positional argument follows keyword argument'],
     ['#def f($a, $a)\n#end def', 10, 12, 'duplicate argument'],
     ['#def f($a=1, $b)\n#end def', 10, 14, 'non-default argument'],
@@ -116,7 +116,7 @@ describe('a malformed template is refused with line, column and reason', () => {
   });
 });
 
-describe('what goes wrong while rendering names the place, the exception and the line', () => {
+describe('a render error reports the location, the exception and the source line', () => {
   it.each([
     ['a\n$nothing', 11, 1, 'missing', "NotFound: cannot find 'nothing'"],
     ['\n\n $d.zz', 12, 5, 'missing', "NotFound: cannot find 'zz'"],
@@ -171,16 +171,16 @@ describe('an expression over bare names', () => {
     expect(compileExpression(source, place).evaluate(given)).toBe(value);
   });
 
-  it('refuses what follows it', () => {
+  it('rejects trailing tokens', () => {
     expect(faultOf(() => compileExpression('a b', place)).reason).toContain("unexpected 'b'");
   });
 
-  it('a name that is not there is missing', () => {
+  it('reports an undefined name as missing', () => {
     expect(faultOf(() => compileExpression('nope', place).evaluate(given)).fault).toBe('missing');
   });
 });
 
-it('a template is compiled once and rendered often, each time from the beginning', () => {
+it('a compiled template keeps no state between renders', () => {
   const template = compileTemplate(
     '#set global $n = $x\n#def f($l=[])\n#silent $l.append(1)\n#return $len($l)\n#end def\n$f()$f()$n',
     place,

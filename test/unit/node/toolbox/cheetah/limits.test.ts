@@ -5,7 +5,7 @@ import { faultOf, namesOf, place, render, tableNames } from '../../../../fixture
 
 const limits = { stepsMax: 20_000, outputCharsMax: 1000, valueUnitsMax: 1000, callDepthMax: 30 };
 
-describe('a template that would not end, or grow without end, is stopped', () => {
+describe('a template that loops or grows indefinitely is stopped', () => {
   it.each([
     ['#while 1\n#end while', 'steps'],
     ['#while 1\n#try\n#while 1\n#end while\n#except\n#end try\n#end while', 'steps'],
@@ -64,28 +64,28 @@ describe('a template that would not end, or grow without end, is stopped', () =>
     ['#set $i = 9\n#for $x in range(60)\n#set $i *= $i\n#end for', 'digits'],
     ['#import math\n${math.factorial(10 ** 6)}', 'digits'],
     ['${int("9" * 900 + "9" * 900)}', 'characters or items'],
-    ['#def f\n$f()\n#end def\n$f()', 'calls within each other'],
-    ['#set $f = lambda g: g(g)\n${f(f)}', 'calls within each other'],
-    ['#def f\n#try\n$f()\n#except\n$f()\n#end try\n#end def\n$f()', 'calls within each other'],
+    ['#def f\n$f()\n#end def\n$f()', 'nested function calls'],
+    ['#set $f = lambda g: g(g)\n${f(f)}', 'nested function calls'],
+    ['#def f\n#try\n$f()\n#except\n$f()\n#end try\n#end def\n$f()', 'nested function calls'],
     ['#import json\n${json.loads("[" * 900)}', 'nested'],
-    ['#import json\n#set $l = []\n#silent $l.append($l)\n${json.dumps($l)}', 'within itself'],
+    ['#import json\n#set $l = []\n#silent $l.append($l)\n${json.dumps($l)}', 'circular'],
   ])('%j', (template, name) => {
     const fault = faultOf(() => render(template, tableNames, limits));
     expect([fault.fault, fault.reason]).toEqual(['limit', expect.stringContaining(name)]);
     expect(fault.line).toBeGreaterThanOrEqual(10);
   });
 
-  it('a list that holds itself prints as Python prints it', () => {
+  it('a list that contains itself prints as in Python', () => {
     expect(render('#set $l = [1]\n#silent $l.append($l)\n$l')).toBe('[1, [...]]');
   });
 
-  it('a template cannot catch a limit', () => {
+  it('a template cannot catch a limit error', () => {
     const template = '#try\n#while 1\n#end while\n#except\ncaught\n#finally\nlast\n#end try';
     expect(faultOf(() => render(template, {}, limits)).fault).toBe('limit');
   });
 });
 
-describe('a regular expression that would run for years is stopped', () => {
+describe('catastrophic regular expression backtracking is stopped', () => {
   const text = `${'a'.repeat(40)}!`;
   it.each([
     ['(a+)+$'],
@@ -101,7 +101,7 @@ describe('a regular expression that would run for years is stopped', () => {
     const names = { p: pattern, t: text };
     const fault = faultOf(() => render('#import re\n${re.match($p, $t)}', names, { stepsMax: 200_000 }));
     expect([fault.fault, fault.line]).toEqual(['limit', 11]);
-    expect(fault.reason).toMatch(/steps|remembers/);
+    expect(fault.reason).toMatch(/steps|too much backtracking/);
   });
 
   it.each([
@@ -109,12 +109,12 @@ describe('a regular expression that would run for years is stopped', () => {
     ['(?:(?:a{999}){999}){999}', 'too large'],
     ['('.repeat(500), 'nested'],
     ['(a)'.repeat(500), 'groups'],
-  ])('%.30s is refused for its size', (pattern, reason) => {
+  ])('%.30s is rejected as too large', (pattern, reason) => {
     const fault = faultOf(() => render('#import re\n${re.match($p, "a")}', { p: pattern }));
     expect([fault.fault, fault.reason]).toEqual(['limit', expect.stringContaining(reason)]);
   });
 
-  it('a long text is no trouble for a plain pattern', () => {
+  it('a simple pattern on a long string stays within the limits', () => {
     const names = { t: 'ab-'.repeat(20_000) };
     expect(render('#import re\n${len(re.sub("[^a-z]", "", $t))} ${len(re.findall("(?:a|b)+", $t))}', names)).toBe(
       '40000 20000',
@@ -122,7 +122,7 @@ describe('a regular expression that would run for years is stopped', () => {
   });
 });
 
-describe('deep nesting is refused and not a crash', () => {
+describe('deep nesting is rejected without a crash', () => {
   const many = 100_000;
   it.each<[string, string]>([
     ['round brackets', `\${${'('.repeat(many)}`],
@@ -153,12 +153,12 @@ describe('deep nesting is refused and not a crash', () => {
     ['many comparisons', `\${(${'1 < '.repeat(100)}2)}`, 'False'],
     ['many directives', '#if 1\na\n#end if\n'.repeat(5000), 'a\n'.repeat(5000)],
     ['many branches', `#if 0\n${'#elif 0\n'.repeat(5000)}#else\nb\n#end if`, 'b\n'],
-  ])('%s is none', (_, template, output) => {
+  ])('%s does not count as nesting', (_, template, output) => {
     expect(render(template)).toBe(output);
   });
 });
 
-describe('whatever the text', () => {
+describe('for arbitrary text', () => {
   const chunk = fc.constantFrom(
     ...[
       '$x',
@@ -230,7 +230,7 @@ describe('whatever the text', () => {
       '\u0000',
     ],
   );
-  it('a template renders or fails with a place, and nothing else', () => {
+  it('a template either renders or fails with a location', () => {
     fc.assert(
       fc.property(fc.array(chunk, { maxLength: 30 }), (parts) => {
         const template = parts.join('');
@@ -248,7 +248,7 @@ describe('whatever the text', () => {
     );
   });
 
-  it('text without $, #, \\ and < is its own rendering', () => {
+  it('text without $, #, \\ and < renders unchanged', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         fc.pre(!/[$#\\<]/.test(text));

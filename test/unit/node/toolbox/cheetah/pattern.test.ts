@@ -14,26 +14,26 @@ const match = (pattern: string, text: string, steps = 10_000) =>
 const found = (pattern: string, text: string, steps = 10_000) =>
   new StepLimitedRegex(pattern).isIn(new RegexInput(text), new StepBudget(steps));
 
-describe('a pattern outside a template', () => {
-  it('matches from the beginning and tells its named groups', () => {
+describe('a step-limited regular expression', () => {
+  it('matches at the start and returns its named groups', () => {
     expect({ ...match('(?P<name>a+)(?P<ext>b)?', 'aac') }).toEqual({ name: 'aa', ext: undefined });
     expect(match('a', 'ba')).toBeUndefined();
     expect({ ...match('(?i)(?P<x>É.)', 'é😀') }).toEqual({ x: 'é😀' });
-    // No group can be mistaken for what every object has.
+    // The result has no prototype, so inherited properties cannot be mistaken for groups.
     expect(match('a', 'a')?.constructor).toBeUndefined();
   });
 
-  it('is refused with a reason when it is none, or is far too long', () => {
+  it('is rejected if invalid or too long', () => {
     for (const pattern of ['(', '*a', '[b-a]', '(?P<a>x)(?P<a>y)', 'a'.repeat(20_001)]) {
       expect(() => new StepLimitedRegex(pattern)).toThrow(InvalidPatternError);
     }
   });
 
-  it.each(['^(\\w+,?)+$', '(a|aa)+$', '(.*)*x', '(?:a*)*b', '(?:a|a)*b'])('%s ends at its steps', (pattern) => {
+  it.each(['^(\\w+,?)+$', '(a|aa)+$', '(.*)*x', '(?:a*)*b', '(?:a|a)*b'])('%s stops at the step limit', (pattern) => {
     expect(() => match(pattern, `${'a'.repeat(60)}!`)).toThrow(PatternStepLimitError);
   });
 
-  it('is counted in what it is a part of, short texts as well', () => {
+  it('charges the parent step budget, even for short strings', () => {
     const whole = new StepBudget(10);
     const pattern = new StepLimitedRegex('a');
     for (let i = 0; i < 10; i++) pattern.match('a', new StepBudget(5, whole));
@@ -43,8 +43,8 @@ describe('a pattern outside a template', () => {
   });
 });
 
-describe('a program', () => {
-  it('is made once for a pattern and its flags, and still the right one after many others', () => {
+describe('a compiled pattern', () => {
+  it('is cached by pattern and flags, and recompiled after eviction', () => {
     const first = compileRegexCached('a+', 0);
     expect(compileRegexCached('a+', 0)).toBe(first);
     expect(compileRegexCached('a+', REGEX_FLAGS.I)).not.toBe(first);
@@ -56,13 +56,13 @@ describe('a program', () => {
   it.each([
     ['long', (i: number) => `[${String(i).repeat(9_000)}]`],
     ['large', (i: number) => `(?:${i}){5000}`],
-  ])('is not kept beside many %s ones', (_, pattern) => {
+  ])('is evicted by many %s patterns', (_, pattern) => {
     const first = compileRegexCached('b+', 0);
     for (let i = 10; i < 65; i++) compileRegexCached(pattern(i), 0);
     expect(compileRegexCached('b+', 0)).not.toBe(first);
   });
 
-  it('of a pattern outside a template is kept as well, for the next job', () => {
+  it('is also cached for patterns outside templates', () => {
     expect(Object.values(new StepLimitedRegex('x(?P<name>y)'))).toContain(compileRegexCached('x(?P<name>y)', 0));
     expect(Object.values(new StepLimitedRegex('xy', { ignoreCase: true }))).toContain(
       compileRegexCached('xy', REGEX_FLAGS.I),
@@ -70,15 +70,15 @@ describe('a program', () => {
   });
 });
 
-describe('a set of characters', () => {
-  it('is the same whether its members are in order, touch, overlap or repeat', () => {
+describe('a character class', () => {
+  it('matches the same whether its ranges are sorted, adjacent, overlapping or repeated', () => {
     for (const set of ['[a-cx-z]', '[z-zyxcba]', '[b-cx-za-b]', '[aabbccx-zx-y]', '[^\\W\\d_d-wA-Z]']) {
       const fits = [...'abcdwxyz`{AZ5_é'].filter((char) => match(set, char) !== undefined).join('');
       expect([set, fits]).toEqual([set, set.startsWith('[^') ? 'abcxyzé' : 'abcxyz']);
     }
   });
 
-  it('of thousands of members is looked into no more often for each character', () => {
+  it('with thousands of members costs no extra steps per character', () => {
     const members = Array.from({ length: 9000 }, (_, index) => String.fromCodePoint(0x4e00 + 2 * index)).join('');
     const [step] = compileRegex(`[${members}]`, 0).steps;
     if (step?.op !== 'set') throw new Error('not a set');
@@ -93,7 +93,7 @@ describe('a set of characters', () => {
   });
 });
 
-describe('a search leaves out where a match cannot begin', () => {
+describe('a search skips positions where no match can start', () => {
   const firsts = (pattern: string) => {
     const { firsts: table } = compileRegex(pattern, 0).start;
     return table && [...table.entries()].flatMap(([code, may]) => (may ? [String.fromCharCode(code)] : [])).join('');
@@ -134,12 +134,12 @@ describe('a search leaves out where a match cannot begin', () => {
     ['a+(?<=xaa)b', 'aab xaab'],
     ['(?:a*)(?:b|c)', 'aaxaac'],
     ['é', 'aé'],
-  ])('and finds %s as before', (pattern, text) => {
+  ])('and still finds %s', (pattern, text) => {
     const javaScript = pattern.replace('\\w++', '\\w+');
     expect([found(pattern, text), new RegExp(javaScript).test(text)]).toEqual([true, true]);
   });
 
-  it('a long line is gone through once by what begins with a run', () => {
+  it('a pattern that starts with a repetition scans a long line only once', () => {
     for (const pattern of ['.*error', '(.*)error', '[^:]+: error', '\\w+Error', '[\\s\\S]*error']) {
       expect(found(pattern, 'a'.repeat(100_000), 40_000)).toBe(false);
       expect(found(pattern, `${'a'.repeat(100_000)}Error: error`, 40_000)).toBe(true);

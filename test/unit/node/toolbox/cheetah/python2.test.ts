@@ -10,7 +10,11 @@ describe('a template for Python 2', () => {
       '${map(str, [1])} ${filter(None, [0, 1])} ${zip([1], [2])} ${range(3)}',
       "['1'] [1] [(1, 2)] [0, 1, 2]",
     ],
-    ['they can be indexed', '${map(str, [1, 2])[0]} ${zip("ab", "cd")[1][0]} ${len(filter(None, [1]))}', '1 b 1'],
+    [
+      'results of map, zip and filter can be indexed',
+      '${map(str, [1, 2])[0]} ${zip("ab", "cd")[1][0]} ${len(filter(None, [1]))}',
+      '1 b 1',
+    ],
     ['filter keeps the type of a text', '${filter(lambda c: c != "a", "abac")}', 'bc'],
     ['map without a function makes tuples', '${map(None, [1], [2])}', '[(1, 2)]'],
     [
@@ -55,7 +59,7 @@ describe('a template for Python 2', () => {
       '0.3 0.333333333333 0.1 1e+16',
     ],
     [
-      'a comprehension leaves its variable and sees the others',
+      'a comprehension leaks its variable and sees outer variables',
       '#set $a = 2\n#set $l = [$x * $a for $x in [1, 2]]\n$l $x',
       '[2, 4] 2',
     ],
@@ -87,7 +91,7 @@ describe('a template for Python 2', () => {
     ['oct', '${oct(8)} ${hex(255)}', '010 0xff'],
     ['sys.maxint', '#import sys\n${sys.maxint}', '9223372036854775807'],
     [
-      'what is the same in both',
+      'features shared with Python 3',
       '$name.upper() ${", ".join([str(i) for i in $nums])} ${"%s" % $pi} ${5 % 3}',
       'WORLD 3, 1, 2 3.5 2',
     ],
@@ -100,9 +104,9 @@ describe('a template for Python 2', () => {
     ['${xrange(3)}', "cannot find 'xrange'"],
     ['${reduce(lambda a, b: a, [1])}', "cannot find 'reduce'"],
     ['${{"a": 1}.keys()[0]}', "'dict_keys' object is not subscriptable"],
-    ['${10L}', 'is no number'],
+    ['${10L}', 'is not a valid number'],
     ['#try\na\n#except ValueError, e\n#end try', "unexpected ', e'"],
-  ])('Python 3 has not: %s', (template, reason) => {
+  ])('fails in Python 3: %s', (template, reason) => {
     expect(faultOf(() => render(template)).reason).toContain(reason);
   });
 });

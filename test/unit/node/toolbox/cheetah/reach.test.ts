@@ -17,7 +17,7 @@ class Secretive extends TemplateObject {
 }
 const names = new Map<string, PyValue>([['o', new Secretive()], ...namesOf(tableNames)]);
 
-describe('nothing but the given names can be reached', () => {
+describe('a template can access only the variables that it is given', () => {
   it.each([
     '$o.password',
     '$o.constructor',
@@ -70,11 +70,11 @@ describe('nothing but the given names can be reached', () => {
     '${str.__subclasses__}',
   ])('%s', (template) => {
     const fault = faultOf(() => compileTemplate(template, place).render(names));
-    // A function after a `$` is called first, which fails by itself.
+    // Cheetah auto-calls a function after `$`, so some cases fail with a type error first.
     expect(fault.fault).toMatch(/^(?:missing|type|unsupported)$/);
   });
 
-  it('what an object shows is there', () => {
+  it('exposed attributes of an object are accessible', () => {
     expect(compileTemplate('$o.shown $o $o.is_of_type("bam")', place).render(names)).toBe('yes secretive True');
     expect(compileTemplate('${hasattr($o, "shown")} ${hasattr($o, "password")}', place).render(names)).toBe(
       'True False',
@@ -92,21 +92,21 @@ describe('nothing but the given names can be reached', () => {
     expect(render(`$${name}`, JSON.parse(`{"${name}": "given"}`))).toBe('given');
   });
 
-  it('files are what the caller says', () => {
-    const asked: string[] = [];
-    const told = (path: string) => {
-      asked.push(path);
+  it("file checks go through the caller's callbacks", () => {
+    const checkedPaths: string[] = [];
+    const checkPath = (path: string) => {
+      checkedPaths.push(path);
       return path === '/a';
     };
-    const files = { exists: told, isFile: told, isFolder: () => false };
+    const files = { exists: checkPath, isFile: checkPath, isFolder: () => false };
     const template = '#import os\n${os.path.exists("/a")} ${os.path.isfile("/b")} ${os.path.isdir("/a")} $exists("/a")';
     expect(render(template, {}, { files })).toBe('True False False True');
-    expect(asked).toEqual(['/a', '/b', '/a']);
+    expect(checkedPaths).toEqual(['/a', '/b', '/a']);
     expect(render('#import os\n${os.path.exists("/")}')).toBe('False');
   });
 });
 
-describe('values of the node', () => {
+describe('parameter wrapper objects', () => {
   class Parameter extends TemplateObject {
     readonly typeName = 'InputValueWrapper';
     constructor(
@@ -170,7 +170,7 @@ describe('values of the node', () => {
   });
 });
 
-describe('modules that reach nothing', () => {
+describe('side-effect-free modules', () => {
   it.each([
     [
       '#from urllib.parse import quote, unquote\n${quote("a b/ü?")} ${unquote("a%20b%2F%C3%BC%")}',
@@ -182,7 +182,7 @@ describe('modules that reach nothing', () => {
     expect(render(template)).toBe(output);
   });
 
-  it('a job draws the same uuid again', () => {
+  it('uuid4 gives the same sequence on every render', () => {
     const template = '#import uuid\n${uuid.uuid4()} ${str(uuid.uuid4())} ${uuid.uuid4().hex}';
     const [first, second, hex] = render(template).split(' ');
     expect(first).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
@@ -192,13 +192,13 @@ describe('modules that reach nothing', () => {
   });
 });
 
-it('the interpreter imports nothing of the rest of the node', () => {
+it('the interpreter imports nothing from outside its folder', () => {
   const folder = new URL('../../../../../node/toolbox/cheetah/', import.meta.url);
   const sources = readdirSync(folder).filter((name) => name.endsWith('.ts'));
   const texts = sources.map((name) => readFileSync(new URL(name, folder), 'utf8'));
   const imports = texts.flatMap((text) => [...text.matchAll(/from '([^']+)'/g)].map((found) => found[1] ?? ''));
   expect(imports.length).toBeGreaterThan(50);
   expect(imports.filter((path) => !/^\.\/[a-z-]+\.js$/.test(path))).toEqual([]);
-  // No way to run text as JavaScript.
+  // The interpreter must not evaluate strings as JavaScript.
   expect(texts.filter((text) => /\beval\(|new Function|\bimport\(|node:vm/.test(text))).toEqual([]);
 });

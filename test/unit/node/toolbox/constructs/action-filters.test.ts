@@ -3,14 +3,14 @@ import { contextOf, hda, withTool } from '../../../../fixtures/node/toolbox/cons
 
 const inputs = `<param name="i" type="data" format="data"/><param name="list" type="text"/>
 <param name="b" type="boolean" checked="true" truevalue="--yes"/>`;
-const world = { data: [{ extension: 'bed', metadata: { endCol: 3 } }] };
+const fixture = { data: [{ extension: 'bed', metadata: { endCol: 3 } }] };
 const SPLIT = '<filter type="multiple_splitter" column="0"/>';
 
 function metadataAfter(actions: string, list = '') {
   const outputs = `<data name="out" format="txt"><actions>${actions}</actions></data>`;
   return withTool({ command: 'x', inputs, outputs }, async ({ toolbox, tool, expand }) => {
-    const { jobs } = expand({ i: hda(1), list }, world);
-    return jobs.flatMap((job) => toolbox.plan(tool, job, contextOf(world)))[0]?.metadata;
+    const { jobs } = expand({ i: hda(1), list }, fixture);
+    return jobs.flatMap((job) => toolbox.plan(tool, job, contextOf(fixture)))[0]?.metadata;
   });
 }
 
@@ -34,7 +34,7 @@ it.each([
   expect(await metadataAfter(filtering(filters), list)).toEqual({ m: expected });
 });
 
-it('applies every case that fits the output so far, and compares a boolean by its truevalue', async () => {
+it('applies every case that matches the output so far, and compares a boolean by its truevalue', async () => {
   const set = (name: string) => `<action type="metadata" name="${name}" default="x"/>`;
   const actions = `<action type="format" default="bed"/><conditional name="out">
 <when datatype_isinstance="tabular">${set('a')}</when><when datatype_isinstance="interval">${set('b')}</when>
@@ -42,7 +42,7 @@ it('applies every case that fits the output so far, and compares a boolean by it
   expect(await metadataAfter(actions)).toEqual({ a: 'x', b: 'x', c: 'x' });
 });
 
-it('refuses a request whose splitters multiply the rows beyond the limit', async () => {
+it('rejects a request whose splitters multiply the rows beyond the limit', async () => {
   const actions = filtering(`<filter type="insert_column" column="0" ref="list"/>${SPLIT}`);
   await expect(metadataAfter(actions, '1,'.repeat(400))).rejects.toThrow('more than 100000 rows');
 });

@@ -1,4 +1,7 @@
-/** What templates ask of datasets, tables and the machine. The numbers are how many real tools do. */
+/**
+ * Tests dataset, data table and environment attributes in templates. Titles give the number of real tools that use
+ * each.
+ */
 import { describe, expect, it } from 'vitest';
 import { contextOf, hda, hdca, line, out, tables } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 import { id } from '../../../../fixtures/node/toolbox/fake-context.js';
@@ -42,22 +45,22 @@ describe('attributes in templates', () => {
     expect(await line({ inputs: DATA, command }, { in: hda(1) }, { data: [{ name: 'a@b.txt' }] })).toBe(
       "x 'a@b.txt' 'a@b.txt'",
     );
-    // What each is called in a list.
+    // Inside a collection, `element_identifier` differs from the dataset's name.
     const each = "x #for $one in $in# '$one.element_identifier' '$one.name' #end for# '$in.name'";
-    const world = { data: [{ name: 'n1' }, { name: 'n2' }], collections: list };
-    expect(await line({ inputs: LIST, command: each }, { in: hdca('c') }, world)).toBe(
+    const fixture = { data: [{ name: 'n1' }, { name: 'n2' }], collections: list };
+    expect(await line({ inputs: LIST, command: each }, { in: hdca('c') }, fixture)).toBe(
       "x 's 1' 'n1' 'it__sq__s' 'n2' 'samples'",
     );
-    // What the dataset of a job that is one of many is called in the list that the jobs run over.
+    // In a mapped-over job, `element_identifier` is the dataset's identifier in the mapped collection.
     const mapped = { values: [{ src: 'hdca', id: 'c' }], batch: true };
-    expect(await line({ inputs: DATA, command }, { in: mapped }, world)).toBe("x 's 1' 'n1'");
+    expect(await line({ inputs: DATA, command }, { in: mapped }, fixture)).toBe("x 's 1' 'n1'");
   });
 
   it('data attribute .fields (284 tools)', async () => {
     const inputs = `<param name="ref" type="select"><options from_data_table="genomes"/></param>
       <param name="refs" type="select" multiple="true"><options from_data_table="genomes"/></param>`;
     const command = "x '${ref.fields.path}' $ref.fields.dbkey ${ref.fields.value} '$refs.fields.path'";
-    const world = tables({
+    const fixture = tables({
       genomes: {
         columns: ['value', 'dbkey', 'name', 'path'],
         rows: [
@@ -66,7 +69,7 @@ describe('attributes in templates', () => {
         ],
       },
     });
-    expect(await line({ inputs, command }, { ref: 'mm', refs: ['hg', 'mm'] }, world)).toBe(
+    expect(await line({ inputs, command }, { ref: 'mm', refs: ['hg', 'mm'] }, fixture)).toBe(
       "x '/ref/mm.fa' mm10 mm '/ref/hg.fa,/ref/mm.fa'",
     );
   });
@@ -75,7 +78,7 @@ describe('attributes in templates', () => {
     const command = `x $in.metadata.columns '$in.metadata.column_types' $in.metadata.dbkey '$in.metadata.bam_index' '$in.metadata.nothing'
       #if $in.metadata.columns == "3"# three #end if# #if int($in.metadata.columns) > 2# more #end if# #if $in.metadata.bam_index# indexed #end if# \${$in.metadata.columns + "c"}`;
     const metadata = { columns: 3, column_types: ['str', 'int'], dbkey: 'hg38' };
-    // What is not known is nothing, as text and as a test.
+    // Unknown metadata renders as an empty string and is false in conditions.
     expect(await line({ inputs: DATA, command }, { in: hda(1) }, { data: [{ extension: 'bed', metadata }] })).toBe(
       "x 3 'str,int' hg38 '' '' three more 3c",
     );
@@ -95,7 +98,7 @@ describe('attributes in templates', () => {
     expect(await out({ command }, {}, { environment: { GALAXY_MEMORY_MB: '2048' } })).toBe('2 -Xmx2048m\n');
   });
 
-  it('a dataset that was not given is None, false, and of no type', async () => {
+  it('an omitted dataset is None, is false, and matches no datatype', async () => {
     const inputs = '<param name="in" type="data" format="txt" optional="true"/>';
     const command =
       "x $in #if $in# never #end if# #if not $in# none #end if# $in.ext $in.is_of_type('txt') #if str($in) == 'None'# text #end if#";
@@ -108,7 +111,7 @@ describe('attributes in templates', () => {
     const base = { data: ['', ''], collections: list };
     const context = contextOf(base);
     context.dataset(id(2))!.record.tags = ['group:Treated'];
-    const world = { ...base, context: { dataset: context.dataset, collection: context.collection } };
-    expect(await line({ inputs, command }, { in: hdca('c'), g: 'Treated' }, world)).toBe('x /data/2.dat');
+    const fixture = { ...base, context: { dataset: context.dataset, collection: context.collection } };
+    expect(await line({ inputs, command }, { in: hdca('c'), g: 'Treated' }, fixture)).toBe('x /data/2.dat');
   });
 });

@@ -1,11 +1,11 @@
-/** Every directive that real wrappers use, in the way in which they use it. The numbers are how many tools do. */
+/** Tests Cheetah directives as real wrappers use them. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
 import { hda, line, out, problemsOf } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
 const MODE = `<param name="mode" type="select"><option value="a">A</option><option value="b">B</option><option value="c">C</option></param>`;
 const FLAG = `<param name="flag" type="boolean" truevalue="--flag" falsevalue=""/>`;
 
-describe('directives of commands', () => {
+describe('directives in commands', () => {
   it('directive #if (1932 tools)', async () => {
     const tool = { inputs: MODE, command: '#if str($mode) == "a"\n  echo one > \'$out\'\n#end if' };
     expect(await out(tool, { mode: 'a' })).toBe('one\n');
@@ -42,8 +42,8 @@ echo '\${",".join($names)}' $far > '$out'`;
   it('directive #for (733 tools)', async () => {
     const inputs = '<param name="in" type="data" format="txt" multiple="true"/>';
     const command = "#for $i, $one in enumerate($in)\ncat '$one' > part_${i} &&\n#end for\ncat part_* > '$out'";
-    const world = { data: ['first\n', 'second\n'] };
-    expect(await out({ inputs, command }, { in: [hda(1), hda(2)] }, world)).toBe('first\nsecond\n');
+    const fixture = { data: ['first\n', 'second\n'] };
+    expect(await out({ inputs, command }, { in: [hda(1), hda(2)] }, fixture)).toBe('first\nsecond\n');
     expect(await line({ command: "x #echo ' '.join([str($n) for $n in range(3)])#\n#for $a in 'ab': -$a" })).toBe(
       'x 0 1 2 -a -b',
     );
@@ -118,7 +118,7 @@ echo '$clean("a b c")' > '$out'`;
     await expect(line(tool, { n: -1 })).rejects.toMatchObject({ code: 'toolbox/template' });
   });
 
-  it('directive #include (2 tools) is refused by name and line, as a template reads no file', async () => {
+  it('directive #include (2 tools) of a file is rejected by name and line', async () => {
     const [problem] = await problemsOf({ command: 'x\n#include "/etc/hostname"' });
     expect(problem).toMatchObject({ line: 4, message: expect.stringContaining('#include') });
   });
@@ -136,7 +136,7 @@ echo '$clean("a b c")' > '$out'`;
     expect(await line({ inputs: FLAG, command: 'x\n#unless $flag\n--quiet\n#end unless' })).toBe('x --quiet');
   });
 
-  it('comments, escapes and names that end where wrappers mean it', async () => {
+  it('comments, escapes and placeholder boundaries', async () => {
     const command = `## not seen
 echo \\$HOME '\\#1' '\${mode}_x' "$mode.lower()" #* nor this *# > '$out'`;
     expect(await out({ inputs: MODE, command }, { mode: 'b' }, { environment: { HOME: '/home/me' } })).toBe(

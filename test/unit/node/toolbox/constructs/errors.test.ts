@@ -1,39 +1,45 @@
-/** When a job has failed, and what is said of it. The numbers are how many real tools use what is tested. */
+/** Tests job failure detection and its messages. Titles give the number of real tools that use each feature. */
 import { describe, expect, it } from 'vitest';
 import { problemsOf, run } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
-const verdict = async (
+const runForOutcome = async (
   command: string,
   more: { before?: string; commandAttributes?: string; attributes?: string } = {},
 ) => (await run({ command, ...more })).verdict;
 const stdio = (rules: string) => ({ before: `<stdio>${rules}</stdio>` });
 
-describe('when a job has failed', () => {
+describe('job failure detection', () => {
   it('errors <stdio> (992 tools): ranges of exit codes with their levels', async () => {
     const rules = stdio(`<exit_code range="1" level="warning" description="Little"/>
       <exit_code range="2:4" level="fatal" description="Much"/>
       <exit_code range="5" level="fatal_oom" description="Memory"/>
       <exit_code range="6" level="log" description="Nothing"/>
       <exit_code range="10:" description="Open"/>`);
-    expect(await verdict('exit 0', rules)).toEqual({ state: 'ok' });
-    expect(await verdict('exit 1', rules)).toEqual({ state: 'ok', message: 'Warning: Exit code 1 (Little)' });
-    expect(await verdict('exit 3', rules)).toEqual({ state: 'error', message: 'Fatal error: Exit code 3 (Much)' });
-    expect(await verdict('exit 5', rules)).toMatchObject({
+    expect(await runForOutcome('exit 0', rules)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('exit 1', rules)).toEqual({ state: 'ok', message: 'Warning: Exit code 1 (Little)' });
+    expect(await runForOutcome('exit 3', rules)).toEqual({
+      state: 'error',
+      message: 'Fatal error: Exit code 3 (Much)',
+    });
+    expect(await runForOutcome('exit 5', rules)).toMatchObject({
       state: 'error',
       message: expect.stringContaining('ran out of memory'),
     });
-    expect(await verdict('exit 6', rules)).toEqual({ state: 'ok', message: 'Log: Exit code 6 (Nothing)' });
-    expect(await verdict('exit 7', rules)).toEqual({ state: 'ok' });
-    expect(await verdict('exit 200', rules)).toEqual({ state: 'error', message: 'Fatal error: Exit code 200 (Open)' });
-    // What is on standard error is no failure once a wrapper says what is.
-    expect(await verdict('echo noise >&2', rules)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('exit 6', rules)).toEqual({ state: 'ok', message: 'Log: Exit code 6 (Nothing)' });
+    expect(await runForOutcome('exit 7', rules)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('exit 200', rules)).toEqual({
+      state: 'error',
+      message: 'Fatal error: Exit code 200 (Open)',
+    });
+    // Output on stderr is not a failure once the wrapper defines its own rules.
+    expect(await runForOutcome('echo noise >&2', rules)).toEqual({ state: 'ok' });
   });
 
-  it('errors <stdio> (992 tools): open ends and one code of many spellings', async () => {
+  it('errors <stdio> (992 tools): open-ended ranges and range syntax', async () => {
     for (const range of [':-1', ':', '1:', ' 3 : 5 ']) {
       expect(await problemsOf({ command: 'x', ...stdio(`<exit_code range="${range}"/>`) })).toEqual([]);
     }
-    expect(await verdict('exit 9', stdio('<exit_code range=":-1"/><exit_code range="1:"/>'))).toMatchObject({
+    expect(await runForOutcome('exit 9', stdio('<exit_code range=":-1"/><exit_code range="1:"/>'))).toMatchObject({
       state: 'error',
     });
     const [problem] = await problemsOf({ command: 'x', ...stdio('<exit_code range="many"/>') });
@@ -45,22 +51,22 @@ describe('when a job has failed', () => {
       <regex match="Careful" source="stderr" level="warning" description="Watch out"/>
       <regex match="^broken" source="both" level="fatal" description="It broke"/>
       <regex match="cannot allocate" level="fatal_oom" description="Memory"/>`);
-    expect(await verdict("echo 'note: x'", rules)).toEqual({ state: 'ok', message: 'Log: Seen' });
-    expect(await verdict('echo careful >&2', rules)).toEqual({ state: 'ok', message: 'Warning: Watch out' });
-    expect(await verdict('echo careful', rules)).toEqual({ state: 'ok' });
-    expect(await verdict('echo BROKEN', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
-    expect(await verdict('echo broken >&2', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
-    expect(await verdict("echo 'Cannot allocate memory' >&2", rules)).toMatchObject({
+    expect(await runForOutcome("echo 'note: x'", rules)).toEqual({ state: 'ok', message: 'Log: Seen' });
+    expect(await runForOutcome('echo careful >&2', rules)).toEqual({ state: 'ok', message: 'Warning: Watch out' });
+    expect(await runForOutcome('echo careful', rules)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('echo BROKEN', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
+    expect(await runForOutcome('echo broken >&2', rules)).toEqual({ state: 'error', message: 'Fatal error: It broke' });
+    expect(await runForOutcome("echo 'Cannot allocate memory' >&2", rules)).toMatchObject({
       state: 'error',
       message: expect.stringContaining('ran out of memory'),
     });
-    // An exit code means nothing to a wrapper that names only patterns.
-    expect(await verdict('exit 3', rules)).toEqual({ state: 'ok' });
+    // The exit code is ignored if the wrapper defines only regex rules.
+    expect(await runForOutcome('exit 3', rules)).toEqual({ state: 'ok' });
   });
 
-  it('errors <regex> (706 tools): Python’s patterns, and a sentence where the wrapper has none', async () => {
+  it('errors <regex> (706 tools): Python syntax, and a default description', async () => {
     const rules = stdio('<regex match="(?P&lt;what&gt;disk|net)work (?P=what)" source="stderr"/>');
-    expect(await verdict("echo 'network net' >&2", rules)).toMatchObject({
+    expect(await runForOutcome("echo 'network net' >&2", rules)).toMatchObject({
       state: 'error',
       message: expect.stringContaining('Matched on'),
     });
@@ -70,32 +76,37 @@ describe('when a job has failed', () => {
 
   it('errors detect_errors="exit_code" (1246 tools)', async () => {
     const detect = { commandAttributes: 'detect_errors="exit_code"' };
-    expect(await verdict("echo 'error: no' >&2", detect)).toEqual({ state: 'ok' });
-    expect(await verdict('exit 1', detect)).toMatchObject({ state: 'error', message: 'Fatal error: Exit code 1 ()' });
+    expect(await runForOutcome("echo 'error: no' >&2", detect)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('exit 1', detect)).toMatchObject({
+      state: 'error',
+      message: 'Fatal error: Exit code 1 ()',
+    });
     const oom = { commandAttributes: 'detect_errors="exit_code" oom_exit_code="137"' };
-    expect(await verdict('exit 137', oom)).toMatchObject({ message: expect.stringContaining('ran out of memory') });
+    expect(await runForOutcome('exit 137', oom)).toMatchObject({
+      message: expect.stringContaining('ran out of memory'),
+    });
   });
 
   it('errors detect_errors="aggressive" (389 tools)', async () => {
     const detect = { commandAttributes: 'detect_errors="aggressive"' };
-    for (const said of ['Error: no', 'an exception: x', 'fatal ERROR:']) {
-      expect([said, (await verdict(`echo '${said}'`, detect)).state]).toEqual([said, 'error']);
+    for (const output of ['Error: no', 'an exception: x', 'fatal ERROR:']) {
+      expect([output, (await runForOutcome(`echo '${output}'`, detect)).state]).toEqual([output, 'error']);
     }
-    expect(await verdict('exit 2', detect)).toMatchObject({ state: 'error' });
-    expect(await verdict('echo std::bad_alloc >&2', detect)).toMatchObject({
+    expect(await runForOutcome('exit 2', detect)).toMatchObject({ state: 'error' });
+    expect(await runForOutcome('echo std::bad_alloc >&2', detect)).toMatchObject({
       message: expect.stringContaining('ran out of memory'),
     });
-    expect(await verdict('echo terrors', detect)).toEqual({ state: 'ok' });
+    expect(await runForOutcome('echo terrors', detect)).toEqual({ state: 'ok' });
   });
 
-  it('errors by the profile: anything on standard error before 16.04, the exit code since', async () => {
-    expect(await verdict('echo noise >&2')).toMatchObject({ state: 'error' });
-    expect(await verdict('exit 3')).toEqual({ state: 'ok' });
-    expect(await verdict('echo noise >&2', { attributes: 'profile="16.04"' })).toEqual({ state: 'ok' });
-    expect(await verdict('exit 3', { attributes: 'profile="16.04"' })).toMatchObject({ state: 'error' });
+  it('errors by profile: any output on stderr before 16.04, the exit code from then on', async () => {
+    expect(await runForOutcome('echo noise >&2')).toMatchObject({ state: 'error' });
+    expect(await runForOutcome('exit 3')).toEqual({ state: 'ok' });
+    expect(await runForOutcome('echo noise >&2', { attributes: 'profile="16.04"' })).toEqual({ state: 'ok' });
+    expect(await runForOutcome('exit 3', { attributes: 'profile="16.04"' })).toMatchObject({ state: 'error' });
   });
 
-  it('errors by the profile: since 20.09 the first step that fails ends the command', async () => {
+  it('errors by profile: from 20.09 the command stops at the first failing step', async () => {
     const command = "false ;\necho after > '$out'";
     expect((await run({ command, attributes: 'profile="20.09"' })).outputs.out).toBe('');
     expect((await run({ command, attributes: 'profile="20.05"' })).outputs.out).toBe('after\n');

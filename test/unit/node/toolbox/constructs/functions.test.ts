@@ -1,4 +1,4 @@
-/** The functions that templates call. The numbers are how many real tools do. */
+/** Tests the functions that templates call. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
 import { hda, line, out } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
@@ -7,7 +7,7 @@ const TEXT = '<param name="t" type="text" value="a-1 b-2"/>';
 const NUMBERS = '<param name="i" type="integer" value="7"/><param name="f" type="float" value="0.5"/>';
 const show = (expression: string) => `x \${${expression}}`;
 
-describe('functions of templates', () => {
+describe('functions in templates', () => {
   it('function str (973 tools)', async () => {
     const inputs = `${NUMBERS}<param name="b" type="boolean" truevalue="-y" falsevalue="-n"/>
       <param name="s" type="select" optional="true"><option value="q">Q</option></param>`;
@@ -20,8 +20,8 @@ describe('functions of templates', () => {
     const command = `#import re
 #set $name = re.sub(r'[^\\w\\-.]', '_', str($in.element_identifier))
 ln -s '$in' '$name' && cat '$name' > '$out' && echo '\${re.sub("(a)(b)?", r"<\\g<1>>", "ab a", count=1)}' >> '$out'`;
-    const world = { data: [{ text: 'held\n', name: 'my reads (1).fq' }] };
-    expect(await out({ inputs, command }, { in: hda(1) }, world)).toBe('held\n<a> a\n');
+    const fixture = { data: [{ text: 'held\n', name: 'my reads (1).fq' }] };
+    expect(await out({ inputs, command }, { in: hda(1) }, fixture)).toBe('held\n<a> a\n');
   });
 
   it('function enumerate (196 tools)', async () => {
@@ -45,8 +45,8 @@ ln -s '$in' '$name' && cat '$name' > '$out' && echo '\${re.sub("(a)(b)?", r"<\\g
 
   it('function os.path.splitext (47 tools)', async () => {
     const command = "#import os\nx '${os.path.splitext($in.name)[0]}' '${os.path.splitext(str($in.name))[1]}'";
-    const world = { data: [{ name: 'reads.fastq.gz' }] };
-    expect(await line({ inputs: DATA, command }, { in: hda(1) }, world)).toBe("x 'reads.fastq' '.gz'");
+    const fixture = { data: [{ name: 'reads.fastq.gz' }] };
+    expect(await line({ inputs: DATA, command }, { in: hda(1) }, fixture)).toBe("x 'reads.fastq' '.gz'");
   });
 
   it('function float (36 tools)', async () => {
@@ -107,7 +107,7 @@ x #if $found# \${found.group(2)} #end if# #if not re.search('z', str($t))# none 
     expect(await line({ inputs: TEXT, command })).toBe('x 1 none True');
   });
 
-  it('the other functions that wrappers reach for', async () => {
+  it('other functions that wrappers use', async () => {
     const command = `x \${max(1, 2)} \${min([3, 1])} \${sum([1, 2])} \${abs(-1)} \${round(2.567, 1)} \${any([0, 1])} \${all([])}
       \${sorted(['b', 'a'])} \${list(zip([1], ['a']))} \${isinstance('a', str)} \${type(1) == int} \${dict(a=1)['a']} \${chr(65)} \${list(reversed([1, 2]))} \${'%.2f' % 0.5} \${list(filter(None, [0, 1]))}`;
     expect(await line({ command })).toBe("x 2 1 3 1 2.6 True True ['a', 'b'] [(1, 'a')] True True 1 A [2, 1] 0.50 [1]");

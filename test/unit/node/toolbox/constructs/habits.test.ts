@@ -1,4 +1,7 @@
-/** Habits of real wrappers that no reference names: short names, stand-ins for modules, and mistakes that Galaxy forgives. */
+/**
+ * Tests undocumented idioms of real wrappers: unqualified names, stubbed Python modules, and mistakes that Galaxy
+ * tolerates.
+ */
 import { describe, expect, it } from 'vitest';
 import {
   errorsOf,
@@ -16,28 +19,28 @@ const CHOICE = (inside: string) =>
   `<conditional name="c"><param name="how" type="select"><option value="one">1</option></param><when value="one">${inside}</when></conditional>`;
 
 describe('names', () => {
-  it('what stands in a conditional or a section is known by its last name', async () => {
+  it('a parameter in a conditional or section is available by its unqualified name', async () => {
     const inputs = `${CHOICE(DATA)}<section name="s" title="S"><param name="n" type="integer" value="7"/></section>`;
-    const world = { data: ['text'] };
-    expect(await line({ command: "cat '$in' $n $how $s.n", inputs }, { c: { in: hda(1) } }, world)).toBe(
+    const fixture = { data: ['text'] };
+    expect(await line({ command: "cat '$in' $n $how $s.n", inputs }, { c: { in: hda(1) } }, fixture)).toBe(
       "cat '/data/1.dat' 7 one 7",
     );
   });
 
-  it('the name itself counts before one further down, and a function of Python’s before both', async () => {
+  it('top-level parameters and Python builtins take precedence over nested parameters', async () => {
     const inputs = `<param name="n" type="integer" value="1"/><section name="s" title="S"><param name="n" type="integer" value="2"/><param name="max" type="integer" value="3"/></section>`;
     expect(await line({ command: '$n $s.n $max(4, 5) $s.max', inputs })).toBe('1 2 5 3');
   });
 
-  it('several datasets are input1, input2, …', async () => {
+  it('multiple datasets are available as input1, input2, …', async () => {
     const inputs = '<param name="input" type="data" format="txt" multiple="true"/>';
-    const world = { data: ['a', 'b'] };
-    expect(await line({ command: '$input1 $input2', inputs }, { input: [hda(1), hda(2)] }, world)).toBe(
+    const fixture = { data: ['a', 'b'] };
+    expect(await line({ command: '$input1 $input2', inputs }, { input: [hda(1), hda(2)] }, fixture)).toBe(
       '/data/1.dat /data/2.dat',
     );
   });
 
-  it('an output’s filter knows whole paths only, and is forgiven for others', async () => {
+  it('an output filter resolves only full paths, and keeps the output otherwise', async () => {
     const given = {
       command: 'x',
       inputs: CHOICE('<param name="b" type="boolean" checked="false"/>'),
@@ -50,12 +53,12 @@ describe('names', () => {
     expect(names).toEqual(['kept']);
   });
 
-  it('unsanitized is what the user wrote, of parameters and of names', async () => {
+  it('unsanitized gives the raw value of parameters and dataset names', async () => {
     const inputs = `<param name="t" type="text" value=""/>${DATA}`;
-    const world = { data: [{ name: 'a|b' }] };
+    const fixture = { data: [{ name: 'a|b' }] };
     const given = { t: 'x|y', in: hda(1) };
     const command = '$t $t.unsanitized $in.name $in.name.unsanitized $in.unsanitized.name $in.ext.unsanitized';
-    expect(await line({ command, inputs }, given, world)).toBe('xXy x|y aXb a|b a|b txt');
+    expect(await line({ command, inputs }, given, fixture)).toBe('xXy x|y aXb a|b a|b txt');
   });
 
   it('colours are #rrggbb, or three numbers', async () => {
@@ -74,32 +77,34 @@ describe('names', () => {
     expect(prepared.configFiles.map(({ text }) => text)).toEqual(['{"f": 5.0, "i": 5, "e": Infinity}']);
   });
 
-  it('inf is a number, and as a bound it is none', async () => {
+  it('inf is a valid float, and means no limit as min or max', async () => {
     const inputs = '<param name="f" type="float" value="inf" min="-inf" max="inf"/>';
     expect(await line({ command: '$f ${$f > 3}', inputs })).toBe('inf True');
     expect(await line({ command: '$f', inputs }, { f: '-Infinity' })).toBe('-inf');
     expect(await errorsOf({ command: '$f', inputs }, { f: 'infinite' })).toHaveProperty('f');
   });
 
-  it('a pair among the outputs has its two elements without being told', async () => {
+  it('a paired output has forward and reverse elements by default', async () => {
     const outputs = '<collection name="p" type="paired" format="txt"/>';
-    const ran = await run({ command: "echo f > '$p.forward'; echo r > '$p[\"reverse\"]'", outputs });
-    expect(Object.values(ran.outputs)).toEqual(['f\n', 'r\n']);
+    const result = await run({ command: "echo f > '$p.forward'; echo r > '$p[\"reverse\"]'", outputs });
+    expect(Object.values(result.outputs)).toEqual(['f\n', 'r\n']);
   });
 
-  it('<conversion> is the dataset itself where it has the format, and an error where it is used and cannot be had', async () => {
+  it('<conversion> is the dataset itself if the format matches, and fails on use if unavailable', async () => {
     const inputs =
       '<param name="in" type="data" format="txt"><conversion name="t" type="txt"/><conversion name="b" type="bam"/></param>';
-    const world = { data: ['a'] };
-    expect(await line({ command: "cat '$t'", inputs }, { in: hda(1) }, world)).toBe("cat '/data/1.dat'");
-    await expect(line({ command: "cat '$b'", inputs }, { in: hda(1) }, world)).rejects.toThrow(/not there as bam/);
+    const fixture = { data: ['a'] };
+    expect(await line({ command: "cat '$t'", inputs }, { in: hda(1) }, fixture)).toBe("cat '/data/1.dat'");
+    await expect(line({ command: "cat '$b'", inputs }, { in: hda(1) }, fixture)).rejects.toThrow(
+      /cannot convert the dataset to bam/,
+    );
   });
 });
 
 const contextless = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: id(1) };
 
 describe('outputs', () => {
-  it('a from_work_dir that never appears leaves what the command wrote', async () => {
+  it("a missing from_work_dir file leaves the command's direct output in place", async () => {
     const outputs = '<data name="out" format="txt" from_work_dir="later.txt"/>';
     expect(await out({ command: "echo now > '$out'", outputs })).toBe('now\n');
     expect(await out({ command: "echo now > '$out'; echo later > later.txt", outputs })).toBe('later\n');
@@ -107,31 +112,31 @@ describe('outputs', () => {
     expect(results[0]).toMatchObject({ state: 'empty', info: 'The tool did not write later.txt.' });
   });
 
-  it('galaxy.json alone names datasets and the places of nested lists', async () => {
-    const said = {
+  it('galaxy.json can declare datasets and nested list elements without a pattern', async () => {
+    const provided = {
       out: { datasets: [{ filename: 'a', designation: 'one', name: 'First', ext: 'tabular', info: 'said' }] },
       l: { elements: [{ name: 's', elements: [{ name: 'x', filename: 'b', ext: 'txt' }] }] },
     };
-    const ran = await run({
-      command: `echo 1 > a; echo 2 > b; echo '${JSON.stringify(said)}' > galaxy.json`,
+    const result = await run({
+      command: `echo 1 > a; echo 2 > b; echo '${JSON.stringify(provided)}' > galaxy.json`,
       outputs: `<data name="out" format="txt"><discover_datasets from_provided_metadata="true"/></data>
         <collection name="l" type="list:list" format="txt"><discover_datasets from_provided_metadata="true"/></collection>`,
     });
-    expect(ran.foundTexts).toEqual({ 'out/one': '1\n', 'l/s/x': '2\n' });
-    expect(ran.found.files[0]).toMatchObject({ name: 'First', extension: 'tabular', info: 'said' });
-    expect(ran.found.elements.l).toEqual([{ identifiers: ['s', 'x'], key: 'l/s/x' }]);
+    expect(result.foundTexts).toEqual({ 'out/one': '1\n', 'l/s/x': '2\n' });
+    expect(result.found.files[0]).toMatchObject({ name: 'First', extension: 'tabular', info: 'said' });
+    expect(result.found.elements.l).toEqual([{ identifiers: ['s', 'x'], key: 'l/s/x' }]);
   });
 
-  it('lines of the old form speak of files that a pattern finds', async () => {
-    const said = '{"type": "new_primary_dataset", "filename": "b.dat", "ext": "tabular", "name": "Second"}';
-    const ran = await run({
-      command: `echo 1 > b.dat; echo '${said}' > galaxy.json`,
+  it('legacy galaxy.json lines describe files discovered by a pattern', async () => {
+    const provided = '{"type": "new_primary_dataset", "filename": "b.dat", "ext": "tabular", "name": "Second"}';
+    const result = await run({
+      command: `echo 1 > b.dat; echo '${provided}' > galaxy.json`,
       outputs: '<data name="out" format="txt"><discover_datasets pattern="(?P&lt;designation&gt;.+)\\.dat"/></data>',
     });
-    expect(ran.found.files).toMatchObject([{ name: 'Second', extension: 'tabular' }]);
+    expect(result.found.files).toMatchObject([{ name: 'Second', extension: 'tabular' }]);
   });
 
-  it('the format of an output by what a group holds, and by a pattern', async () => {
+  it('a format action can read a nested parameter and filter it by pattern', async () => {
     const inputs = CHOICE('<param name="f" type="select"><option value="csv">c</option></param>');
     const option = (inner: string) =>
       `<data name="out" format="txt"><actions><action type="format">${inner}</action></actions></data>`;
@@ -148,7 +153,7 @@ describe('outputs', () => {
     expect(await formatBy(option(filter('^s')))).toBe('txt');
   });
 
-  it('a filter that is no Python keeps its output, and lint says so', async () => {
+  it('a filter with a syntax error keeps its output, and one that calls open() is rejected', async () => {
     const outputs = '<data name="out" format="txt"><filter>(t == 1</filter></data>';
     expect((await run({ command: 'x', outputs })).planned).toHaveLength(1);
     expect(
@@ -192,29 +197,29 @@ describe('loading', () => {
     expect(await line({ command: `#set $d = {}\n${template}`, attributes: 'profile="21.05"' })).toBe(text);
   });
 
-  it('what is asked of an input’s file is known without looking', async () => {
+  it("os functions report on an input's file without accessing the disk", async () => {
     const command = '#import os\n${os.path.exists(str($in))} ${os.path.exists("/etc/passwd")} ${os.lstat($in).st_size}';
-    const held = fakeDataset({ id: id(1), hid: 1 });
+    const input = fakeDataset({ id: id(1), hid: 1 });
     const files = [{ role: 'primary' as const, path: '', blob: 'b', size: 12 }];
-    const dataset = () => ({ ...held, content: { ...held.content!, files, size: 12 } });
-    const world = { data: ['x'], context: { dataset } };
-    expect(await line({ command, inputs: DATA }, { in: hda(1) }, world)).toBe('True False 12');
+    const dataset = () => ({ ...input, content: { ...input.content!, files, size: 12 } });
+    const fixture = { data: ['x'], context: { dataset } };
+    expect(await line({ command, inputs: DATA }, { in: hda(1) }, fixture)).toBe('True False 12');
   });
 
-  it('a temporary file holds what the template wrote into it, and lies in the folder of the job', async () => {
+  it("a temporary file has the template's content and is created in the job folder", async () => {
     const command = `#import tempfile
 #set $f = tempfile.NamedTemporaryFile(dir='/etc', suffix='.txt')
 #silent $f.write('written')
 #silent $f.close()
 #set $d = tempfile.mkdtemp()
 cat '$f.name' > '$out' && ls -d '$d' && echo '$f.name'`;
-    const ran = await run({ command });
-    expect(ran.outputs.out).toBe('written');
-    expect(ran.exitCode).toBe(0);
-    expect(ran.stdout).toMatch(/\/run\/working\/.*\.txt\n$/);
+    const result = await run({ command });
+    expect(result.outputs.out).toBe('written');
+    expect(result.exitCode).toBe(0);
+    expect(result.stdout).toMatch(/\/run\/working\/.*\.txt\n$/);
   });
 
-  it('sets of characters: sums, several, and words that Galaxy does not know', async () => {
+  it('sanitizer character sets support concatenation and tolerate unknown names', async () => {
     const param = (name: string, sanitizer: string) =>
       `<param name="${name}" type="text" value="a1-'">${sanitizer}</param>`;
     const inputs = [
@@ -232,14 +237,14 @@ cat '$f.name' > '$out' && ls -d '$d' && echo '$f.name'`;
     expect(await line({ command: '$a $b $c $d', inputs })).toBe('a1X__sq__ 1- a1___sq__ a1-X');
   });
 
-  it('flags of a pattern that stand behind its beginning are for the whole of it', async () => {
+  it('inline flags after the start of a pattern apply to the whole pattern', async () => {
     const inputs =
       '<param name="q" type="text" value="SELECT 1"><validator type="regex">^(?i)select</validator></param>';
     expect(await line({ command: "'$q'", inputs })).toBe("'SELECT 1'");
     expect(await errorsOf({ command: 'x', inputs }, { q: 'drop' })).toHaveProperty('q');
   });
 
-  it('a macro file may have any root, and be a tool of its own', async () => {
+  it('a macro file may have any root element, including <tool>', async () => {
     const before = '<macros><import>a.xml</import><import>b.xml</import></macros>';
     const beside = {
       'a.xml': '<tokens><token name="@A@">a</token></tokens>',
@@ -249,23 +254,23 @@ cat '$f.name' > '$out' && ls -d '$d' && echo '$f.name'`;
     expect(await line({ command: '@A@ @B@', before, beside })).toBe('a b');
   });
 
-  it('an empty name is made from the argument, or is none that a template can say', async () => {
+  it('an empty parameter name is derived from argument, and tolerated without one', async () => {
     const inputs =
       '<param name="" argument="--min-len" type="integer" value="3"/><param name="" type="hidden" value="x"/>';
     expect(await line({ command: '$min_len', inputs })).toBe('3');
   });
 
-  it('a problem in a macro file names the tool that suffers', async () => {
+  it('a problem in a macro file names the wrapper that imports it', async () => {
     const before = '<macros><import>m.xml</import></macros>';
     const beside = { 'm.xml': '<macros><xml name="p"><param name="a" type="ftpfile"/></xml></macros>' };
     const [problem] = await problemsOf({ command: 'x', before, beside, inputs: '<expand macro="p"/>' });
     expect(problem?.file).toMatch(/m\.xml$/);
     expect(problem?.wrapper).toMatch(/t\.xml$/);
-    expect(problem?.message).toContain('The tool of t.xml needs it.');
+    expect(problem?.message).toContain('The file is imported by t.xml.');
   });
 });
 
-it('makes the copy of a read-only file writable, but no file that the job only links to', async () => {
+it('makes a copy of a read-only file writable, but not a linked original', async () => {
   const command = `echo a > stored; chmod 444 stored; ln stored hard; ln -s stored soft;
     cp stored copy; cp soft '$out'; stat -c %A stored copy '$out' | cut -c 1-3 >> '$out'`;
   expect(await out({ command })).toBe('a\n-r-\n-rw\n-rw\n');

@@ -1,4 +1,4 @@
-/** Macros as collections of wrappers use them. The numbers are how many real tools do. */
+/** Tests macros as real wrapper repositories use them. Titles give the number of real tools that use each feature. */
 import { describe, expect, it } from 'vitest';
 import { line, out, problemsOf, withTool } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
@@ -42,7 +42,7 @@ describe('macros', () => {
     const inputs = `<expand macro="pair" kind="a" more="1"><param name="b" type="text" value="2"/></expand>
       <expand macro="named"><token name="inside"><param name="c" type="text" value="3"/></token><param name="d" type="text" value="4"/></expand>`;
     expect(await line({ before, inputs, command: 'x $a $b $s.c $d' })).toBe('x 1 2 3 4');
-    // One that stands in another is expanded with it.
+    // An `<expand>` inside a macro is expanded too.
     const nested = `<macros><xml name="outer"><expand macro="inner"/></xml><xml name="inner"><param name="n" type="integer" value="9"/></xml></macros>`;
     expect(await line({ before: nested, inputs: '<expand macro="outer"/>', command: 'x $n' })).toBe('x 9');
     const [problem] = await problemsOf({ inputs: '<expand macro="nowhere"/>', command: 'x' });

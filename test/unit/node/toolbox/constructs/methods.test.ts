@@ -1,4 +1,4 @@
-/** The methods that templates call on texts, lists and datasets. The numbers are how many real tools do. */
+/** Tests string, list and dataset methods in templates. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
 import { hda, line } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
@@ -9,8 +9,8 @@ const text = (value: string) => `<param name="t" type="text" value="${value}"/>`
 describe('methods in templates', () => {
   it('method join (303 tools)', async () => {
     const command = `x '\${",".join([str($one) for $one in $in])}' #echo " ".join($one.ext for $one in $in)#`;
-    const world = { data: ['', { extension: 'bed' }] };
-    expect(await line({ inputs: MANY, command }, { in: [hda(1), hda(2)] }, world)).toBe(
+    const fixture = { data: ['', { extension: 'bed' }] };
+    expect(await line({ inputs: MANY, command }, { in: [hda(1), hda(2)] }, fixture)).toBe(
       "x '/data/1.dat,/data/2.dat' txt bed",
     );
   });
@@ -20,7 +20,7 @@ describe('methods in templates', () => {
       \${in.is_of_type('txt')}`;
     const of = (extension: string) => line({ inputs: DATA, command }, { in: hda(1) }, { data: [{ extension }] });
     expect(await of('fastqsanger.gz')).toBe('x zcat False');
-    // A BED is a table, and a table is a text.
+    // `bed` is a subtype of `tabular`, which is a subtype of `txt`.
     expect(await of('bed')).toBe('x table True');
     expect(await of('bam')).toBe('x cat False');
   });
@@ -31,7 +31,7 @@ describe('methods in templates', () => {
     expect(await line({ inputs: text('a, b,c'), command })).toBe("x -p 'a' -p 'b' -p 'c' a, b,c");
   });
 
-  it('method split (222 tools) of a text finds what the shell must not see, and gives what it may', async () => {
+  it('method split (222 tools) splits the raw text and sanitizes the parts', async () => {
     const inputs = `<param name="t" type="text" area="true"/>`;
     const command = "x #for $one in $t.split('\\n')# '$one' #end for# ${len($t.split(';'))}";
     expect(await line({ inputs, command }, { t: "one\ntwo's;\n$(three)" })).toBe("x 'one' 'two__sq__sX' 'X(three)' 2");
@@ -41,20 +41,20 @@ describe('methods in templates', () => {
     const command = "x '$t.strip()' '${str($t).strip()}' ${'--a--'.strip('-')} #if $t.strip() == ''# empty #end if#";
     expect(await line({ inputs: text('  in  '), command })).toBe("x 'in' 'in' a");
     expect(await line({ inputs: text('   '), command })).toBe("x '' '' a empty");
-    // Line ends at the end are gone before they could become words.
+    // Trailing whitespace is stripped before the sanitizer can turn it into `__cn__` or `__tc__`.
     expect(await line({ inputs: text(''), command: "x '$t.strip()'" }, { t: 'in\n\t' })).toBe("x 'in'");
   });
 
   it('method replace (117 tools)', async () => {
     const command =
       "x '$in.name.replace(' ', '_')' '${str($in.element_identifier).replace('.txt', '')}' ${'aaa'.replace('a', 'b', 1)}";
-    const world = { data: [{ name: 'my data.txt' }] };
-    expect(await line({ inputs: DATA, command }, { in: hda(1) }, world)).toBe("x 'my_data.txt' 'my data' baa");
+    const fixture = { data: [{ name: 'my data.txt' }] };
+    expect(await line({ inputs: DATA, command }, { in: hda(1) }, fixture)).toBe("x 'my_data.txt' 'my data' baa");
   });
 
   it('method append (98 tools)', async () => {
     const command = '#set $all = []\n#for $i in range(3)\n$all.append(str($i))#slurp\n#end for\nx ${" ".join($all)}';
-    // A call alone in a text leaves what it gives, which is None; wrappers use #silent for that.
+    // `append` returns None, which a placeholder renders as an empty string, so `#silent` is optional.
     expect(await line({ command })).toBe('NoneNoneNonex 0 1 2'.replace('NoneNoneNone', ''));
     expect(await line({ command: '#set $all = []\n#silent $all.append("a")\n#silent all.append("b")\nx $all' })).toBe(
       "x ['a', 'b']",
@@ -64,15 +64,15 @@ describe('methods in templates', () => {
   it('method endswith (93 tools)', async () => {
     const command =
       "x #if $in.ext.endswith('.gz')# gzip #end if# #if str($in.name).endswith(('.fa', '.fasta'))# fa #end if#";
-    const world = { data: [{ name: 'a.fasta', extension: 'fastqsanger.gz' }] };
-    expect(await line({ inputs: DATA, command }, { in: hda(1) }, world)).toBe('x gzip fa');
+    const fixture = { data: [{ name: 'a.fasta', extension: 'fastqsanger.gz' }] };
+    expect(await line({ inputs: DATA, command }, { in: hda(1) }, fixture)).toBe('x gzip fa');
   });
 
   it('method startswith (82 tools)', async () => {
     const command =
       "x #if $in.ext.startswith('fastq')# fq #end if# #if $t.startswith('#')# note #end if# ${$in.ext.startswith('q', 4)}";
-    const world = { data: [{ extension: 'fastqsanger' }] };
-    expect(await line({ inputs: DATA + text('# x'), command }, { in: hda(1) }, world)).toBe('x fq note True');
+    const fixture = { data: [{ extension: 'fastqsanger' }] };
+    expect(await line({ inputs: DATA + text('# x'), command }, { in: hda(1) }, fixture)).toBe('x fq note True');
   });
 
   it('the other methods that wrappers call', async () => {

@@ -1,4 +1,4 @@
-/** The operators of templates, on what wrappers use them on. The numbers are how many real tools do. */
+/** Tests template operators on parameter values. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
 import { hda, line } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
@@ -8,10 +8,10 @@ const INPUTS = `<param name="s" type="select"><option value="yes">Y</option><opt
 <param name="b" type="boolean" truevalue="--b" falsevalue=""/>
 <param name="i" type="integer" value="3"/><param name="n" type="integer" optional="true"/>
 <param name="f" type="float" value="1.5"/><param name="t" type="text" value="ab"/>`;
-const holds = async (test: string, inputs = {}) =>
+const isTrue = async (test: string, inputs = {}) =>
   (await line({ inputs: INPUTS, command: `x #if ${test}# holds #end if#` }, inputs)) === 'x holds';
 
-describe('operators of templates', () => {
+describe('operators in templates', () => {
   it('operator == (1371 tools)', async () => {
     for (const test of [
       "$s == 'yes'",
@@ -22,14 +22,14 @@ describe('operators of templates', () => {
       "$t == 'ab'",
       '$b == False',
     ]) {
-      expect([test, await holds(test)]).toEqual([test, true]);
+      expect([test, await isTrue(test)]).toEqual([test, true]);
     }
     for (const test of ["$s == 'no'", '$i == 4', "str($b) == '--b'", '$i == "x"']) {
-      expect([test, await holds(test)]).toEqual([test, false]);
+      expect([test, await isTrue(test)]).toEqual([test, false]);
     }
   });
 
-  it('operator == (1371 tools) of what was not chosen: a select is both None and empty, a number is empty', async () => {
+  it('operator == (1371 tools) on unset values: selects and numbers equal both None and the empty string', async () => {
     for (const test of [
       "$o == 'None'",
       "$o == ''",
@@ -39,27 +39,27 @@ describe('operators of templates', () => {
       "$n == ''",
       '$n == None',
     ]) {
-      expect([test, await holds(test)]).toEqual([test, true]);
+      expect([test, await isTrue(test)]).toEqual([test, true]);
     }
-    expect(await holds("$o == ''", { o: 'p' })).toBe(false);
-    expect(await holds("$m == ''", { m: ['p'] })).toBe(false);
+    expect(await isTrue("$o == ''", { o: 'p' })).toBe(false);
+    expect(await isTrue("$m == ''", { m: ['p'] })).toBe(false);
   });
 
-  it('operator == (1371 tools) of a truth value knows its own two texts and the usual words', async () => {
+  it('operator == (1371 tools) on a boolean accepts truevalue, falsevalue and common spellings', async () => {
     for (const test of ["$b == '--b'", "$b == 'true'", "$b == 'True'", "$b == 'yes'", '$b == True']) {
-      expect([test, await holds(test, { b: true }), await holds(test, { b: false })]).toEqual([test, true, false]);
+      expect([test, await isTrue(test, { b: true }), await isTrue(test, { b: false })]).toEqual([test, true, false]);
     }
-    expect(await holds("$b == ''", { b: false })).toBe(true);
-    expect(await holds("$b == 'false'", { b: false })).toBe(true);
+    expect(await isTrue("$b == ''", { b: false })).toBe(true);
+    expect(await isTrue("$b == 'false'", { b: false })).toBe(true);
   });
 
   it('operator != (393 tools)', async () => {
     for (const test of ["$s != 'no'", '$i != 4', "str($t) != ''", "$t != ''", "str($o) != ''"]) {
-      expect([test, await holds(test)]).toEqual([test, true]);
+      expect([test, await isTrue(test)]).toEqual([test, true]);
     }
-    expect(await holds("$o != ''")).toBe(false);
-    expect(await holds("$n != ''")).toBe(false);
-    expect(await holds("$b != '--b'", { b: true })).toBe(false);
+    expect(await isTrue("$o != ''")).toBe(false);
+    expect(await isTrue("$n != ''")).toBe(false);
+    expect(await isTrue("$b != '--b'", { b: true })).toBe(false);
   });
 
   it('operator in (270 tools)', async () => {
@@ -72,10 +72,10 @@ describe('operators of templates', () => {
       "'p' in $m.value",
       "$s not in ['no']",
     ]) {
-      expect([test, await holds(test, chosen)]).toEqual([test, true]);
+      expect([test, await isTrue(test, chosen)]).toEqual([test, true]);
     }
-    expect(await holds("'p' in $m")).toBe(false);
-    expect(await holds("$o in ['p']")).toBe(false);
+    expect(await isTrue("'p' in $m")).toBe(false);
+    expect(await isTrue("$o in ['p']")).toBe(false);
   });
 
   it('operator + (254 tools)', async () => {
@@ -86,8 +86,8 @@ x \${'-' + str($i)} $sum \${$t + '.txt'} \${'x' + $s} \${$f + $i} $list`;
   });
 
   it('operator and (193 tools)', async () => {
-    expect(await holds("$s == 'yes' and $i > 2 and not $b")).toBe(true);
-    expect(await holds('$t and $n')).toBe(false);
+    expect(await isTrue("$s == 'yes' and $i > 2 and not $b")).toBe(true);
+    expect(await isTrue('$t and $n')).toBe(false);
   });
 
   it('operator list (197 tools)', async () => {
@@ -99,8 +99,8 @@ x \${'-' + str($i)} $sum \${$t + '.txt'} \${'x' + $s} \${$f + $i} $list`;
   it('operator comprehension (169 tools)', async () => {
     const inputs = '<param name="in" type="data" format="txt" multiple="true"/>';
     const command = `x \${" ".join(["-i '%s'" % $one for $one in $in if $one.ext == 'bed'])} \${{k: v for k, v in [('a', 1)]}} \${[a + b for a in 'xy' for b in '12']}`;
-    const world = { data: ['', { extension: 'bed' }] };
-    expect(await line({ inputs, command }, { in: [hda(1), hda(2)] }, world)).toBe(
+    const fixture = { data: ['', { extension: 'bed' }] };
+    expect(await line({ inputs, command }, { in: [hda(1), hda(2)] }, fixture)).toBe(
       "x -i '/data/2.dat' {'a': 1} ['x1', 'x2', 'y1', 'y2']",
     );
   });
@@ -112,14 +112,14 @@ x \${'-' + str($i)} $sum \${$t + '.txt'} \${'x' + $s} \${$f + $i} $list`;
   });
 
   it('operator or (116 tools)', async () => {
-    expect(await holds("$s == 'no' or $i == 3")).toBe(true);
-    expect(await holds('$n or $b')).toBe(false);
+    expect(await isTrue("$s == 'no' or $i == 3")).toBe(true);
+    expect(await isTrue('$n or $b')).toBe(false);
     expect(await line({ inputs: INPUTS, command: "x ${str($n) or 'none'}" })).toBe('x none');
   });
 
   it('operator not (115 tools)', async () => {
     for (const test of ['not $b', 'not $n', 'not $m', 'not $o', "not $s == 'no'", '$s is not None', 'not ($i > 3)']) {
-      expect([test, await holds(test)]).toEqual([test, true]);
+      expect([test, await isTrue(test)]).toEqual([test, true]);
     }
   });
 

@@ -1,4 +1,7 @@
-/** What a tool makes: what is said before it runs, and what is found afterwards. The numbers are how many real tools use it. */
+/**
+ * Tests output planning before a run and output discovery after it. Titles give the number of real tools that use each
+ * feature.
+ */
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import {
@@ -17,11 +20,11 @@ const DATA = '<param name="in" type="data" format="data"/>';
 const KIND = '<param name="kind" type="select"><option value="bam">B</option><option value="sam">S</option></param>';
 const FLAG = '<param name="flag" type="boolean" truevalue="--f" falsevalue=""/>';
 
-const plan = (outputs: string, inputs: string, given: JsonObject = {}, world: World = {}) =>
+const plan = (outputs: string, inputs: string, given: JsonObject = {}, fixture: World = {}) =>
   withTool({ inputs, outputs, command: 'x' }, async ({ toolbox, tool, expand }) => {
-    const { jobs, errors } = expand(given, world);
+    const { jobs, errors } = expand(given, fixture);
     expect(errors).toEqual({});
-    const context = contextOf(world);
+    const context = contextOf(fixture);
     return toolbox.outputPlan(tool, jobs[0]!, context);
   });
 const names = async (...given: Parameters<typeof plan>) => (await plan(...given)).outputs.map(({ name }) => name);
@@ -32,27 +35,29 @@ const labels = async (...given: Parameters<typeof plan>) => (await plan(...given
 describe('outputs', () => {
   it('output <data> (2936 tools)', async () => {
     const outputs = `<data name="out" format="txt" label="\${tool.name} on \${on_string}: $kind"/><data name="hidden" format="bed" hidden="true"/><data name="plain" format="tabular"/>`;
-    const world = { data: [{ name: "it's" }] };
-    const made = await plan(outputs, DATA + KIND, { in: hda(1) }, world);
-    expect(made.outputs.map(({ name, label, extension, hidden }) => [name, label, extension, hidden])).toEqual([
+    const fixture = { data: [{ name: "it's" }] };
+    const planned = await plan(outputs, DATA + KIND, { in: hda(1) }, fixture);
+    expect(planned.outputs.map(({ name, label, extension, hidden }) => [name, label, extension, hidden])).toEqual([
       ['out', 'Tool on data 1: bam', 'txt', false],
       ['hidden', 'Tool on data 1', 'bed', true],
       ['plain', 'Tool on data 1', 'tabular', false],
     ]);
-    // A label is read by nobody but people: names stand in it as they are.
+    // Labels are only displayed, so dataset names in them are not sanitized.
     expect(
       await labels(
         '<data name="out" format="txt" label="$in.name $in.element_identifier"/>',
         DATA,
         { in: hda(1) },
-        world,
+        fixture,
       ),
     ).toEqual(["it's it's"]);
-    const ran = await run({
+    const result = await run({
       command: "printf 'a\\tb\\n1\\t2\\n' > '$out'",
       outputs: '<data name="out" format="tabular"/>',
     });
-    expect(ran.results).toMatchObject([{ name: 'out', state: 'ok', extension: 'tabular', metadata: { columns: 2 } }]);
+    expect(result.results).toMatchObject([
+      { name: 'out', state: 'ok', extension: 'tabular', metadata: { columns: 2 } },
+    ]);
   });
 
   it('output <filter> (915 tools)', async () => {
@@ -74,24 +79,24 @@ describe('outputs', () => {
   it('output from_work_dir (914 tools)', async () => {
     const outputs =
       '<data name="a" format="txt" from_work_dir="sub/result.txt"/><data name="b" format="txt" from_work_dir="*.log"/><data name="gone" format="txt" from_work_dir="not.there"/>';
-    const ran = await run({ command: 'mkdir sub && echo one > sub/result.txt && echo two > run.log', outputs });
-    expect(ran.outputs).toEqual({ a: 'one\n', b: 'two\n', gone: '' });
-    expect(ran.results.find(({ name }) => name === 'gone')?.info).toContain('did not write not.there');
+    const result = await run({ command: 'mkdir sub && echo one > sub/result.txt && echo two > run.log', outputs });
+    expect(result.outputs).toEqual({ a: 'one\n', b: 'two\n', gone: '' });
+    expect(result.results.find(({ name }) => name === 'gone')?.info).toContain('did not write not.there');
     const [problem] = await problemsOf({
       command: 'x',
       outputs: '<data name="a" format="txt" from_work_dir="../up"/>',
     });
-    expect(problem?.message).toContain('leaves the working folder');
+    expect(problem?.message).toContain('is outside the working folder');
   });
 
-  it('output <discover_datasets> (316 tools): each pattern that has a name', async () => {
+  it('output <discover_datasets> (316 tools): named patterns', async () => {
     const found = async (pattern: string, files: string, more = '') => {
       const outputs = `<data name="out" format="txt" label="Made"><discover_datasets pattern="${pattern}" directory="d" ${more}/></data>`;
-      const ran = await run({
+      const result = await run({
         command: `mkdir d && cd d && for f in ${files}; do echo "\\$f" > "\\$f"; done`,
         outputs,
       });
-      return ran.found.files.map(({ key, name, extension, visible, genomeBuild }) => [
+      return result.found.files.map(({ key, name, extension, visible, genomeBuild }) => [
         key,
         name,
         extension,
@@ -107,7 +112,7 @@ describe('outputs', () => {
     expect(await found('__designation__', 'one')).toEqual([['out/one', 'Made (one)', 'txt', false, undefined]]);
     expect(await found('__designation_and_ext__', 'one.bed two.odd-ext', 'format="tabular"')).toMatchObject([
       ['out/one', 'Made (one)', 'bed', false, undefined],
-      // What is called like no datatype is what its bytes say.
+      // A file with an unknown extension gets its datatype by sniffing.
       ['out/two', 'Made (two)', 'txt', false, undefined],
     ]);
     expect(
@@ -130,47 +135,47 @@ describe('outputs', () => {
     ).toHaveLength(1);
   });
 
-  it('output <discover_datasets> (316 tools): folders, order, the first in place of the output, the genome of the input', async () => {
+  it('output <discover_datasets> (316 tools): recursion, sorting, assign_primary_output and inherited dbkey', async () => {
     const outputs = `<data name="out" format="txt" label="First"><discover_datasets pattern="(?P&lt;name&gt;.+)\\.txt" directory="d" recurse="true" sort_by="reverse_numeric_name" assign_primary_output="true" visible="true"/></data>
       <data name="deep" format="txt"><discover_datasets pattern="(?P&lt;designation&gt;.+/.+)\\.txt" directory="d" recurse="true" match_relative_path="true" dbkey="mm10"/></data>`;
     const command = 'mkdir -p d/e && for n in 2 10 9; do echo $n > d/$n.txt; done && echo 1 > d/e/1.txt'.replaceAll(
       '$',
       '\\$',
     );
-    const ran = await run(
+    const result = await run(
       { inputs: DATA, command, outputs },
       { in: hda(1) },
       { data: [{ metadata: { dbkey: 'hg38' } }] },
     );
-    expect(ran.outputs.out).toBe('10\n');
-    expect(ran.found.primaries.get('out')).toMatchObject({ name: '10' });
-    expect(ran.found.files.map(({ key, name, genomeBuild }) => [key, name, genomeBuild])).toEqual([
+    expect(result.outputs.out).toBe('10\n');
+    expect(result.found.primaries.get('out')).toMatchObject({ name: '10' });
+    expect(result.found.files.map(({ key, name, genomeBuild }) => [key, name, genomeBuild])).toEqual([
       ['out/9', '9', 'hg38'],
       ['out/2', '2', 'hg38'],
       ['out/1', '1', 'hg38'],
-      // One file may be found for several outputs.
+      // The same file may be discovered for several outputs.
       ['deep/e/1', 'Tool on data 1 (e/1)', 'mm10'],
     ]);
   });
 
-  it('output <discover_datasets> (316 tools) whose tool says itself what it made, in galaxy.json', async () => {
+  it('output <discover_datasets> (316 tools) with files listed in galaxy.json', async () => {
     const outputs =
       '<data name="out" format="txt"><discover_datasets from_provided_metadata="true" visible="true"/></data>';
     const json = {
       out: { name: 'Mine', ext: 'tabular', elements: [{ filename: 'p.bed', name: 'part', ext: 'bed', dbkey: 'hg38' }] },
     };
     const before = `<configfiles><configfile name="j">${JSON.stringify(json)}</configfile></configfiles>`;
-    const ran = await run({
+    const result = await run({
       before,
       command: "echo part > p.bed && cp '$j' galaxy.json && echo own > '$out'",
       outputs,
     });
-    expect(ran.found.files).toMatchObject([{ name: 'part', extension: 'bed', genomeBuild: 'hg38', visible: true }]);
-    expect(Object.values(ran.foundTexts)).toEqual(['part\n']);
+    expect(result.found.files).toMatchObject([{ name: 'part', extension: 'bed', genomeBuild: 'hg38', visible: true }]);
+    expect(Object.values(result.foundTexts)).toEqual(['part\n']);
   });
 
-  it('output <discover_datasets> whose tool says in galaxy.json what the files are that a pattern finds', async () => {
-    const said = {
+  it('output <discover_datasets> by pattern, with attributes from galaxy.json', async () => {
+    const provided = {
       out: {
         datasets: [
           {
@@ -187,15 +192,15 @@ describe('outputs', () => {
         ],
       },
     };
-    const ran = await run({
+    const result = await run({
       command:
         "mkdir -p a_files/in ../outside && echo x > a_files/in/x.png && echo y > ../outside/y && printf '1\\t2\\n' > a.txt && echo b > b.txt && cp '$j' galaxy.json && echo own > '$out'",
-      before: `<configfiles><configfile name="j">${JSON.stringify(said)}</configfile></configfiles>`,
+      before: `<configfiles><configfile name="j">${JSON.stringify(provided)}</configfile></configfiles>`,
       outputs:
         '<data name="out" format="txt"><discover_datasets pattern="(?P&lt;name&gt;[ab])\\.txt" visible="true"/></data>',
     });
-    expect(ran.stderr).toBe('');
-    const [first, second] = ran.found.files;
+    expect(result.stderr).toBe('');
+    const [first, second] = result.found.files;
     expect(first).toMatchObject({
       name: 'First',
       extension: 'tabular',
@@ -207,23 +212,25 @@ describe('outputs', () => {
     });
     expect(second).toMatchObject({ name: 'b', extension: 'txt' });
     expect(second?.extra).toBeUndefined();
-    expect(ran.found.notes).toEqual([expect.stringContaining('../outside is outside the working folder')]);
+    expect(result.found.notes).toEqual([
+      expect.stringContaining('../outside was skipped: it is outside the working folder'),
+    ]);
   });
 
-  it('output <collection> (310 tools): static, paired, discovered, nested and like another one', async () => {
+  it('output <collection> (310 tools): static, paired, discovered, nested and structured_like', async () => {
     const pair =
       '<collection name="pair" type="paired" format="fastq" label="P"><data name="forward" from_work_dir="f"/><data name="reverse" format="txt"/></collection>';
-    const ran = await run({
+    const result = await run({
       command: "echo f > f && echo r > '$pair.reverse' && echo '${pair.reverse.ext}'",
       outputs: pair,
     });
-    expect(ran.planned.map(({ name, extension, element }) => [name, extension, element])).toEqual([
+    expect(result.planned.map(({ name, extension, element }) => [name, extension, element])).toEqual([
       ['pair|__part__|forward', 'fastq', { collection: 'pair', identifiers: ['forward'] }],
       ['pair|__part__|reverse', 'txt', { collection: 'pair', identifiers: ['reverse'] }],
     ]);
-    expect(Object.values(ran.outputs)).toEqual(['f\n', 'r\n']);
-    expect(ran.stdout).toBe('txt\n');
-    expect(ran.collections).toMatchObject([{ name: 'pair', collectionType: 'paired', label: 'P' }]);
+    expect(Object.values(result.outputs)).toEqual(['f\n', 'r\n']);
+    expect(result.stdout).toBe('txt\n');
+    expect(result.collections).toMatchObject([{ name: 'pair', collectionType: 'paired', label: 'P' }]);
 
     const list =
       '<collection name="list" type="list"><discover_datasets pattern="__name_and_ext__" directory="parts"/></collection>';
@@ -265,12 +272,12 @@ describe('outputs', () => {
         ] as [string, string][],
       },
     };
-    const world = { data: [{ extension: 'bed' }, { extension: 'fasta' }], collections };
+    const fixture = { data: [{ extension: 'bed' }, { extension: 'fasta' }], collections };
     const like = await plan(
       '<collection name="o" type="list" structured_like="c" inherit_format="true"/>',
       inputs,
       { c: hdca('l') },
-      world,
+      fixture,
     );
     expect(like.outputs.map(({ name, extension }) => [name, extension])).toEqual([
       ['o|__part__|s1', 'bed'],
@@ -280,15 +287,15 @@ describe('outputs', () => {
       '<collection name="o" type_source="c"><discover_datasets pattern="__name__"/></collection>',
       inputs,
       { c: hdca('l') },
-      world,
+      fixture,
     );
     expect(typed.collections).toMatchObject([{ collectionType: 'list' }]);
   });
 
-  it('a collection like a large one is planned at once: what is the same for all of it is decided once', async () => {
+  it('a large structured_like collection evaluates shared templates only once', async () => {
     const count = 3000;
     const elements = Array.from({ length: count }, (_, index): [string, string] => [`s${index}`, id(1 + (index % 2))]);
-    const world = {
+    const fixture = {
       data: [
         { extension: 'bed', metadata: { dbkey: 'hg38' } },
         { extension: 'fasta', metadata: { dbkey: 'mm10' } },
@@ -302,16 +309,18 @@ describe('outputs', () => {
         `<collection name="o" type="list" structured_like="c" inherit_format="true" label="\${${busy}}">${more}</collection>`,
         inputs,
         { c: hdca('l') },
-        world,
+        fixture,
       );
-    const made = await like(`<change_format><when input="${busy}" value="7" format="txt"/></change_format>`);
-    expect(made.collections.map(({ label }) => label)).toEqual(['100']);
-    expect(made.outputs.length).toBe(count);
-    expect(made.outputs.slice(-2).map(({ label, extension, genomeBuild }) => [label, extension, genomeBuild])).toEqual([
+    const planned = await like(`<change_format><when input="${busy}" value="7" format="txt"/></change_format>`);
+    expect(planned.collections.map(({ label }) => label)).toEqual(['100']);
+    expect(planned.outputs.length).toBe(count);
+    expect(
+      planned.outputs.slice(-2).map(({ label, extension, genomeBuild }) => [label, extension, genomeBuild]),
+    ).toEqual([
       ['s2998', 'bed', 'hg38'],
       ['s2999', 'fasta', 'mm10'],
     ]);
-    // What an action says stands above what is inherited; what it does not say is inherited all the same.
+    // An action overrides the attribute that it sets; other attributes are still inherited.
     const acted = await like(`<actions><action type="format" default="t\${${busy}}"/></actions>`);
     expect(new Set(acted.outputs.map(({ extension }) => extension))).toEqual(new Set(['t100']));
     expect(acted.outputs.slice(-2).map(({ genomeBuild }) => genomeBuild)).toEqual(['hg38', 'mm10']);
@@ -333,10 +342,10 @@ describe('outputs', () => {
 
   it('output format_source (208 tools), metadata_source and format="input"', async () => {
     const inputs = `${DATA}<conditional name="c"><param name="k" type="select"><option value="x">X</option></param><when value="x"><param name="deep" type="data" format="data"/></when></conditional>`;
-    const world = { data: [{ extension: 'fastqsanger.gz' }, { extension: 'bed', metadata: { dbkey: 'mm10' } }] };
+    const fixture = { data: [{ extension: 'fastqsanger.gz' }, { extension: 'bed', metadata: { dbkey: 'mm10' } }] };
     const outputs = `<data name="a" format_source="in"/><data name="b" format_source="c|deep" format="txt"/><data name="c2" format="input"/><data name="d" format="txt" metadata_source="deep"/><data name="e" format_source="nowhere" format="bam"/><data name="f" auto_format="true"/>`;
-    const made = await plan(outputs, inputs, { in: hda(1), c: { k: 'x', deep: hda(2) } }, world);
-    expect(made.outputs.map(({ extension }) => extension)).toEqual([
+    const planned = await plan(outputs, inputs, { in: hda(1), c: { k: 'x', deep: hda(2) } }, fixture);
+    expect(planned.outputs.map(({ extension }) => extension)).toEqual([
       'fastqsanger.gz',
       'bed',
       'fastqsanger.gz',
@@ -344,7 +353,7 @@ describe('outputs', () => {
       'bam',
       '_sniff_',
     ]);
-    expect(made.outputs[3]?.genomeBuild).toBe('mm10');
+    expect(planned.outputs[3]?.genomeBuild).toBe('mm10');
   });
 
   it('output <actions> (91 tools)', async () => {
@@ -355,7 +364,7 @@ describe('outputs', () => {
       <conditional name="flag"><when value="true"><action name="columns" type="metadata" default="3"/></when></conditional>
       </actions></data>`;
     const inputs = `${DATA}${KIND}${FLAG}<param name="ref" type="select"><options from_data_table="genomes"/></param>`;
-    const world = {
+    const fixture = {
       data: [{ extension: 'bed' }],
       ...tables({
         genomes: {
@@ -367,14 +376,14 @@ describe('outputs', () => {
         },
       }),
     };
-    const made = async (given: JsonObject) =>
-      (await plan(outputs, inputs, { in: hda(1), ref: 'mm', ...given }, world)).outputs[0];
-    expect(await made({})).toMatchObject({
+    const planned = async (given: JsonObject) =>
+      (await plan(outputs, inputs, { in: hda(1), ref: 'mm', ...given }, fixture)).outputs[0];
+    expect(await planned({})).toMatchObject({
       extension: 'bed',
       genomeBuild: 'mm10',
       metadata: { column_names: ['Chrom', 'Start', 'bam'] },
     });
-    expect(await made({ kind: 'sam', flag: true })).toMatchObject({ extension: 'sam', metadata: { columns: 3 } });
+    expect(await planned({ kind: 'sam', flag: true })).toMatchObject({ extension: 'sam', metadata: { columns: 3 } });
   });
 
   it('output <actions> find a parameter in an instance of a repeat', async () => {
@@ -382,18 +391,18 @@ describe('outputs', () => {
       <conditional name="r_1|kind"><when value="sam"><action type="format"><option type="from_param" name="r_1|in" param_attribute="ext"/></action></when></conditional>
       <conditional name="r_0|in"><when datatype_isinstance="bed"><action type="metadata" name="columns" default="4"/></when></conditional>
       </actions></data>`;
-    const world = { data: [{ extension: 'bed' }, { extension: 'fasta' }] };
+    const fixture = { data: [{ extension: 'bed' }, { extension: 'fasta' }] };
     const given = {
       r: [
         { in: hda(1), kind: 'bam' },
         { in: hda(2), kind: 'sam' },
       ],
     };
-    const made = await plan(outputs, `<repeat name="r" title="R">${DATA}${KIND}</repeat>`, given, world);
-    expect(made.outputs[0]).toMatchObject({ extension: 'fasta', metadata: { columns: 4 } });
+    const planned = await plan(outputs, `<repeat name="r" title="R">${DATA}${KIND}</repeat>`, given, fixture);
+    expect(planned.outputs[0]).toMatchObject({ extension: 'fasta', metadata: { columns: 4 } });
   });
 
-  it('output <actions> read of each pair of a list of pairs what is in it', async () => {
+  it('output <actions> read the elements of each pair when mapped over a list of pairs', async () => {
     const outputs = `<data name="out" format="txt"><actions>
       <action type="format"><option type="from_param" name="pair" param_attribute="reverse.ext"/></action>
       <conditional name="pair"><when datatype_isinstance="bed"><action type="metadata" name="columns" default="4"/></when></conditional>
@@ -415,13 +424,13 @@ describe('outputs', () => {
     const pairs = [pair('p1', 1), pair('p2', 3)];
     const tree = pairs.map((one) => ({ ...one, identifier: one.name }));
     const whole = { id: 'l', name: 'L', hid: 5, collectionType: 'list:paired', elements: [], tree };
-    const world = {
+    const fixture = {
       context: { ...base, collection: (wanted: string) => [whole, ...pairs].find((one) => one.id === wanted) },
     };
     await withTool({ inputs, outputs, command: 'x' }, async ({ toolbox, tool, expand }) => {
-      const { jobs, errors } = expand({ pair: hdca('l') }, world);
+      const { jobs, errors } = expand({ pair: hdca('l') }, fixture);
       expect(errors).toEqual({});
-      const planned = jobs.map((job) => toolbox.outputPlan(tool, job, contextOf(world)).outputs[0]);
+      const planned = jobs.map((job) => toolbox.outputPlan(tool, job, contextOf(fixture)).outputs[0]);
       expect(planned.map((one) => [one?.extension, one?.metadata])).toEqual([
         ['fasta', { columns: 4 }],
         ['gff', { columns: 4 }],
@@ -429,7 +438,7 @@ describe('outputs', () => {
     });
   });
 
-  it('output labels follow what the job was made from', async () => {
+  it("output labels list the job's inputs", async () => {
     const inputs = '<param name="in" type="data" format="data" multiple="true"/>';
     const on = (count: number) =>
       labels(
@@ -444,10 +453,10 @@ describe('outputs', () => {
     expect(await on(4)).toEqual(['data 1, data 2, and others']);
   });
 
-  it('output files beside an HTML page are kept with it', async () => {
+  it('extra files of an HTML output are collected', async () => {
     const command =
       "mkdir -p '$out.files_path/img' && echo png > '$out.files_path/img/a.png' && echo '<html></html>' > '$out'";
-    const ran = await run({ command, outputs: '<data name="out" format="html"/>' });
-    expect(ran.results[0]?.extra?.map(({ path }) => path)).toEqual(['img/a.png']);
+    const result = await run({ command, outputs: '<data name="out" format="html"/>' });
+    expect(result.results[0]?.extra?.map(({ path }) => path)).toEqual(['img/a.png']);
   });
 });

@@ -1,4 +1,4 @@
-/** Every type of parameter, what it takes, what it refuses, and what the command gets. The numbers are how many real tools use it. */
+/** Tests validation and rendering of every parameter type. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
 import type { Table } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 import {
@@ -14,8 +14,8 @@ import {
 import { id } from '../../../../fixtures/node/toolbox/fake-context.js';
 
 const command = (what: string) => `x ${what}`;
-const refused = async (inputs: string, given = {}, world = {}) =>
-  Object.values(await errorsOf({ inputs, command: 'x' }, given, world)).join(' ');
+const getErrors = async (inputs: string, given = {}, fixture = {}) =>
+  Object.values(await errorsOf({ inputs, command: 'x' }, given, fixture)).join(' ');
 
 const GENOMES: Table = {
   columns: ['value', 'dbkey', 'name', 'path'],
@@ -30,22 +30,22 @@ describe('params', () => {
   it('param data (2847 tools)', async () => {
     const inputs = '<param name="in" type="data" format="fastqsanger,fastqsanger.gz" label="Reads"/>';
     expect(await line({ inputs, command: command("'$in'") }, { in: hda(1) }, { data: [''] })).toBe("x '/data/1.dat'");
-    expect(await refused(inputs)).toContain('Choose a dataset for “Reads”');
-    expect(await refused(inputs, { in: hda(9) })).toContain('There is no dataset');
-    expect(await refused(inputs, { in: hda(1) }, { data: [{ state: 'error' }] })).toContain('in error');
-    expect(await refused(inputs, { in: hda(1) }, { data: [{ deleted: true }] })).toContain('deleted');
+    expect(await getErrors(inputs)).toContain('Choose a dataset for “Reads”');
+    expect(await getErrors(inputs, { in: hda(9) })).toContain(`The dataset “${id(9)}” was not found`);
+    expect(await getErrors(inputs, { in: hda(1) }, { data: [{ state: 'error' }] })).toContain('in an error state');
+    expect(await getErrors(inputs, { in: hda(1) }, { data: [{ deleted: true }] })).toContain('deleted');
   });
 
-  it('param data (2847 tools): optional, and several', async () => {
+  it('param data (2847 tools): optional and multiple', async () => {
     const inputs =
       '<param name="o" type="data" format="txt" optional="true"/><param name="in" type="data" format="txt" multiple="true" min="2" max="3"/>';
     const both = "#if $o# -o $o #end if# #for $one in $in# -i '$one' #end for# $in";
-    const world = { data: ['', '', '', ''] };
-    expect(await line({ inputs, command: command(both) }, { in: [hda(2), hda(1)] }, world)).toBe(
+    const fixture = { data: ['', '', '', ''] };
+    expect(await line({ inputs, command: command(both) }, { in: [hda(2), hda(1)] }, fixture)).toBe(
       "x -i '/data/2.dat' -i '/data/1.dat' /data/2.dat,/data/1.dat",
     );
-    expect(await refused(inputs, { in: [hda(1)] }, world)).toContain('At least 2');
-    expect(await refused(inputs, { in: [1, 2, 3, 4].map(hda) }, world)).toContain('At most 3');
+    expect(await getErrors(inputs, { in: [hda(1)] }, fixture)).toContain('select at least 2');
+    expect(await getErrors(inputs, { in: [1, 2, 3, 4].map(hda) }, fixture)).toContain('select at most 3');
   });
 
   it('param select (2164 tools)', async () => {
@@ -54,8 +54,8 @@ describe('params', () => {
       <param name="o" type="select" optional="true"><option value="z">Z</option></param>`;
     expect(await line({ inputs, command: command('$s $d $o $s.value_label') })).toBe('x b 1 None Second');
     expect(await line({ inputs, command: command('$s $o') }, { s: 'a', o: 'z' })).toBe('x a z');
-    expect(await refused(inputs, { s: 'c' })).toContain('“c” is not among the choices: a, b.');
-    expect(await refused(inputs, { s: null })).toContain('Choose one');
+    expect(await getErrors(inputs, { s: 'c' })).toContain('“c” is not a valid option. Choose from: “First”, “Second”.');
+    expect(await getErrors(inputs, { s: null })).toContain('Choose one');
   });
 
   it('param boolean (1575 tools)', async () => {
@@ -63,7 +63,7 @@ describe('params', () => {
     expect(await line({ inputs, command: command('$a $b $c') })).toBe('x --a --no-b false');
     expect(await line({ inputs, command: command('$a $b $c') }, { a: false, b: 'true', c: true })).toBe('x --b true');
     expect(await line({ inputs, command: command('$b') }, { b: '--b' })).toBe('x --b');
-    expect(await refused(inputs, { a: 'perhaps' })).toContain('“perhaps” is neither');
+    expect(await getErrors(inputs, { a: 'perhaps' })).toContain('must be true or false, not “perhaps”');
   });
 
   it('param integer (1465 tools)', async () => {
@@ -74,7 +74,7 @@ describe('params', () => {
     );
     expect(await line({ inputs, command: command('$n $o ${int($n) + 1}') }, { n: '7', o: 0 })).toBe('x 7 0 8');
     for (const n of ['1.5', 'ten', '', '0', '101', '1e3', '0x10', '1;ls', null])
-      expect([n, await refused(inputs, { n })]).not.toEqual([n, '']);
+      expect([n, await getErrors(inputs, { n })]).not.toEqual([n, '']);
   });
 
   it('param float (995 tools)', async () => {
@@ -82,7 +82,7 @@ describe('params', () => {
       '<param name="f" type="float" value="0.05" min="0" max="1"/><param name="w" type="float" value="1"/><param name="e" type="float" value="1e-10"/>';
     expect(await line({ inputs, command: command('$f $w $e') })).toBe('x 0.05 1.0 1e-10');
     expect(await line({ inputs, command: command('$f $w') }, { f: '.5', w: 3 })).toBe('x 0.5 3.0');
-    for (const f of ['1.1', 'nan', 'inf', 'a', '1 2']) expect([f, await refused(inputs, { f })]).not.toEqual([f, '']);
+    for (const f of ['1.1', 'nan', 'inf', 'a', '1 2']) expect([f, await getErrors(inputs, { f })]).not.toEqual([f, '']);
   });
 
   it('param conditional (1403 tools)', async () => {
@@ -97,11 +97,11 @@ describe('params', () => {
       'x y mine mine',
     );
     expect(await line({ inputs, command: command(what) }, { c: { k: 'y', d: { b: 'no' } } })).toBe('x y none');
-    // What stands in a case that was not chosen is not asked for.
-    expect(await refused(inputs, { c: { k: 'y', v: 'no number' } })).toBe('');
+    // Parameters of an unselected case are not validated.
+    expect(await getErrors(inputs, { c: { k: 'y', v: 'no number' } })).toBe('');
   });
 
-  it('param conditional (1403 tools) by a truth value: <when> says true or what it prints', async () => {
+  it('param conditional (1403 tools) on a boolean: <when> may use true and false', async () => {
     const inputs = `<conditional name="c"><param name="b" type="boolean" truevalue="--on" falsevalue=""/><when value="true"><param name="n" type="integer" value="3"/></when><when value="false"/></conditional>`;
     const what = command('$c.b #if $c.b# $c.n #end if#');
     expect(await line({ inputs, command: what }, { c: { b: true } })).toBe('x --on 3');
@@ -113,11 +113,11 @@ describe('params', () => {
     expect(
       await line({ inputs, command: command("'$t' '$e' #if $e# never #end if# #if str($e) == ''# empty #end if#") }),
     ).toBe("x 'a b' '' empty");
-    // An empty text is None for newer wrappers, and prints nothing all the same.
+    // In newer profiles an empty text parameter is None, but still renders as an empty string.
     const newer = { attributes: 'profile="23.0"', inputs, command: command("'$e' #if $e# never #end if#") };
     expect(await line(newer, { e: '' })).toBe("x ''");
-    expect(await refused(inputs, { t: 'x'.repeat(40_000) })).toContain('longer than');
-    expect(await refused(inputs, { t: 'a\u0000b' })).toContain('NUL');
+    expect(await getErrors(inputs, { t: 'x'.repeat(40_000) })).toContain('longer than');
+    expect(await getErrors(inputs, { t: 'a\u0000b' })).toContain('NUL');
   });
 
   it('param section (542 tools)', async () => {
@@ -137,8 +137,8 @@ describe('params', () => {
     expect(await line({ inputs, command: what })).toBe('x 0:5:5 1:5:5 2');
     expect(await line({ inputs, command: what }, { r_0: {}, 'r_0|n': '7' })).toBe('x 0:7:7 1');
     expect(await line({ inputs, command: what }, { r: [{ n: 1 }, { n: 2 }, { n: 3 }] })).toBe('x 0:1:1 1:2:2 2:3:3 3');
-    expect(await refused(inputs, { r: [] })).toContain('At least 1');
-    expect(await refused(inputs, { r: [{}, {}, {}, {}] })).toContain('At most 3');
+    expect(await getErrors(inputs, { r: [] })).toContain('the minimum is 1');
+    expect(await getErrors(inputs, { r: [{}, {}, {}, {}] })).toContain('the maximum is 3');
     expect(await errorsOf({ inputs, command: 'x' }, { r: [{ n: 1 }, { n: 'q' }] })).toHaveProperty(['r_1|n']);
   });
 
@@ -151,14 +151,16 @@ describe('params', () => {
   it('param data_column (185 tools)', async () => {
     const inputs = `<param name="in" type="data" format="tabular"/><param name="c" type="data_column" data_ref="in" value="2"/>
       <param name="m" type="data_column" data_ref="in" multiple="true" optional="true"/>`;
-    const world = { data: [{ extension: 'tabular', metadata: { columns: 3 } }] };
+    const fixture = { data: [{ extension: 'tabular', metadata: { columns: 3 } }] };
     const what = command("-f $c -m '$m' #for $k in $m# c$k #end for# ${int($c) - 1} #if $m# several #end if#");
-    expect(await line({ inputs, command: what }, { in: hda(1) }, world)).toBe("x -f 2 -m 'None' 1");
-    expect(await line({ inputs, command: what }, { in: hda(1), c: 'c3', m: ['1', '3'] }, world)).toBe(
+    expect(await line({ inputs, command: what }, { in: hda(1) }, fixture)).toBe("x -f 2 -m 'None' 1");
+    expect(await line({ inputs, command: what }, { in: hda(1), c: 'c3', m: ['1', '3'] }, fixture)).toBe(
       "x -f 3 -m '1,3' c1 c3 2 several",
     );
-    expect(await refused(inputs, { in: hda(1), c: '4' }, world)).toContain('There is no column 4: dataset 1 has 3.');
-    expect(await refused(inputs, { in: hda(1), c: '1;ls' }, world)).toContain('is not a column number');
+    expect(await getErrors(inputs, { in: hda(1), c: '4' }, fixture)).toContain(
+      'There is no column 4: the last column of dataset 1 is 3.',
+    );
+    expect(await getErrors(inputs, { in: hda(1), c: '1;ls' }, fixture)).toContain('is not a column number');
   });
 
   it('param data_collection (127 tools)', async () => {
@@ -180,8 +182,8 @@ describe('params', () => {
     expect(await line({ inputs, command: what }, { in: hdca('p') }, { data: ['', ''], collections })).toBe(
       "x -1 '/data/1.dat' -2 '/data/2.dat' txt 'sample' forward,reverse True forward reverse /data/1.dat",
     );
-    expect(await refused(inputs, { in: hdca('l') }, { data: ['', ''], collections })).toContain('paired');
-    expect(await refused(inputs)).toContain('Choose a dataset collection');
+    expect(await getErrors(inputs, { in: hdca('l') }, { data: ['', ''], collections })).toContain('paired');
+    expect(await getErrors(inputs)).toContain('Choose a dataset collection');
   });
 
   it('param color (20 tools)', async () => {
@@ -189,7 +191,7 @@ describe('params', () => {
       '<param name="c" type="color" value="#aa00Bb"><sanitizer><valid initial="string.letters,string.digits"><add value="#"/></valid></sanitizer></param>';
     expect(await line({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00Bb' 'aa00Bb'");
     for (const c of ['red', '#abc', '#12345g', "#aabbcc' x"])
-      expect(await refused(inputs, { c })).toContain('not a colour');
+      expect(await getErrors(inputs, { c })).toContain('not a colour');
   });
 
   it('param multiple="true" (770 tools)', async () => {
@@ -202,39 +204,44 @@ describe('params', () => {
     expect(await line({ inputs, command: what })).toBe("x 'None' None p q");
     expect(await line({ inputs, command: what }, { m: ['a', 'b'] })).toBe("x 'a,b' -o 'a' -o 'b' a p q b some");
     expect(await line({ inputs, command: what }, { m: 'b,a' })).toBe("x 'b,a' -o 'b' -o 'a' b p q b some");
-    // One by one they are as the wrapper wrote them; together they are sanitized, as in Galaxy.
+    // As in Galaxy, iterated option values are not sanitized, but the joined value is.
     expect(await line({ inputs, command: what }, { m: ['c>1'] })).toBe("x 'c__gt__1' -o 'c>1' c__gt__1 p q some");
-    expect(await refused(inputs, { n: [] })).toContain('at least one');
-    expect(await refused(inputs, { m: ['a', 'z'] })).toContain('“z” is not among');
+    expect(await getErrors(inputs, { n: [] })).toContain('at least one');
+    expect(await getErrors(inputs, { m: ['a', 'z'] })).toContain('“z” is not a valid option');
   });
 
   it('param <validator> (553 tools)', async () => {
     const of = async (type: string, validator: string, value: unknown, more = '') =>
-      (await refused(`<param name="v" type="${type}" ${more}>${validator}</param>`, { v: value })) === ''
-        ? 'taken'
-        : 'refused';
+      (await getErrors(`<param name="v" type="${type}" ${more}>${validator}</param>`, { v: value })) === ''
+        ? 'accepted'
+        : 'rejected';
     const cases: [string, string, unknown, string, string?][] = [
-      ['text', '<validator type="regex" message="m">^[a-z]+$</validator>', 'abc', 'taken'],
-      ['text', '<validator type="regex">^[a-z]+$</validator>', 'a b', 'refused'],
-      ['text', '<validator type="regex" negate="true">^\\s</validator>', ' a', 'refused'],
-      ['text', '<validator type="empty_field"/>', '', 'refused'],
-      ['text', '<validator type="empty_field"/>', 'a', 'taken'],
-      ['text', '<validator type="length" min="2" max="3"/>', 'abcd', 'refused'],
-      ['text', '<validator type="length" min="2" max="3"/>', 'abc', 'taken'],
-      ['text', '<validator type="expression"><![CDATA[value and value.count(",") == 1]]></validator>', 'a,b', 'taken'],
-      ['text', '<validator type="expression"><![CDATA[value and value.count(",") == 1]]></validator>', 'a', 'refused'],
-      ['integer', '<validator type="in_range" min="1" max="5" exclude_max="true"/>', 5, 'refused'],
-      ['integer', '<validator type="in_range" min="1" max="5"/>', '5', 'taken'],
-      ['integer', '<validator type="expression">value % 2 == 0</validator>', 3, 'refused'],
-      ['float', '<validator type="in_range" min="0.5"/>', 0.4, 'refused'],
+      ['text', '<validator type="regex" message="m">^[a-z]+$</validator>', 'abc', 'accepted'],
+      ['text', '<validator type="regex">^[a-z]+$</validator>', 'a b', 'rejected'],
+      ['text', '<validator type="regex" negate="true">^\\s</validator>', ' a', 'rejected'],
+      ['text', '<validator type="empty_field"/>', '', 'rejected'],
+      ['text', '<validator type="empty_field"/>', 'a', 'accepted'],
+      ['text', '<validator type="length" min="2" max="3"/>', 'abcd', 'rejected'],
+      ['text', '<validator type="length" min="2" max="3"/>', 'abc', 'accepted'],
+      [
+        'text',
+        '<validator type="expression"><![CDATA[value and value.count(",") == 1]]></validator>',
+        'a,b',
+        'accepted',
+      ],
+      ['text', '<validator type="expression"><![CDATA[value and value.count(",") == 1]]></validator>', 'a', 'rejected'],
+      ['integer', '<validator type="in_range" min="1" max="5" exclude_max="true"/>', 5, 'rejected'],
+      ['integer', '<validator type="in_range" min="1" max="5"/>', '5', 'accepted'],
+      ['integer', '<validator type="expression">value % 2 == 0</validator>', 3, 'rejected'],
+      ['float', '<validator type="in_range" min="0.5"/>', 0.4, 'rejected'],
       [
         'select',
         '<option value="a">A</option><validator type="no_options" message="none"/>',
         null,
-        'refused',
+        'rejected',
         'optional="true"',
       ],
-      ['hidden', '<validator type="regex">x</validator>', 'y', 'refused'],
+      ['hidden', '<validator type="regex">x</validator>', 'y', 'rejected'],
     ];
     for (const [type, validator, value, wanted, more] of cases) {
       expect([type, validator, value, await of(type, validator, value, more)]).toEqual([
@@ -245,7 +252,7 @@ describe('params', () => {
       ]);
     }
     expect(
-      await refused(
+      await getErrors(
         '<param name="v" type="text"><validator type="regex" message="Letters only">^[a-z]+$</validator></param>',
         { v: '1' },
       ),
@@ -257,7 +264,7 @@ describe('params', () => {
 
   it('param <validator> (553 tools) of datasets', async () => {
     const of = (validator: string, data: object) =>
-      refused(
+      getErrors(
         `<param name="in" type="data" format="data">${validator}</param>`,
         { in: hda(1) },
         { data: [data], ...tables({ genomes: GENOMES }) },
@@ -327,14 +334,17 @@ describe('params', () => {
   it('param from_data_table (314 tools)', async () => {
     const inputs = (inside: string) =>
       `<param name="in" type="data" format="data" optional="true"/><param name="s" type="select"><options from_data_table="genomes">${inside}</options></param>`;
-    const world = { data: [{ metadata: { dbkey: 'mm10' } }, {}], ...tables({ genomes: GENOMES }) };
+    const fixture = { data: [{ metadata: { dbkey: 'mm10' } }, {}], ...tables({ genomes: GENOMES }) };
     const choices = async (inside: string, given = {}) =>
-      withTool({ inputs: inputs(inside), command: 'x $s $s.fields.path' }, async ({ expand }) => {
-        const { errors, jobs } = expand({ s: '?', ...given }, world);
-        return jobs.length > 0 ? [] : (/choices: (.*)\./.exec(Object.values(errors).join())?.[1] ?? '').split(', ');
+      withTool({ inputs: inputs(inside), command: 'x $s $s.fields.path' }, async ({ toolbox, tool, expand }) => {
+        const form = toolbox.form(tool, contextOf(fixture), given);
+        const [, { options }] = form.inputs as unknown as [unknown, { options: [label: string, value: string][] }];
+        const labels = options.map(([label]) => `“${label}”`).join(', ');
+        expect(expand({ s: '?', ...given }, fixture).errors.s).toContain(`Choose from: ${labels}.`);
+        return options.map(([, value]) => value);
       });
     expect(
-      await line({ inputs: inputs(''), command: command('$s $s.fields.path $s.value_label') }, { s: 'dm' }, world),
+      await line({ inputs: inputs(''), command: command('$s $s.fields.path $s.value_label') }, { s: 'dm' }, fixture),
     ).toBe('x dm /ref/dm.fa A fly');
     expect(await choices('')).toEqual(['hg', 'mm', 'dm']);
     expect(await choices('<filter type="sort_by" column="name"/>')).toEqual(['dm', 'hg', 'mm']);
@@ -347,11 +357,11 @@ describe('params', () => {
     expect(await choices('<filter type="regexp" column="name" value="H|M" keep="false"/>')).toEqual(['dm']);
     const byData = '<filter type="data_meta" ref="in" key="dbkey" column="dbkey"/>';
     expect(await choices(byData, { in: hda(1) })).toEqual(['mm']);
-    // A genome that nobody has said chooses none, and none is left out.
+    // A dataset without a genome build does not filter the options.
     expect(await choices(byData, { in: hda(2) })).toEqual(['hg', 'mm', 'dm']);
-    expect(await refused(inputs(''), { s: 'hg' }, { data: [] })).toContain('There is no data table genomes');
+    expect(await getErrors(inputs(''), { s: 'hg' }, { data: [] })).toContain('There is no data table genomes');
     expect(
-      await refused(
+      await getErrors(
         inputs('<validator type="no_options" message="No genome"/>'),
         {},
         { ...tables({ genomes: { ...GENOMES, rows: [] } }) },
@@ -359,13 +369,13 @@ describe('params', () => {
     ).not.toBe('');
   });
 
-  it('param from_data_table: the table is asked once where one parameter is checked, shown or rendered', async () => {
+  it('param from_data_table: the table is read once per validation, form or render', async () => {
     const inputs =
       '<param name="s" type="select"><options from_data_table="genomes"><filter type="sort_by" column="name"/></options></param>';
     const { context = {} } = tables({ genomes: GENOMES });
-    let asked = 0;
+    let lookups = 0;
     const table = (name: string) => {
-      if (name === 'genomes') asked += 1;
+      if (name === 'genomes') lookups += 1;
       return context.tables?.table(name);
     };
     const counted = contextOf({ context: { tables: { table } } });
@@ -373,26 +383,26 @@ describe('params', () => {
       { inputs, command: 'x $s.fields.path $s.fields.dbkey $s.value_label' },
       async ({ toolbox, tool }) => {
         const { jobs } = toolbox.expand(tool, {}, counted);
-        expect([jobs[0]?.state, asked]).toEqual([{ s: 'dm' }, 1]);
-        asked = 0;
+        expect([jobs[0]?.state, lookups]).toEqual([{ s: 'dm' }, 1]);
+        lookups = 0;
         expect(toolbox.form(tool, counted, {}).inputs).toMatchObject([{ value: 'dm' }]);
-        expect(asked).toBe(1);
-        asked = 0;
+        expect(lookups).toBe(1);
+        lookups = 0;
         const files = { inputPath: String, outputPath: () => '/out', workFolder: '/work' };
         const { commandLine } = toolbox.prepare(tool, jobs[0]!, counted, files);
-        expect([commandLine, asked]).toEqual(['x /ref/dm.fa dm6 A fly', 1]);
+        expect([commandLine, lookups]).toEqual(['x /ref/dm.fa dm6 A fly', 1]);
       },
     );
   });
 
-  it('param <code> (80 tools) is refused by name: it would be Python inside the server', async () => {
+  it('param <code> (80 tools) is rejected if it would need Python in the server', async () => {
     const problems = await problemsOf({ before: '<code file="x.py"/>', command: 'x' });
     expect(problems).toMatchObject([{ message: expect.stringContaining('<code>') }]);
     const hooks = { 'x.py': 'def exec_before_job(app, inp_data, out_data, param_dict, tool):\n    pass\n' };
     expect(await problemsOf({ before: '<code file="x.py"/>', command: 'x', beside: hooks })).toHaveLength(1);
   });
 
-  it('param <code> that only fills a list of choices is passed over, and the choice is typed', async () => {
+  it('param <code> that only provides options is ignored, and the value is free text', async () => {
     const inputs = '<param name="s" type="select" dynamic_options="choices()"/>';
     const beside = { 'x.py': "def choices():\n    return [('One', '1', True)]\n" };
     const given = { before: '<code file="x.py"/>', command: "'$s'", inputs, beside };
@@ -404,10 +414,10 @@ describe('params', () => {
     const inputs = `<param name="r" type="drill_down" multiple="true" hierarchy="recurse">${tree}</param><param name="e" type="drill_down" multiple="true" hierarchy="exact">${tree}</param>
       <param name="g" type="genomebuild" value="hg38"/>`;
     expect(await line({ inputs, command: command('$r $e $g') }, { r: ['a', 'b'], e: ['a'] })).toBe('x a1,a2,b a hg38');
-    expect(await refused(inputs, { r: ['c'], e: ['a'] })).toContain('“c” is not among');
-    expect(await refused(inputs, { r: ['a'], e: ['a'], g: 'hg38; ls' })).toContain('not a genome build');
+    expect(await getErrors(inputs, { r: ['c'], e: ['a'] })).toContain('“c” is not a valid option');
+    expect(await getErrors(inputs, { r: ['a'], e: ['a'], g: 'hg38; ls' })).toContain('not a genome build');
     const group =
       '<param name="in" type="data" format="txt" multiple="true"/><param name="g" type="group_tag" data_ref="in"/>';
-    expect(await refused(group, { in: [hda(1)], g: 'none' }, { data: [''] })).toContain('not among');
+    expect(await getErrors(group, { in: [hda(1)], g: 'none' }, { data: [''] })).toContain('not a valid option');
   });
 });

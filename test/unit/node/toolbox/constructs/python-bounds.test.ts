@@ -25,7 +25,7 @@ it('includes template macros within the limits, and never the text of a paramete
   const including = (name: string) => line({ before, inputs, command: `#include source=$${name}` });
   expect(await including('m')).toBe('-t x');
   await expect(including('t')).rejects.toThrow('not a <template> macro');
-  await expect(including('loop')).rejects.toThrow('more than 100 calls');
+  await expect(including('loop')).rejects.toThrow('more than 100 nested function calls');
 });
 
 it('calls validate_input for a tool request, but not for a workflow step', () =>
@@ -38,11 +38,11 @@ it.each([
   ['raise Exception("Choose two groups")', 'Choose two groups'],
   ['int(values["t"])', 'invalid literal'],
   ['while True: pass', 'steps'],
-])('refuses the request when validate_input fails in %s', async (body, reason) => {
+])('rejects the request when validate_input fails in %s', async (body, reason) => {
   await expect(errorsOf(checking(body), {})).rejects.toThrow(reason);
 });
 
-it('lets open() write a temporary file, and no output', async () => {
+it('lets open() write a temporary file, but not an output', async () => {
   const writing = (path: string) =>
     out({ command: `#import tempfile\n#set p = ${path}\n#silent open(p, 'w').write('a')\ncp $p $out` });
   expect(await writing('tempfile.NamedTemporaryFile().name')).toBe('a');
@@ -62,31 +62,32 @@ it("lets open() read an input's metadata file, and not the file beside it", () =
   return withTool({ command, inputs: `${inputs}<param name="i" type="data"/>` }, async (bench, folder) => {
     const path = join(folder, 'names');
     for (const suffix of ['', '2']) await writeFile(path + suffix, 'chr1');
-    const world = { data: [''] };
+    const fixture = { data: [''] };
     const files = { inputPath: () => 'in', outputPath: () => 'out', metadataPath: () => path, workFolder: folder };
     const rendered = (t: string) =>
       bench
-        .expand({ i: hda(1), t }, world)
-        .jobs.map((job) => bench.toolbox.prepare(bench.tool, job, contextOf(world), files).commandLine);
+        .expand({ i: hda(1), t }, fixture)
+        .jobs.map((job) => bench.toolbox.prepare(bench.tool, job, contextOf(fixture), files).commandLine);
     expect(rendered('')).toEqual(['chr1']);
     expect(() => rendered('2')).toThrow("not one of the job's inputs");
   });
 });
 
-it("answers what wrappers ask of Galaxy's server objects, sanitized, and nothing else", async () => {
+it("exposes only a sanitized subset of Galaxy's server objects", async () => {
   const origin = () => ({ historyName: "Ann's", tool: 'cat1', toolVersion: '1' });
   const context = { origin, ...tables({ genomes: { columns: ['value'], rows: [['hg38']] } }).context };
-  const world = { data: [{ extension: 'bed', metadata: { columns: 3 } }], context };
-  const ask = (command: string) => line({ command, inputs: '<param name="i" type="data"/>' }, { i: hda(1) }, world);
-  expect(await ask('$__app__.security.encode_id($i.id)')).toBe(hda(1).id);
-  expect(await ask('#echo $__app__.tool_data_tables["genomes"].get_fields()[0][0]')).toBe('hg38');
-  expect(await ask('$i.history.get_display_name() $i.creating_job.tool_id')).toBe('Ann__sq__s cat1');
-  expect(await ask('$i.datatype.edam_format $i.get_size(nice_size=True)')).toMatch(/^format_3003 10 b/);
-  expect(await ask('#echo dict($i.get_metadata().items())["columns"]')).toBe('3');
-  await expect(ask('$__app__.config.id_secret')).rejects.toThrow("cannot find 'id_secret'");
+  const fixture = { data: [{ extension: 'bed', metadata: { columns: 3 } }], context };
+  const render = (command: string) =>
+    line({ command, inputs: '<param name="i" type="data"/>' }, { i: hda(1) }, fixture);
+  expect(await render('$__app__.security.encode_id($i.id)')).toBe(hda(1).id);
+  expect(await render('#echo $__app__.tool_data_tables["genomes"].get_fields()[0][0]')).toBe('hg38');
+  expect(await render('$i.history.get_display_name() $i.creating_job.tool_id')).toBe('Ann__sq__s cat1');
+  expect(await render('$i.datatype.edam_format $i.get_size(nice_size=True)')).toMatch(/^format_3003 10 b/);
+  expect(await render('#echo dict($i.get_metadata().items())["columns"]')).toBe('3');
+  await expect(render('$__app__.config.id_secret')).rejects.toThrow("cannot find 'id_secret'");
 });
 
-it('refuses an invalid discovery pattern only for the jobs that keep its output', async () => {
+it('rejects an invalid discovery pattern only for jobs that produce its output', async () => {
   const outputs =
     '<collection name="c" type="list"><filter>t == "c"</filter><discover_datasets pattern="(*)"/></collection>';
   expect(await line({ command: 'true', inputs, outputs })).toBe('true');

@@ -1,4 +1,4 @@
-/** What else stands in a wrapper. The numbers are how many real tools use it. */
+/** Tests requirements, config files and other wrapper elements. Titles give the number of real tools that use each. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,11 +18,11 @@ import { id } from '../../../../fixtures/node/toolbox/fake-context.js';
 const loaded = <T>(before: string, read: (tool: LoadedTool) => T) =>
   withTool({ before, command: 'x' }, async ({ tool }) => read(tool as LoadedTool));
 
-describe('the rest of a wrapper', () => {
-  it('rest <requirements> (2693 tools)', async () => {
+describe('other wrapper elements', () => {
+  it('<requirements> (2693 tools)', async () => {
     const before = `<requirements><requirement type="package" version="1.17">samtools</requirement>
       <requirement type="package">coreutils</requirement><requirement type="set_environment">PATH_TO</requirement></requirements>`;
-    // Variables of the environment are the operator's business, and are noted.
+    // A `set_environment` requirement only produces a note, because the administrator controls the environment.
     expect(await loaded(before, ({ notes }) => notes)).toMatchObject([
       { message: expect.stringContaining('set_environment') },
     ]);
@@ -32,18 +32,18 @@ describe('the rest of a wrapper', () => {
     ]);
   });
 
-  it('rest <configfile> (453 tools)', async () => {
+  it('<configfile> (453 tools)', async () => {
     const before = `<configfiles><configfile name="conf"><![CDATA[#for $n in range(2)
 line $n
 #end for
 '$t' "$out"]]></configfile><configfile filename="fixed.txt">fixed</configfile></configfiles>`;
     const inputs = `<param name="t" type="text" value="a b"/>`;
-    const ran = await run({ before, inputs, command: "cat '$conf' fixed.txt > '$out'" });
-    const path = /"(\S+dataset_0\.dat)"/.exec(ran.outputs.out ?? '')?.[1];
-    expect(ran.outputs.out).toBe(`line 0\nline 1\n'a b' "${path}"fixed`);
+    const result = await run({ before, inputs, command: "cat '$conf' fixed.txt > '$out'" });
+    const path = /"(\S+dataset_0\.dat)"/.exec(result.outputs.out ?? '')?.[1];
+    expect(result.outputs.out).toBe(`line 0\nline 1\n'a b' "${path}"fixed`);
   });
 
-  it('rest <configfile> (453 tools): <inputs> writes every parameter as JSON', async () => {
+  it('<configfile> (453 tools): <inputs> writes every parameter as JSON', async () => {
     const before = '<configfiles><inputs name="params" data_style="paths"/></configfiles>';
     const inputs = `<param name="in" type="data" format="txt"/><param name="n" type="integer" value="2"/><param name="f" type="float" optional="true"/>
       <param name="b" type="boolean" truevalue="--b" falsevalue="" checked="true"/><param name="t" type="text" value="it's"/>
@@ -71,7 +71,7 @@ line $n
     });
   });
 
-  it('rest <configfile> (453 tools): data_style says how datasets and collections are staged', async () => {
+  it('<configfile> (453 tools): data_style controls how datasets and collections are staged', async () => {
     const before = '<configfiles><inputs name="params" data_style="staging_path_and_source_path"/></configfiles>';
     const inputs =
       '<param name="in" type="data" format="txt"/><param name="c" type="data_collection" collection_type="list" format="txt"/>';
@@ -86,8 +86,12 @@ line $n
         ] as [string, string][],
       },
     };
-    const world = { data: [{ name: 'n.txt' }, { extension: 'bed' }], collections };
-    const text = await out({ before, inputs, command: "cat '$params' > '$out'" }, { in: hda(1), c: hdca('l') }, world);
+    const fixture = { data: [{ name: 'n.txt' }, { extension: 'bed' }], collections };
+    const text = await out(
+      { before, inputs, command: "cat '$params' > '$out'" },
+      { in: hda(1), c: hdca('l') },
+      fixture,
+    );
     const staged = (identifier: string, path: string, ext: string) => ({
       element_identifier: [identifier],
       ext,
@@ -101,7 +105,7 @@ line $n
     });
   });
 
-  it('rest <environment_variables> (40 tools)', async () => {
+  it('<environment_variables> (40 tools)', async () => {
     const before = `<environment_variables><environment_variable name="MINE">$t/\${len($t)}</environment_variable>
       <environment_variable name="TRIMMED" strip="true">
         x
@@ -116,7 +120,7 @@ line $n
     ]);
   });
 
-  it('rest <container> (120 tools)', async () => {
+  it('<container> (120 tools)', async () => {
     const before = `<requirements><container type="docker">quay.io/x/y:1</container><container type="singularity">docker://x/z:2</container></requirements>`;
     expect(await loaded(before, ({ requirements }) => requirements)).toMatchObject([
       { type: 'docker', name: 'quay.io/x/y:1' },
@@ -124,18 +128,18 @@ line $n
     ]);
   });
 
-  it('rest interpreter= (167 tools)', async () => {
+  it('interpreter= (167 tools)', async () => {
     const tool = {
       commandAttributes: 'interpreter="sh"',
       command: 'say.sh "a b" \'$out\'',
       beside: { 'say.sh': 'printf "%s" "$1" > "$2"\n' },
     };
     expect(await out(tool)).toBe('a b');
-    // Since 16.04 it means nothing, and the wrapper says where its files are.
+    // From profile 16.04, `interpreter` is ignored and the wrapper must give the script's path.
     expect(await line({ ...tool, attributes: 'profile="16.04"' })).toBe('say.sh "a b" \'/out/out.dat\'');
   });
 
-  it('rest <version_command>', async () => {
+  it('<version_command>', async () => {
     const { prepared } = await run({
       before: "<version_command>printf 'v%s' '1.2' | cat</version_command>",
       command: 'true',
@@ -147,7 +151,7 @@ line $n
     });
   });
 
-  it('rest <version_command>: the folder of the tool is the one name that stands for something', async () => {
+  it('<version_command>: only $__tool_directory__ is substituted', async () => {
     const { prepared } = await run({
       before: '<version_command>cat "$__tool_directory__/version"; echo $HOME $in</version_command>',
       command: 'true',
@@ -155,16 +159,16 @@ line $n
     expect(prepared.versionScript).toMatch(/\ncat "\/[^"$]+\/tools\/version"; echo \$HOME \$in\n$/);
   });
 
-  it('rest <required_files>', async () => {
+  it('<required_files>', async () => {
     const before = `<required_files extend_default_excludes="false"><include path="a.py"/><include type="glob" path="lib/*.py"/><exclude type="regex" path=".*~"/></required_files>`;
     expect(await loaded(before, ({ notes }) => notes)).toEqual([]);
     const nameless = '<required_files><include path="a.py"/>\n<exclude type="glob"/></required_files>';
     expect(await problemsOf({ before: nameless, command: 'x' })).toMatchObject([
-      { line: 2, message: expect.stringContaining('an <exclude> in <required_files> without a path') },
+      { line: 2, message: expect.stringContaining('an <exclude> in <required_files> has no path') },
     ]);
   });
 
-  it('rest <help>, <citations>, <xrefs>, <creator> and EDAM', async () => {
+  it('<help>, <citations>, <xrefs>, <creator> and EDAM', async () => {
     const before = `<description>does it</description><help><![CDATA[**Bold**]]></help><citations><citation type="doi">https://doi.org/10.1093/x/y1</citation><citation type="bibtex">@misc{a}</citation></citations>
       <xrefs><xref type="bio.tools">samtools</xref></xrefs><edam_topics><edam_topic>topic_3170</edam_topic></edam_topics><edam_operations><edam_operation>operation_0004</edam_operation></edam_operations>
       <creator><person givenName="A" familyName="B" url="https://x.org"/></creator>`;

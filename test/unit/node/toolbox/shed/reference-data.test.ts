@@ -48,7 +48,7 @@ describe('a data manager', () => {
       { tables: tables(), isAdmin: (account) => admins.includes(account), log: silentLogger },
       { peerId, dataFolder: at('node'), toolData: at('node/tool-data'), folder: at('node/tool-data/managed') },
     );
-  const ended = (lines: unknown, dataManager: DataManager = declared, state = 'ok', isolation?: object) => {
+  const finishRun = (lines: unknown, dataManager: DataManager = declared, state = 'ok', isolation?: object) => {
     write('node/jobs/j-1/outputs/out.dat', typeof lines === 'string' ? lines : JSON.stringify({ data_tables: lines }));
     const outputs = [{ name: 'out_file', file: at('node/jobs/j-1/outputs/out.dat'), extension: 'data_manager_json' }];
     const spec = {
@@ -61,20 +61,23 @@ describe('a data manager', () => {
   const rows = () => tables().table('toy_genomes')?.rows;
   const line = { value: 'g', name: 'G', path: 'g.fa' };
 
-  it('has its files moved and its line written once, however often the end of its run is taken up', async () => {
+  it('moves its files and adds its row once, even if its result is processed repeatedly', async () => {
     write(`${EXTRA}/g.fa`, 'ACGT');
     write('node/blobs/input', 'of a dataset');
     write('node/tool-data/managed/other/o.fa', 'another genome');
     symlinkSync(at('node/blobs/input'), at(`${EXTRA}/input`));
     symlinkSync(at('node/tool-data/managed/other/o.fa'), at(`${EXTRA}/o.fa`));
-    await ended({ toy_genomes: [line] }, declared, 'error');
+    await finishRun({ toy_genomes: [line] }, declared, 'error');
     expect(rows()).toEqual([]);
-    for (let times = 0; times < 2; times++) await ended({ toy_genomes: [line, line] });
-    const kept = (name: string) => at(`node/tool-data/managed/g/seq/${name}`);
-    expect(rows()).toEqual([['g', 'G', kept('g.fa')]]);
-    expect(readFileSync(kept('g.fa'), 'utf8')).toBe('ACGT');
-    expect([lstatSync(kept('input')).isFile(), readlinkSync(kept('o.fa'))]).toEqual([true, '../../other/o.fa']);
-    await ended({ toy_genomes: { remove: { ...line, path: kept('g.fa') } } });
+    for (let times = 0; times < 2; times++) await finishRun({ toy_genomes: [line, line] });
+    const managedPath = (name: string) => at(`node/tool-data/managed/g/seq/${name}`);
+    expect(rows()).toEqual([['g', 'G', managedPath('g.fa')]]);
+    expect(readFileSync(managedPath('g.fa'), 'utf8')).toBe('ACGT');
+    expect([lstatSync(managedPath('input')).isFile(), readlinkSync(managedPath('o.fa'))]).toEqual([
+      true,
+      '../../other/o.fa',
+    ]);
+    await finishRun({ toy_genomes: { remove: { ...line, path: managedPath('g.fa') } } });
     expect(rows()).toEqual([]);
   });
 
@@ -85,33 +88,33 @@ describe('a data manager', () => {
       'jobs/j/out_file/',
     ],
     ['declares no table', { tables: [], undeclaredTables: true }, ''],
-  ])('that %s keeps the files that its line names', async (_, manager, below) => {
+  ])('that %s keeps the files that its row refers to', async (_, manager, below) => {
     write(`${EXTRA}/g.fa`, 'ACGT');
-    await ended({ toy_genomes: { ...line, path: at(`${EXTRA}/g.fa`) } }, manager);
+    await finishRun({ toy_genomes: { ...line, path: at(`${EXTRA}/g.fa`) } }, manager);
     const path = at(`node/tool-data/managed/${below}g.fa`);
     expect([rows(), existsSync(path)]).toEqual([[['g', 'G', path]], true]);
   });
 
   it.each<[string, unknown]>([
-    ['is not JSON', 'oops'],
+    ['is not valid JSON', 'oops'],
     ['data_tables', '{"param_dict": {}}'],
-    ['does not name', { all_fasta: [line] }],
-    ['has no value', { toy_genomes: [line, { name: 'G' }] }],
-    ['line end', { toy_genomes: [line, { ...line, name: 'a\nb' }] }],
+    ['does not declare', { all_fasta: [line] }],
+    ['has an empty "value" column', { toy_genomes: [line, { name: 'G' }] }],
+    ['contains a control character', { toy_genomes: [line, { ...line, name: 'a\nb' }] }],
     ['outside the folder', { toy_genomes: [line, { ...line, value: '../..' }] }],
-  ])('changes nothing when its output is wrong: %s', async (reason, lines) => {
+  ])('changes nothing if its output is invalid: %s', async (reason, lines) => {
     write(`${EXTRA}/g.fa`, 'ACGT');
-    await expect(ended(lines)).rejects.toThrow(reason);
+    await expect(finishRun(lines)).rejects.toThrow(reason);
     expect([rows(), existsSync(at(`${EXTRA}/g.fa`))]).toEqual([[], true]);
   });
 
-  it('that ran isolated gets a copy of its input for a link, but of no other file of the node', async () => {
-    const isolated = () => ended({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('node/blobs/input')] });
+  it('that ran isolated gets a copy of a linked input, but not of other node files', async () => {
+    const isolated = () => finishRun({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('node/blobs/input')] });
     for (const path of [`${EXTRA}/g.fa`, 'node/blobs/input', 'node/key']) write(path, 'text');
     symlinkSync(at('node/blobs/input'), at(`${EXTRA}/input`));
     await isolated();
     symlinkSync(at('node/key'), at(`${EXTRA}/key`));
-    await expect(isolated()).rejects.toThrow('is not a file of the job');
+    await expect(isolated()).rejects.toThrow('does not belong to the job');
     expect(['input', 'key'].map((name) => existsSync(at(`node/tool-data/managed/g/seq/${name}`)))).toEqual([
       true,
       false,
@@ -125,12 +128,12 @@ describe('a data manager', () => {
       write(path, 'text');
       symlinkSync(at(path), at(`${EXTRA}/${index}`));
     }
-    await ended({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('shared/blob')] });
+    await finishRun({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('shared/blob')] });
     const copied = targets.filter((_, index) => lstatSync(at(`node/tool-data/managed/g/seq/${index}`)).isFile());
     expect(copied).toEqual(['shared/blob', 'source/linked']);
   });
 
-  it('runs only for an administrator, at the node that accepted it, and is never lent', async () => {
+  it('runs only for an administrator, on the node that accepted it, and never on a lender', async () => {
     const tool = { name: 'Make a genome' };
     const params = managers().admit('ada', tool, {});
     managers().mayStart('ada', tool, params);
@@ -143,7 +146,7 @@ describe('a data manager', () => {
   });
 });
 
-it('the tables of a Galaxy are read where they are, whatever else stands in the file, and are not written to', async () => {
+it("an existing Galaxy's data tables are read in place despite unsupported entries, and never modified", async () => {
   const table = (name: string, file: string, more = '') =>
     `<table name="${name}" ${more}><columns>value, name</columns>${file}</table>`;
   const all = [
@@ -168,6 +171,6 @@ it('the tables of a Galaxy are read where they are, whatever else stands in the 
       .problems()
       .map(({ message }) => message)
       .join(),
-  ).toMatch(/url.*refgenie.*other columns/);
+  ).toMatch(/url.*refgenie.*different columns/);
   expect(readFileSync(at('galaxy/tool-data/a.loc'), 'utf8')).toBe(theirs);
 });

@@ -1,4 +1,4 @@
-/** Tools that administrators add for everybody on a node. */
+/** Tests dynamic tools, which administrators add for all users of a node. */
 import { afterEach, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
@@ -37,39 +37,39 @@ async function open() {
   return { ...api, toolbox, root, add, ana: await api.user('ana') };
 }
 
-type Told = Record<string, unknown> & { id: string; uuid: string };
-const told = ({ text }: { text: string }) => JSON.parse(text) as Told;
+type ToolResponse = Record<string, unknown> & { id: string; uuid: string };
+const parseTool = ({ text }: { text: string }) => JSON.parse(text) as ToolResponse;
 
-it('are for everybody: in the panel, by id and by UUID, confined, until they are taken away', async () => {
+it('dynamic tools are sandboxed and available to all users by id and UUID until deleted', async () => {
   const { add, root, ana, toolbox } = await open();
   const added = await add();
   expect(added.status).toBe(200);
-  const { id, uuid } = told(added);
+  const { id, uuid } = parseTool(added);
   const shape = { tool_id: 'say', tool_version: '1.0', tool_format: 'GalaxyTool', active: true, hidden: false };
-  expect(told(added)).toMatchObject({ ...shape, representation: REPRESENTATION });
+  expect(parseTool(added)).toMatchObject({ ...shape, representation: REPRESENTATION });
   expect((await ana.get('/api/dynamic_tools')).body).toMatchObject([{ id, uuid }]);
-  expect(told(await ana.get(`/api/dynamic_tools/${uuid}`))).toEqual(told(added));
+  expect(parseTool(await ana.get(`/api/dynamic_tools/${uuid}`))).toEqual(parseTool(added));
   expect((await ana.get('/api/tools')).text).toContain('"id":"say"');
   expect(toolbox.tool('say')).toMatchObject({ confine: 'sandbox', name: 'Say it' });
   const history_id = (await ana.post('/api/histories', {})).body.id;
   for (const name of [{ tool_id: 'say' }, { tool_uuid: uuid }]) {
-    const ran = await ana.post('/api/tools', { history_id, ...name, inputs: { word: 'no' } });
-    expect(ran.body).toMatchObject({ jobs: [{ tool_id: 'say' }] });
+    const response = await ana.post('/api/tools', { history_id, ...name, inputs: { word: 'no' } });
+    expect(response.body).toMatchObject({ jobs: [{ tool_id: 'say' }] });
   }
   await toolbox.reload();
   expect(toolbox.tool('say')).toBeDefined();
-  expect(told(await root.delete(`/api/dynamic_tools/${id}`))).toMatchObject({ id, active: false });
+  expect(parseTool(await root.delete(`/api/dynamic_tools/${id}`))).toMatchObject({ id, active: false });
   expect((await ana.get('/api/dynamic_tools')).body).toEqual([]);
   expect((await ana.post('/api/tools', { history_id, tool_id: 'say', inputs: {} })).status).toBe(404);
 });
 
-it('are added and taken away by administrators alone, and never in the place of another', async () => {
+it('only administrators can add or delete dynamic tools, and cannot overwrite a version', async () => {
   const { add, ana, toolbox } = await open();
   const body = { representation: REPRESENTATION };
   expect((await ana.post('/api/dynamic_tools', body)).status).toBe(403);
-  const { id } = told(await add());
+  const { id } = parseTool(await add());
   expect((await ana.delete(`/api/dynamic_tools/${id}`)).status).toBe(403);
-  expect(told(await add())).toMatchObject({ id });
+  expect(parseTool(await add())).toMatchObject({ id });
   expect((await add({ name: 'Another' })).status).toBe(409);
   expect((await add({ version: '1.1', name: 'Another' }, { hidden: true })).status).toBe(200);
   expect(toolbox.tool('say', '1.0')?.name).toBe('Say it');
@@ -80,7 +80,7 @@ it('are added and taken away by administrators alone, and never in the place of 
   expect((await ana.get('/api/dynamic_tools/none')).status).toBe(404);
 });
 
-it('are there after a restart', async () => {
+it('dynamic tools survive a restart', async () => {
   const store = new MemoryStore();
   const start = async () => {
     const toolbox = await newToolbox();

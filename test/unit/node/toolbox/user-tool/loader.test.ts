@@ -95,8 +95,8 @@ const minimal = (more: string) =>
   `class: GalaxyUserTool\nid: small\nversion: "1"\nname: Small tool\nshell_command: echo 1\n${more}`;
 const load = (text: string) => readUserTool(text, { file: 'tool.yml', check: true });
 
-describe('a user tool', () => {
-  it('has the same head and body as a wrapper', () => {
+describe('a user-defined tool', () => {
+  it('loads into the same structure as an XML wrapper', () => {
     const { head, body } = load(TOOL);
     expect(head).toMatchObject({
       id: 'pick-lines',
@@ -127,7 +127,7 @@ describe('a user tool', () => {
     expect(body.failureRules).toContainEqual(expect.objectContaining({ when: 'exit-code', level: 'fatal' }));
   });
 
-  it('has its tests, and says what is wrong with one of them', () => {
+  it('has its tests parsed, with problems reported per test', () => {
     const { tests } = load(TOOL).body;
     expect(tests[0]).toMatchObject({
       problems: [],
@@ -152,7 +152,7 @@ describe('a user tool', () => {
     });
   });
 
-  it('may have conditionals, repeats, selects, collections and found outputs', () => {
+  it('may have conditionals, repeats, selects, collections and discovered outputs', () => {
     const { body } = load(
       minimal(`inputs:
   - name: mode
@@ -210,43 +210,43 @@ outputs:
     ['an unknown type', minimal('inputs:\n  - name: a\n    type: drill_down\n'), 8, 'inputs.0.type'],
     ['a missing command', 'class: GalaxyUserTool\nid: abc\nversion: 1\nname: Tool\n', 1, 'shell_command is missing'],
     ['no id', 'class: GalaxyUserTool\nversion: 1\nname: Tool\nshell_command: x\n', 1, 'no id'],
-    ['an output that nothing claims', minimal('outputs:\n  - name: o\n    type: data\n'), 7, 'neither from_work_dir'],
+    ['an output without a source file', minimal('outputs:\n  - name: o\n    type: data\n'), 7, 'neither from_work_dir'],
     [
-      'a way out of the folder',
+      'a path outside the working folder',
       minimal('outputs:\n  - {name: o, type: data, from_work_dir: ../x}\n'),
       7,
-      'leaves the working folder',
+      'is outside the working folder',
     ],
     [
-      'a source that is not there',
+      'an unknown format_source',
       minimal('outputs:\n  - {name: o, type: data, from_work_dir: x, format_source: y}\n'),
       7,
-      'no such input',
+      'refers to the unknown input "y"',
     ],
     [
-      'an input that is not there',
+      'a reference to an unknown input',
       minimal('configfiles:\n  - filename: a\n    content: |\n      x\n      $(inputs.y)\n'),
       10,
       'inputs.y',
     ],
     [
-      'two inputs of one name',
+      'a duplicate input name',
       minimal('inputs:\n  - {name: a, type: text}\n  - {name: a, type: text}\n'),
       8,
-      'there twice',
+      'declared twice',
     ],
     [
-      'a pattern that cannot be one',
+      'an invalid pattern',
       minimal('inputs:\n  - {name: a, type: text, validators: [{type: regex, expression: "("}]}\n'),
       7,
       'regular expression',
     ],
-    ['YAML that is none', minimal('inputs: [\n'), 7, 'not well-formed YAML'],
-    ['a key that is there twice', minimal('name: b\n'), 6, 'not well-formed YAML'],
+    ['malformed YAML', minimal('inputs: [\n'), 7, 'not well-formed YAML'],
+    ['a duplicate key', minimal('name: b\n'), 6, 'not well-formed YAML'],
     ['an alias', minimal('help: &a x\nlicense: *a\n'), 1, 'alias'],
     ['deep nesting', minimal(`help: ${'['.repeat(3000)}${']'.repeat(3000)}\n`), 6, 'nested too deeply'],
-    ['a list', '- class: GalaxyUserTool\n', 1, 'no map'],
-  ])('is refused for %s, by name and line', (_, text, line, reason) => {
+    ['a list', '- class: GalaxyUserTool\n', 1, 'not a YAML mapping'],
+  ])('is rejected for %s, with the reason and line', (_, text, line, reason) => {
     expect(() => load(text)).toThrow(
       expect.objectContaining({
         code: expect.stringMatching(/^toolbox\/(?:wrapper|unsupported)$/),
@@ -257,7 +257,7 @@ outputs:
   });
 });
 
-describe('a folder with user tools', () => {
+describe('a folder with YAML tools', () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   beforeEach(async () => {
     folder = await temporaryFolder();
@@ -303,7 +303,7 @@ describe('a folder with user tools', () => {
     return { script: prepared.script, commandLine: prepared.commandLine, files };
   }
 
-  it('has them beside wrappers, passes over other YAML, and tells of what cannot be used', async () => {
+  it('loads the tools, ignores other YAML files, and reports invalid ones', async () => {
     const box = await toolbox({
       'pick.yml': TOOL,
       'sections.yml': '- {id: mine, name: Mine, tools: [pick-lines]}\n',
@@ -333,9 +333,9 @@ describe('a folder with user tools', () => {
     const box = await toolbox({ 'pick.yml': TOOL, [id(1)]: 'apple\nbanana\ncherry\nit\'s $HOME; "x"\n' });
     const context = fakeContext([{ id: id(1), hid: 1, name: 'fruit.txt' }]);
     const text = { src: 'hda', id: id(1) };
-    const ran = await run(box, 'pick-lines', { text, 'options|invert': true }, context);
-    expect(ran.files.picked).toBe('cherry\nit\'s $HOME; "x"\n'.replace(/it.*\n/, (line) => line));
-    expect(ran.commandLine).toContain(`grep -v -e 'a' '${join(folder.path, id(1))}' | head -n 10 > out.txt`);
+    const result = await run(box, 'pick-lines', { text, 'options|invert': true }, context);
+    expect(result.files.picked).toBe('cherry\nit\'s $HOME; "x"\n'.replace(/it.*\n/, (line) => line));
+    expect(result.commandLine).toContain(`grep -v -e 'a' '${join(folder.path, id(1))}' | head -n 10 > out.txt`);
     const strange = await run(box, 'pick-lines', { text, pattern: `it's $HOME; "x"` }, context);
     expect(strange.files).toMatchObject({
       picked: 'it\'s $HOME; "x"\n',
@@ -352,7 +352,7 @@ describe('a folder with user tools', () => {
     );
   });
 
-  it('lets expressions make words for the shell of paths, names of datasets and elements being data', async () => {
+  it('lets expressions build shell arguments from paths, while dataset names stay literal', async () => {
     const box = await toolbox({
       'join.yml': `class: GalaxyUserTool
 id: join-all
@@ -407,7 +407,7 @@ outputs:
     expect(script).toContain(`cat '${join(folder.path, id(1))}' '${join(folder.path, id(2))}' > out.txt`);
   });
 
-  it('says the file and line of an expression that fails when its job is made', async () => {
+  it('reports the file and line of an expression that fails during job preparation', async () => {
     const box = await toolbox({
       'fail.yml': minimal('').replace('echo 1', '|\n  echo 1\n  echo ${\n    const a = 1;\n    return a.b.c;\n  }'),
     });
@@ -417,7 +417,7 @@ outputs:
     });
   });
 
-  it('is looked through by lint, its expressions and tests included', async () => {
+  it('is linted, including expressions and tests', async () => {
     const lint = async (text: string) => {
       writeFileSync(join(folder.path, 'tool.yml'), text);
       const found = await lintFile(join(folder.path, 'tool.yml'), hereIsolate());

@@ -1,17 +1,20 @@
-/** A word to one shell may be the program of the next one. What is refused is shown to be code, by real shells. */
+/**
+ * Checks that input values are rejected where another shell or interpreter would execute them. Real shells confirm that
+ * the rejected shell commands do execute the value.
+ */
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { buildSafeShellScript } from '../../../../../node/toolbox/user-tool/shell-text.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 
-const SPOT = { file: 'tool.yml', line: 7 };
+const LOCATION = { file: 'tool.yml', line: 7 };
 
-/** `@` stands for the value. */
+/** Builds a shell script from a template in which `@` stands for the user-supplied value. */
 function script(template: string, value: string): string {
   const parts = template
     .split('@')
     .flatMap((text, index) =>
-      index === 0 ? [{ text }] : [{ pieces: [{ by: 'user' as const, text: value }], spot: SPOT }, { text }],
+      index === 0 ? [{ text }] : [{ pieces: [{ by: 'user' as const, text: value }], spot: LOCATION }, { text }],
     );
   return buildSafeShellScript(parts).script;
 }
@@ -20,11 +23,11 @@ function run(text: string, shell: string): string {
   return execFileSync(shell, ['-c', text], { encoding: 'utf8', timeout: HANG_MS, stdio: ['ignore', 'pipe', 'ignore'] });
 }
 
-/** Harmless when it is a text, and prints HIT when a shell runs it. */
+/** A marker that becomes `HIT` only if a shell evaluates it as code. */
 const HIT = 'HI""T';
 const CODE = `echo ${HIT}`;
 
-/** With `sh` and `bash` each of these would run the value, were it put there. */
+/** Commands that execute the value at `@` under both `sh` and `bash`. */
 const RUN_BY_BOTH = [
   'sh <<EOF\n@\nEOF\n',
   'bash <<EOF\ntrue\n@\nEOF\n',
@@ -93,29 +96,29 @@ const RUN_BY_BASH = [
   'echo "@" |& sh',
 ];
 
-/** As an author would have it who puts values in by hand. */
+/** Substitutes the value through a plain shell variable, without the safety checks. */
 function unguarded(template: string, value: string): string {
   return `v='${value}'\n${template.replace('@', '${v}')}`;
 }
 
-function refusalOf(template: string, value = CODE): string {
+function getRejectionReason(template: string, value = CODE): string {
   try {
     script(template, value);
   } catch (error) {
     return (error as { data?: { reason?: string } }).data?.reason ?? String(error);
   }
-  return 'it was taken';
+  return 'accepted';
 }
 
-describe('a value that something would run', () => {
-  it.each(RUN_BY_BOTH)('is refused: %j', (template) => {
+describe('a value that would be executed', () => {
+  it.each(RUN_BY_BOTH)('is rejected: %j', (template) => {
     for (const shell of ['sh', 'bash']) expect(run(unguarded(template, CODE), shell)).toContain('HIT');
-    expect(refusalOf(template)).toMatch(/^a value cannot stand in /);
+    expect(getRejectionReason(template)).toMatch(/^an input value cannot be used in /);
   });
 
-  it.each(RUN_BY_BASH)('is refused in what is of bash alone: %j', (template) => {
+  it.each(RUN_BY_BASH)('is rejected in bash-only syntax: %j', (template) => {
     expect(run(unguarded(template, CODE), 'bash')).toContain('HIT');
-    expect(refusalOf(template)).toMatch(/^a value cannot stand in /);
+    expect(getRejectionReason(template)).toMatch(/^an input value cannot be used in /);
   });
 
   it.each([
@@ -153,27 +156,29 @@ describe('a value that something would run', () => {
     'printf -v "@" x',
     'read @',
     '[ -v @ ]',
-  ])('is refused in other programs: %j', (template) => {
-    expect(refusalOf(template)).toMatch(/^a value cannot stand in /);
+  ])('is rejected in other programs: %j', (template) => {
+    expect(getRejectionReason(template)).toMatch(/^an input value cannot be used in /);
   });
 
-  it('is refused as the name of a command, and as an option of who would run it', () => {
-    expect(refusalOf('@ a')).toBe('a value cannot stand as the name of a command');
-    expect(refusalOf('true && @ a')).toBe('a value cannot stand as the name of a command');
-    expect(refusalOf('perl @ a', '-esystem("id")')).toMatch(/perl/);
-    expect(refusalOf('sed s/a/b/ @', '-e1e id')).toMatch(/sed/);
-    expect(refusalOf('sed s/a/b/ -- @', '-e1e id')).toBe('it was taken');
+  it('is rejected as a command name, and as an option of an interpreter', () => {
+    expect(getRejectionReason('@ a')).toBe('an input value cannot be used as the name of a command');
+    expect(getRejectionReason('true && @ a')).toBe('an input value cannot be used as the name of a command');
+    expect(getRejectionReason('perl @ a', '-esystem("id")')).toMatch(/perl/);
+    expect(getRejectionReason('sed s/a/b/ @', '-e1e id')).toMatch(/sed/);
+    expect(getRejectionReason('sed s/a/b/ -- @', '-e1e id')).toBe('accepted');
   });
 
-  it('is refused with the program that would run it', () => {
-    expect(refusalOf('cat <<EOF | python3\n@\nEOF\n')).toBe(
-      'a value cannot stand in what python3 reads as its program',
+  it('is rejected with the name of the program that would execute it', () => {
+    expect(getRejectionReason('cat <<EOF | python3\n@\nEOF\n')).toBe(
+      'an input value cannot be used in text that python3 executes as code',
     );
-    expect(refusalOf('awk "@" x')).toBe('a value cannot stand in the program that awk runs; give it as an argument');
+    expect(getRejectionReason('awk "@" x')).toBe(
+      'an input value cannot be used in the code that awk runs; pass it as an argument instead',
+    );
   });
 });
 
-describe('a value that nobody runs', () => {
+describe('a value that is not executed', () => {
   it.each([
     ['cat <<EOF\n@\nEOF\n', `${CODE}\n`],
     ['cat <<EOF | cat\n@\nEOF\n', `${CODE}\n`],
@@ -196,11 +201,11 @@ describe('a value that nobody runs', () => {
     ['for x in @; do printf %s "$x"; done', CODE],
     ['[ @ = x ] || printf %s @', CODE],
     ['printf %s "$(basename @ .txt)"', CODE],
-  ])('is taken: %j', (template, expected) => {
+  ])('is accepted: %j', (template, expected) => {
     for (const shell of ['sh', 'bash']) expect(run(script(template, CODE), shell)).toBe(expected);
   });
 
-  it('is taken where a script reads it', () => {
+  it('is accepted as an argument or input of a script', () => {
     for (const template of [
       'python script.py @',
       'python -u "$__tool_directory__/script.py" --name @ --title="@"',
@@ -217,7 +222,7 @@ describe('a value that nobody runs', () => {
       'sed -n -e 1p @',
       'which python; tool @',
     ]) {
-      expect([template, refusalOf(template)]).toEqual([template, 'it was taken']);
+      expect([template, getRejectionReason(template)]).toEqual([template, 'accepted']);
     }
   });
 });
