@@ -1,4 +1,7 @@
-/** Each protocol as it is served and as it is called, with a peer that says anything: see decoders.test.ts. */
+/**
+ * Fuzzes the server and client side of each protocol with a peer that sends arbitrary messages. See also
+ * decoders.test.ts.
+ */
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
@@ -30,10 +33,10 @@ const PEER = 'peer';
 const SERVER = 'server';
 const NEVER = new AbortController().signal;
 
-/** A message as text: mostly another value at some place, sometimes other bytes. */
-function changed(message: Json, chance: Chance): Uint8Array {
-  if (chance.below(4) === 0) return changedBytes(Buffer.from(jsonText(message)), chance);
-  return Buffer.from(jsonText(changedJson(message, chance)));
+/** Returns a mutated encoding of the message: usually with a changed JSON value, sometimes with changed bytes. */
+function mutateMessage(message: Json, rng: Chance): Uint8Array {
+  if (rng.below(4) === 0) return changedBytes(Buffer.from(jsonText(message)), rng);
+  return Buffer.from(jsonText(changedJson(message, rng)));
 }
 
 async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -42,13 +45,13 @@ async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-/** The call as it is served, with a handler that answers well. Nothing may go wrong in a way that only the log knows. */
-async function ask(def: CallDef, chance: Chance): Promise<void> {
+/** Sends a valid and a mutated request to a server with a working handler. The server must not log an error. */
+async function fuzzServer(def: CallDef, rng: Chance): Promise<void> {
   const { protocol, name } = def;
   const network = new MemoryNetwork();
   const faults: unknown[] = [];
   const log = { ...silentLogger, error: (fault: unknown) => void faults.push(fault) } as unknown as Logger;
-  const response = sampleOf(def.response, chance, known);
+  const response = sampleOf(def.response, rng, known);
   const serving = { host: network.host(SERVER), clock: new HandClock(), log };
   await serveCalls(serving, protocol, [defineRpcHandler(def, async () => response as z.input<typeof def.response>)]);
   const send = async (message: Uint8Array) => {
@@ -58,45 +61,48 @@ async function ask(def: CallDef, chance: Chance): Promise<void> {
     const reply = await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
     return JSON.parse(Buffer.from(reply ?? []).toString()) as { ok?: unknown; error?: { code: string } };
   };
-  const request: Json = { call: name, body: sampleOf(def.request, chance, known) };
+  const request: Json = { call: name, body: sampleOf(def.request, rng, known) };
   expect(await inTurns(send(Buffer.from(jsonText(request)))), jsonText(request)).toHaveProperty('ok');
-  const reply = await inTurns(send(changed(request, chance)));
+  const reply = await inTurns(send(mutateMessage(request, rng)));
   expect(reply.error?.code ?? 'ok').toMatch(/^(ok|wire\/(malformed|unknown-method|too-large))$/);
   expect(faults).toEqual([]);
 }
 
-/** The call as it is made, of a peer that answers anything. */
-async function beAnswered(def: CallDef, chance: Chance): Promise<void> {
+/** Calls a peer that returns first a valid and then a mutated response. */
+async function fuzzClient(def: CallDef, rng: Chance): Promise<void> {
   const network = new MemoryNetwork();
   let reply: Uint8Array = new Uint8Array();
   await network.host(SERVER).handle(PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
     await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[def.protocol].messageBytesMax);
     await stream.write(reply);
   });
-  const made = () =>
+  const call = () =>
     callPeer(
       network.host(PEER),
       SERVER,
       def,
-      sampleOf(def.request, chance, known) as z.input<typeof def.request>,
+      sampleOf(def.request, rng, known) as z.input<typeof def.request>,
       undefined,
       new HandClock(),
     );
-  const ok: Json = { ok: sampleOf(def.response, chance, known) };
+  const ok: Json = { ok: sampleOf(def.response, rng, known) };
   const error: Json = { error: { code: 'wire/internal', message: 'it {failed}', data: { method: 'x', limit: 3 } } };
   reply = encodeFrame(Buffer.from(jsonText(ok)));
-  expect(await verdictOf(reply.length, made), jsonText(ok)).toBe('taken');
-  const message = changed(chance.below(4) === 0 ? error : ok, chance);
-  reply = chance.below(8) === 0 ? changedBytes(encodeFrame(message), chance) : encodeFrame(message);
-  await verdictOf(reply.length, made);
+  expect(await verdictOf(reply.length, call), jsonText(ok)).toBe('taken');
+  const message = mutateMessage(rng.below(4) === 0 ? error : ok, rng);
+  reply = rng.below(8) === 0 ? changedBytes(encodeFrame(message), rng) : encodeFrame(message);
+  await verdictOf(reply.length, call);
 }
 
 const REQUEST = 'POST /api/tools HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\ncookie: galaxysession=a\r\n\r\n{"a"}';
 const RESPONSE = 'HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\nset-cookie: a=b\r\n\r\n5\r\n{"a"}\r\n0\r\n\r\n';
 
 const tunnel = {
-  /** Node's own server behind the tunnel: each stream comes to its end, and no error is left to nobody. */
-  async serve(chance: Chance): Promise<void> {
+  /**
+   * Sends a mutated request through the tunnel to a Node.js HTTP server. The stream must end without an unhandled
+   * error.
+   */
+  async serve(rng: Chance): Promise<void> {
     const server = http.createServer((request, response) => {
       request.on('error', () => {});
       request.resume();
@@ -109,15 +115,15 @@ const tunnel = {
         acceptTunnel(server, stream, { clock: new HandClock() }),
       );
     const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS.http, NEVER);
-    await stream.write(changedBytes(Buffer.from(REQUEST), chance));
+    await stream.write(changedBytes(Buffer.from(REQUEST), rng));
     await stream.closeWrite();
     await inTurns(readAll(stream.source()).catch(() => {}));
     await inTurns(network.quiet());
   },
-  async call(chance: Chance): Promise<void> {
+  async call(rng: Chance): Promise<void> {
     const network = new MemoryNetwork();
     await network.host(SERVER).handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
-      await stream.write(changedBytes(Buffer.from(RESPONSE), chance));
+      await stream.write(changedBytes(Buffer.from(RESPONSE), rng));
     });
     const agent = new TunnelAgent({ host: network.host(PEER), clock: new HandClock() }, { streamsPerPeerMax: 1 });
     const request = http.request({ agent, host: SERVER, path: '/' });
@@ -139,7 +145,7 @@ const tunnel = {
   },
 };
 
-describe('a peer that says anything', () => {
+describe('a peer that sends arbitrary messages', () => {
   const fixture = new TransferFixture(new HandClock());
   let holder: TransferNode;
 
@@ -148,23 +154,21 @@ describe('a peer that says anything', () => {
   });
   afterAll(() => fixture.remove());
 
-  /** An offer with its chunk, a question and a request, one of them changed, to a holder with a real store. */
-  const blobs = async (chance: Chance) => {
-    const bytes = chance.bytes(20);
+  /** Sends an offer, its chunk, a `have` and a `get` request, one of them mutated, to a holder with a real store. */
+  const blobs = async (rng: Chance) => {
+    const bytes = rng.bytes(20);
     const manifest = encodeManifest(bytes.length, blake3(bytes));
     const id = computeBlobId(manifest);
-    const isInside = chance.below(2) === 0;
+    const isInside = rng.below(2) === 0;
     const messages = [
       encodeRequest({ kind: 'offer', items: [{ id, size: bytes.length, manifest: isInside ? manifest : undefined }] }),
       BlobPiece.encode({ item: 0, chunk: 0 }),
       encodeRequest({ kind: 'have', ids: [id] }),
       encodeRequest({ kind: 'get', id, manifest: true, start: 0, count: 3 }),
     ];
-    const at = chance.below(messages.length);
-    const frames = messages.map((message, index) =>
-      encodeFrame(index === at ? changedBytes(message, chance) : message),
-    );
-    const raw = [isInside ? new Uint8Array() : manifest, chance.below(4) === 0 ? changedBytes(bytes, chance) : bytes];
+    const at = rng.below(messages.length);
+    const frames = messages.map((message, index) => encodeFrame(index === at ? changedBytes(message, rng) : message));
+    const raw = [isInside ? new Uint8Array() : manifest, rng.below(4) === 0 ? changedBytes(bytes, rng) : bytes];
     const sent = frames.flatMap((frame, index) => [frame, raw[index] ?? new Uint8Array()]);
     const stream = await fixture.network.host(PEER).openStream('holder', PROTOCOLS.blob, NEVER);
     await stream.write(Buffer.concat(sent));
@@ -175,10 +179,10 @@ describe('a peer that says anything', () => {
     expect(holder.fixture.lines.filter(({ level }) => level === 'error')).toEqual([]);
   };
 
-  const byChannel = (name: ProtocolName) => async (chance: Chance) => {
+  const byChannel = (name: ProtocolName) => async (rng: Chance) => {
     for (const { protocol, up, down } of channels.filter((one) => one.protocol === name)) {
       for (const receives of [up, down]) {
-        const message = sampleOf(receives, chance, known);
+        const message = sampleOf(receives, rng, known);
         const read = (bytes: Uint8Array) =>
           new MessageChannel(streamOf(encodeFrame(bytes)), {
             protocol,
@@ -188,21 +192,21 @@ describe('a peer that says anything', () => {
           }).receive();
         const valid = Buffer.from(jsonText(message));
         expect(await verdictOf(valid.length, () => read(valid)), jsonText(message)).toBe('taken');
-        const other = changed(message, chance);
+        const other = mutateMessage(message, rng);
         await verdictOf(other.length, () => read(other));
       }
     }
   };
 
-  const byCalls = (protocol: ProtocolName) => async (chance: Chance) => {
+  const byCalls = (protocol: ProtocolName) => async (rng: Chance) => {
     for (const def of calls.filter((one) => one.protocol === protocol)) {
-      await ask(def, chance);
-      await beAnswered(def, chance);
+      await fuzzServer(def, rng);
+      await fuzzClient(def, rng);
     }
   };
 
-  /** A protocol without an entry here does not compile. */
-  const CONVERSATIONS: Record<ProtocolName, (chance: Chance) => Promise<void>> = {
+  /** The fuzz routine for each protocol. The type makes a missing protocol a compile error. */
+  const CONVERSATIONS: Record<ProtocolName, (rng: Chance) => Promise<void>> = {
     join: byCalls('join'),
     members: byCalls('members'),
     register: byChannel('register'),
@@ -210,9 +214,9 @@ describe('a peer that says anything', () => {
     log: byCalls('log'),
     blob: blobs,
     lane: byChannel('lane'),
-    http: async (chance) => {
-      await tunnel.serve(chance);
-      await tunnel.call(chance);
+    http: async (rng) => {
+      await tunnel.serve(rng);
+      await tunnel.call(rng);
     },
     handover: byCalls('handover'),
     account: byCalls('account'),
@@ -226,18 +230,18 @@ describe('a peer that says anything', () => {
     standby: byCalls('standby'),
   };
 
-  it.each(Object.entries(CONVERSATIONS))('gets answers or typed refusals on %s', async (protocol, converse) => {
+  it.each(Object.entries(CONVERSATIONS))('gets responses or typed errors on %s', async (protocol, converse) => {
     await eachRound(protocol, 1 / 3, converse);
   });
 
-  it('cannot keep a holder from taking what the next one offers', async () => {
+  it('cannot stop a holder from accepting the offer of another peer', async () => {
     const bytes = Buffer.from('after all that');
-    const giver = await fixture.node('giver');
-    const { blob } = await giver.blobs.put([bytes] as never);
-    expect(await giver.push('holder', [blob])).toMatchObject([{ held: true }]);
+    const sender = await fixture.node('giver');
+    const { blob } = await sender.blobs.put([bytes] as never);
+    expect(await sender.push('holder', [blob])).toMatchObject([{ held: true }]);
   });
 
-  it('is heard on every call that there is', () => {
+  it('is tested against every defined RPC and channel', () => {
     const served = Object.keys(PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
     expect(served).toEqual([
       'join',

@@ -1,4 +1,7 @@
-/** Seeded properties of the readers of users' input: each returns a correct, bounded result or a refusal, and never crashes. */
+/**
+ * Seeded property tests for the parsers of user input: each returns a correct result of limited size or rejects the
+ * input, and never crashes.
+ */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -97,7 +100,7 @@ describe('JSON', () => {
     });
   });
 
-  it('reports one problem of 200,000', () => {
+  it('reports only one of 200,000 validation problems', () => {
     const names = z.array(z.string().min(1));
     const value = times(200_000, () => '');
     expect(validateWithSchema(names, value).problem).toMatchObject({ path: '0', reason: 'must not be empty' });
@@ -115,7 +118,7 @@ describe('workflows', () => {
       expect(parseUserYaml(text, 'It')).toEqual(parse(text));
     }));
 
-  it.each(['a: 1\na: 2', 'a: *b', 'a: [1', 'a: 1\n---\nb: 2', '[a]: 1', 'a: "\\q"'])('refuses the YAML %j', (text) => {
+  it.each(['a: 1\na: 2', 'a: *b', 'a: [1', 'a: 1\n---\nb: 2', '[a]: 1', 'a: "\\q"'])('rejects the YAML %j', (text) => {
     expect(() => parseUserYaml(text, 'It')).toThrow(/at line \d, column \d/);
   });
 
@@ -124,14 +127,14 @@ describe('workflows', () => {
     expect(JSON.parse(stringifyUserYaml(value))).toEqual(value);
   });
 
-  it('accepts aliases by their expanded size', () =>
+  it('limits aliases by their expanded size', () =>
     forAll(fc.tuple(between(1, 14), between(1, 9), words('[] {} x [x,x] ~')), 80, async ([levels, width, leaf]) => {
       const read = () => readWorkflow(nestedAliases(levels, width, leaf));
       if (width ** levels < 5000) expect(read().rest[`a${levels}`]).toHaveLength(width);
       if (width ** levels > INPUT_LIMITS.yaml.max.values) expect(read).toThrow('yaml.values');
     }));
 
-  it('accepts a $graph by its expanded steps', () =>
+  it('limits a $graph by its number of expanded steps', () =>
     forAll(fc.tuple(between(1, 12), between(1, 10)), 25, async ([levels, width]) => {
       const steps = times(levels, (level) => width ** (level + 1)).reduce((sum, count) => sum + count);
       const read = () => readWorkflow(nestedGraph(levels, width));
@@ -139,7 +142,7 @@ describe('workflows', () => {
       else expect(read).toThrow('workflow.steps');
     }));
 
-  it('refuses any document, or returns a workflow that can be stored and read again', () => {
+  it('either rejects a random document or returns a workflow that can be stored and read again', () => {
     const key = words(
       'id label type steps in out run state tool_state source outputSource $link doc constructor workflow_outputs input_connections subworkflow rename default a 0',
     );
@@ -175,7 +178,7 @@ describe('rules', () => {
       names.map((name) => ({ identifiers: [name], tags: [] })),
     );
 
-  it('refuses any rules, or returns a bounded table', () => {
+  it('either rejects random rules or returns a table within the limits', () => {
     const expression = fc.string({ unit: words('a . (a+)+ (.*) (?:){999} (a|a)* $ \\1 (?=a) ( {99}'), maxLength: 4 });
     const replacement = fc.nat(3000).map((count) => '\\0'.repeat(count));
     const some = fc.oneof(
@@ -223,13 +226,13 @@ describe('archives', () => {
     return readModelStoreArchive(file, { put }, { bytesMax: 1000, isNewHistory: true });
   }
 
-  it('refuses exactly the members with .. in their path', () =>
+  it('rejects exactly the members with .. in their path', () =>
     forAll(path, 200, async (name) => {
       const store = await unlessRefused(() => read(tar([lists, { path: `datasets/${name}` }])));
       expect(store === undefined).toBe(escapes(name));
     }));
 
-  it('never writes a path that leads outside, and keeps the content', () =>
+  it('never writes a path that escapes the archive, and preserves the content', () =>
     forAll(path, 150, async (name) => {
       const written = Object.entries(await textsInZip(await buffer(streamZipArchive([member(name, 'text')]))));
       for await (const entry of readTarEntries(Readable.from(streamTarArchive([member(name, 'text')])))) {
@@ -239,7 +242,7 @@ describe('archives', () => {
       expect(safe.map(([, text]) => text)).toEqual(['text', 'text']);
     }));
 
-  it('reads or refuses a damaged archive', async () => {
+  it('reads or rejects a damaged archive without crashing', async () => {
     const forms = [
       tar([lists]),
       gzipSync(tar([lists])),
@@ -266,14 +269,14 @@ describe('archives', () => {
 describe('workbooks', () => {
   const read = (bytes: Buffer) => unlessRefused(() => readSpreadsheet(bytes.toString('base64')));
 
-  it('accepts a shared string by its expanded size', () =>
+  it('limits a shared string by its expanded size', () =>
     forAll(fc.tuple(between(1, 3000), between(1, 40_000)), 30, async ([rows, length]) => {
       const { characters, cellLength } = INPUT_LIMITS.workbook.max;
       const sheet = await read(await xlsx('<row><c t="s"><v>0</v></c></row>'.repeat(rows), 'x'.repeat(length)));
       expect(sheet?.rows.length).toBe(length <= cellLength && rows * length <= characters ? rows : undefined);
     }));
 
-  it('refuses cells at any position and any damage, or returns a bounded table', () => {
+  it('either rejects a workbook with random cells or damage, or returns a table within the limits', () => {
     const cell = fc
       .tuple(words('1 2 0 -1 1.5 1e9 9999 x'), words('A IV XFD ZZZZ 1'), words('s n b str'), words('0 -1 1e999 x &a;'))
       .map(([row, column, type, value]) => `<row r="${row}"><c r="${column}" t="${type}"><v>${value}</v></c></row>`);

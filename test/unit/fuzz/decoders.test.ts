@@ -1,7 +1,7 @@
 /**
- * Whatever a peer sends, its reader takes it or refuses it by a typed error: no other exception, no wait without end, and
- * nothing made that is much larger than what was sent. Long runs: `GALAXY_TEST_ROUNDS=5000`, other messages:
- * `GALAXY_TEST_SEED=2`. What these found stands, reduced, in found.test.ts.
+ * Checks that each decoder either accepts a message or rejects it with a typed error. It must not throw anything else,
+ * hang, or build a result much larger than the input. Set `GALAXY_TEST_ROUNDS=5000` for a long run, or
+ * `GALAXY_TEST_SEED=2` for other messages. Minimised failures are in regressions.test.ts.
  */
 import { describe, expect, it } from 'vitest';
 import { sources } from '../../fixtures/fuzz/calls.js';
@@ -10,83 +10,100 @@ import { DECODERS } from '../../fixtures/fuzz/decoders.js';
 import { eachRound, shown } from '../../fixtures/fuzz/rounds.js';
 import { verdictOf } from '../../fixtures/fuzz/verdict.js';
 
-/** Exported functions that are called as if they read what others send, and read what this machine has. */
-const OWN: Record<string, string> = {
-  'protocol/blobs/blob-store.ts#openBlobStore': 'its own folder',
-  'protocol/blobs/partial.ts#readProgress': 'its own folder',
-  'protocol/blobs/read-ahead.ts#readAhead': 'its own blobs, for others',
-  'protocol/blobs/recover.ts#readFully': 'its own files',
-  'protocol/log/account-loader.ts#checkAccount': 'its own store',
-  'protocol/log/draft-check.ts#checkDraft': 'what this process writes',
-  'protocol/log/record-index-rows.ts#readOutlines': 'its own store',
-  'protocol/log/store-account-log.ts#openAccountLog': 'its own store',
-  'protocol/trust/identity.ts#openNodeKey': 'its own key',
-  'coordinator/app/base.ts#openBase': 'its own store, and options of its operator',
-  'coordinator/directory/account-rows.ts#parseAccount': 'a row of its own store',
-  'coordinator/repository/bucket.ts#openBucket': 'options of its operator',
-  'coordinator/members/location.ts#parseLocation': 'options of its operator',
-  'coordinator/members/location.ts#parseLocationTable': 'options of its operator',
-  'protocol/ops/backup/verify.ts#verify': 'files of its operator, each held against its hash',
-  'coordinator/members/location.ts#openGeoDatabase': 'a file of its operator',
-  'coordinator/members/location.ts#openLocator': 'options and a file of its operator',
+/** Exported functions that are named like decoders but read only local data, each with what it reads. */
+const LOCAL_READERS: Record<string, string> = {
+  'protocol/blobs/blob-store.ts#openBlobStore': 'the data folder',
+  'protocol/blobs/partial.ts#readSavedChunkBitmap': 'the data folder',
+  'protocol/blobs/read-ahead.ts#readAhead': 'local blobs',
+  'protocol/blobs/recover.ts#readFully': 'local files',
+  'protocol/log/account-loader.ts#verifyAccountLog': 'the local store',
+  'protocol/log/draft-check.ts#validateDraftEntry': 'entries from this process',
+  'protocol/log/record-index-rows.ts#readRecordIndex': 'the local store',
+  'protocol/log/store-account-log.ts#openAccountLog': 'the local store',
+  'protocol/trust/identity.ts#loadOrCreateNodeKey': 'the local key file',
+  'coordinator/app/base.ts#openCoordinatorBase': 'the local store, and local options',
+  'coordinator/directory/account-rows.ts#parseAccount': 'a row of the local store',
+  'coordinator/repository/bucket.ts#openBucket': 'local options',
+  'coordinator/members/location.ts#parseLocation': 'local options',
+  'coordinator/members/location.ts#parseLocationTable': 'local options',
+  'protocol/ops/backup/verify.ts#verifyBackups': 'backup files, each verified by its hash',
+  'coordinator/members/location.ts#openGeoDatabase': 'a local file',
+  'coordinator/members/location.ts#openIpLocator': 'options and a local file',
+  'protocol/blobs/blob-index.ts#parseBlobRecordRow': 'the local store',
+  'protocol/blobs/integrity.ts#verifyBlobContent': 'local blobs',
+  'protocol/blobs/shared-folder.ts#readExternalBlobFolders': 'the data folder',
+  'protocol/erasure/log-rows.ts#readEmailFromLog': 'the local store',
+  'protocol/ops/backup/record.ts#readBackupStatus': 'the data folder',
+  'protocol/ops/backup/record.ts#readBackupTargets': 'the data folder',
+  'protocol/ops/backup/rows.ts#decodeBackupRows': 'backup files and the local store',
+  'protocol/ops/backup/running-source.ts#openOnlineBackupSource': 'the control socket',
+  'protocol/ops/backup/tables.ts#readUncopiedBlobs': 'backup files',
+  'protocol/ops/backup/tables.ts#readSnapshotFileEntries': 'backup files',
+  'protocol/ops/usage/files.ts#readUsageState': 'the data folder',
+  'protocol/ops/usage/log-reader.ts#readNextUsageRows': 'the local store',
+  'coordinator/drains/receipts.ts#checkInventoryCopies': 'items that are already decoded',
+  'coordinator/members/location.ts#parseGeoDatabase': 'a local file',
+  'coordinator/standby/survey.ts#readVotingMembers': 'the local store',
 };
-/** Read by everything below: fuzzed with each of them. */
-const WITHIN = [
+/** Functions that are fuzzed indirectly: a fuzz target calls them, or they only wrap a fuzzed decoder. */
+const INDIRECTLY_FUZZED = [
+  'node/peers/join.ts#checkOwnRevocation',
+  'protocol/blobs/frames.ts#readBufferedChunkHeader',
   'protocol/log/namespaces.ts#parseSegmentKey',
-  'protocol/trust/signed.ts#openToken',
+  'protocol/trust/signed.ts#verifySignedToken',
   'protocol/wire/bulk.ts#readExactly',
   'protocol/wire/channel.ts#openChannel',
-  'protocol/wire/rpc.ts#decode',
-  'protocol/wire/rpc.ts#parse',
+  'protocol/wire/rpc.ts#decodeJsonMessage',
+  'protocol/wire/rpc.ts#validateWireMessage',
 ];
 
 const READER = /^export (?:async )?function ((?:decode|parse|check|read|open|verify)(?:[A-Z]\w*)?)\(/gm;
 
-it('each function that reads foreign bytes is fuzzed', () => {
+it('every decoder of untrusted input is fuzzed', () => {
   const covered = new Set(DECODERS.flatMap(({ covers }) => covers));
-  const known = new Set([...covered, ...WITHIN, ...Object.keys(OWN)]);
+  const known = new Set([...covered, ...INDIRECTLY_FUZZED, ...Object.keys(LOCAL_READERS)]);
   const missing: string[] = [];
   for (const { path, text } of sources()) {
     const isEdge = /^(protocol\/(?!runtime)|coordinator\/|node\/peers\/)/.test(path);
     const names = isEdge ? Array.from(text.matchAll(READER), ([, name]) => `${path}#${name}`) : [];
     missing.push(...names.filter((name) => !known.has(name)));
-    // Tokens are opened in private functions as well.
-    const opens = /\bopenToken\(/.test(text) && !path.endsWith('signed.ts');
+    // Private functions also verify tokens, so require a fuzz target for every file that does.
+    const opens = /\bverifySignedToken\(/.test(text) && !path.endsWith('signed.ts');
     if (opens && ![...covered].some((name) => name.startsWith(path))) missing.push(path);
   }
   expect(missing, 'give each an entry in test/fixtures/fuzz/decoders.ts').toEqual([]);
 });
 
-describe('whatever is sent, it is taken or refused by a typed error', () => {
+describe('any message is accepted, or rejected with a typed error,', () => {
   it.each(DECODERS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
     'by %s',
     async (name, decoder) => {
-      const verdicts = { taken: 0, refused: 0 };
-      await eachRound(name, 1, async (chance, round) => {
-        const valid = decoder.valid(chance);
+      const outcomes = { taken: 0, refused: 0 };
+      await eachRound(name, 1, async (rng, round) => {
+        const valid = decoder.valid(rng);
         expect(await verdictOf(valid.length, () => decoder.decode(valid)), `valid: ${shown(valid)}`).toBe('taken');
         const isBlind = decoder.changed === undefined || round % 3 === 0;
-        const message = isBlind ? changedBytes(valid, chance) : (decoder.changed?.(chance) ?? valid);
-        verdicts[await verdictOf(message.length, () => decoder.decode(message))] += 1;
+        const message = isBlind ? changedBytes(valid, rng) : (decoder.changed?.(rng) ?? valid);
+        outcomes[await verdictOf(message.length, () => decoder.decode(message))] += 1;
         return message;
       });
-      // Else the changes are too wild, and nothing behind the first check is ever reached.
-      expect(verdicts.refused).toBeGreaterThan(0);
+      // If nothing is rejected, the mutations do not exercise the decoder's checks.
+      expect(outcomes.refused).toBeGreaterThan(0);
     },
   );
 });
 
-describe('a large message costs its reader little time', () => {
+describe('decoding a large message', () => {
   const LARGE_BYTES = 2 ** 20;
 
   it.each(DECODERS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
-    'at %s',
+    'takes little CPU time in %s',
     async (name, decoder) => {
-      await eachRound(`large ${name}`, 0.02, async (chance) => {
-        // A piece of a valid message, repeated in its place, makes a long text, number or list, or a deep one.
-        const valid = decoder.valid(chance);
-        const start = chance.below(valid.length + 1);
-        const piece = valid.subarray(start, start + 1 + chance.below(16));
+      await eachRound(`large ${name}`, 0.02, async (rng) => {
+        // Repeating part of a valid message in place produces a long string, number or list, or deep nesting.
+        const valid = decoder.valid(rng);
+        const start = rng.below(valid.length + 1);
+        const piece = valid.subarray(start, start + 1 + rng.below(16));
         const filling = Buffer.alloc(LARGE_BYTES - Math.min(LARGE_BYTES, valid.length), piece.length > 0 ? piece : '[');
         const message = Buffer.concat([valid.subarray(0, start), filling, valid.subarray(start)]);
         await verdictOf(message.length, () => decoder.decode(message));
@@ -94,12 +111,12 @@ describe('a large message costs its reader little time', () => {
     },
   );
 
-  it('or it fails, although it is refused in the end', async () => {
+  it('fails the check when it is slow, even if the message is rejected', async () => {
     const slow = () => {
       const before = process.cpuUsage();
       while (process.cpuUsage(before).user < 5000);
       return undefined;
     };
-    await expect(verdictOf(1, slow, 1)).rejects.toThrow('of the processor');
+    await expect(verdictOf(1, slow, 1)).rejects.toThrow('of CPU time');
   });
 });

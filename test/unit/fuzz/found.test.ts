@@ -1,4 +1,4 @@
-/** What fuzzing has found, reduced. */
+/** Minimised regression tests for bugs found by fuzzing. */
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { Bitmap } from '../../../protocol/blobs/bitmap.js';
@@ -11,7 +11,7 @@ import { decodeJsonMessage, validateWireMessage } from '../../../protocol/wire/r
 import { streamOf } from '../../fixtures/fuzz/decoders.js';
 
 describe('a peer cannot', () => {
-  it('end the stack of its reader with brackets', () => {
+  it("overflow the decoder's stack with nested brackets", () => {
     const brackets = '['.repeat(20_000) + ']'.repeat(20_000);
     const message = `{"content":{"runs":"tool","target":"cat1","state":{"a":${brackets}}}}`;
     const read = () =>
@@ -19,26 +19,26 @@ describe('a peer cannot', () => {
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
 
-  it('have hundreds of thousands of fields looked at, to be told what is wrong with the first', () => {
+  it('force the validation of hundreds of thousands of fields', () => {
     const fields = Array.from({ length: MESSAGE_FIELDS_MAX + 1 }, (_, at) => `"${at}":0`);
     const read = () => decodeJsonMessage('log', Buffer.from(`{"vector":{${fields}}}`));
     expect(read).toThrow(expect.objectContaining({ code: 'wire/malformed' }));
   });
 
-  it('have a list looked at beyond the first wrong thing in it', () => {
-    let looks = 0;
+  it('force the validation of a list beyond its first invalid item', () => {
+    let reads = 0;
     const wrong = new Proxy(Array(5000).fill(0), {
       get(list, name) {
-        if (typeof name === 'string' && /^\d+$/.test(name)) looks += 1;
+        if (typeof name === 'string' && /^\d+$/.test(name)) reads += 1;
         return Reflect.get(list, name);
       },
     });
     const { problem } = validateWithSchema(z.object({ runs: z.array(z.object({ key: z.string() })) }), { runs: wrong });
     expect(problem).toMatchObject({ path: 'runs.0', reason: 'must be an object, got a number' });
-    expect(looks).toBe(1);
+    expect(reads).toBe(1);
   });
 
-  it('make a frame dear by sending it byte by byte', async () => {
+  it('make a frame expensive to read by sending it byte by byte', async () => {
     const body = Buffer.from(Array.from({ length: 20_000 }, (_, at) => at % 251));
     const frame = encodeFrame(body);
     const { shift } = Array.prototype;
@@ -57,11 +57,11 @@ describe('a peer cannot', () => {
       Array.prototype.shift = shift;
     });
     expect(Buffer.from(read ?? []).equals(body)).toBe(true);
-    // Each byte was moved once for every one behind it: 200 million places, and hours for the largest frame.
+    // A quadratic reader moves 200 million elements for this frame, and takes hours for the largest one.
     expect(moved).toBeLessThan(10 * frame.length);
   });
 
-  it('have a text of any length noted beside each blob that it confirms', async () => {
+  it('get an arbitrarily long store id recorded for each blob that it confirms', async () => {
     const reply = encodeFrame(encodeHaveReply('a'.repeat(1_000_000), Bitmap.of(1, [0])));
     await expect(readHaveReply(new FrameReader(streamOf(reply)), 1)).rejects.toMatchObject({ code: 'blobs/protocol' });
   });

@@ -34,8 +34,8 @@ const leftovers = async () => [
   ...(await readdir(join(fixture.folder, 'partial'))),
 ];
 
-describe('taking bytes in', () => {
-  it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB])('keeps %i bytes as one read-only file', async (size) => {
+describe('storing content', () => {
+  it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB])('stores %i bytes as one read-only file', async (size) => {
     const bytes = someBytes(size);
     const ref = await put(fixture.blobs, bytes, 333_333);
     expect(ref.size).toBe(size);
@@ -49,7 +49,7 @@ describe('taking bytes in', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('names equal bytes equally, however they are cut, and keeps them once', async () => {
+  it('gives equal content the same id however it is split, and stores it once', async () => {
     const bytes = someBytes(2.5 * MiB);
     const refs = await Promise.all([7_001, 65_536, MiB, 3 * MiB].map((part) => put(fixture.blobs, bytes, part)));
     expect(new Set(refs.map((ref) => ref.blob)).size).toBe(1);
@@ -57,7 +57,7 @@ describe('taking bytes in', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('knows everything again after a restart', async () => {
+  it('preserves all blobs across a restart', async () => {
     const refs = [await put(fixture.blobs, someBytes(10)), await put(fixture.blobs, someBytes(2 * MiB, 2))];
     await fixture.restart();
     expect(await listed()).toEqual(refs.map((ref) => ref.blob).sort());
@@ -65,7 +65,7 @@ describe('taking bytes in', () => {
     expect(computeBlobId(await manifestOf(fixture.blobs, refs[1]!.blob))).toBe(refs[1]!.blob);
   });
 
-  it('takes a thousand small files at once and tells of each', async () => {
+  it('accepts a thousand small files concurrently and reports each one', async () => {
     const added: string[] = [];
     fixture.blobs.onAdded(({ blob }) => added.push(blob));
     const refs = await Promise.all(
@@ -75,14 +75,14 @@ describe('taking bytes in', () => {
     expect(await listed()).toEqual(added);
   });
 
-  it('leaves nothing of what is too large', async () => {
+  it('leaves no files behind when the content is too large', async () => {
     const tooLarge = fixture.blobs.put(inParts(someBytes(2 * MiB), 100_000), { sizeMax: 1.5 * MiB });
     await expect(tooLarge).rejects.toMatchObject({ code: 'blobs/too-large' });
     expect(await leftovers()).toEqual([]);
     expect(await listed()).toEqual([]);
   });
 
-  it('gives up when told to, even while the source is silent', async () => {
+  it('can be aborted while the source is stalled', async () => {
     const stop = new AbortController();
     const silent = async function* () {
       yield someBytes(MiB + 5);
@@ -93,7 +93,7 @@ describe('taking bytes in', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('gives up uploads when it stops, and takes no new ones', async () => {
+  it('aborts uploads when the store stops, and rejects new ones', async () => {
     let started = () => {};
     const isStarted = new Promise<void>((resolve) => {
       started = resolve;
@@ -111,7 +111,7 @@ describe('taking bytes in', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('passes on the error of a source and keeps nothing', async () => {
+  it('propagates an error of the source and stores nothing', async () => {
     const broken = async function* () {
       yield someBytes(2 * MiB);
       throw new Error('connection lost');
@@ -122,7 +122,7 @@ describe('taking bytes in', () => {
 });
 
 describe('reading', () => {
-  it('gives any range, the end not included', async () => {
+  it('returns any byte range, with an exclusive end', async () => {
     const bytes = someBytes(2 * MiB + 77);
     const { blob } = await put(fixture.blobs, bytes);
     for (const [start, end] of [
@@ -136,7 +136,7 @@ describe('reading', () => {
     }
   });
 
-  it('refuses ranges outside and blobs that are not here', async () => {
+  it('rejects invalid ranges and unknown blobs', async () => {
     const { blob } = await put(fixture.blobs, someBytes(10));
     await expect(content(fixture.blobs.read(blob, { start: 5, end: 11 }))).rejects.toMatchObject({
       code: 'blobs/bad-range',
@@ -148,7 +148,7 @@ describe('reading', () => {
     expect(() => fixture.blobs.path('nothing')).toThrow(expect.objectContaining({ code: 'blobs/not-found' }));
   });
 
-  it('moves a blob aside whose file was cut short', async () => {
+  it('quarantines a blob whose file was truncated', async () => {
     const { blob } = await put(fixture.blobs, someBytes(2000));
     await rm(fixture.blobs.path(blob));
     await writeFile(fixture.blobs.path(blob), someBytes(1000));
@@ -157,10 +157,10 @@ describe('reading', () => {
   });
 });
 
-describe('taking a file over', () => {
+describe('adopting an existing file', () => {
   const source = () => join(fixture.root, 'output.dat');
 
-  it('renames it, so that its bytes are not copied', async () => {
+  it('renames the file instead of copying it', async () => {
     const bytes = someBytes(MiB + 9);
     await writeFile(source(), bytes);
     const { ino } = await stat(source());
@@ -171,7 +171,7 @@ describe('taking a file over', () => {
     await expect(stat(source())).rejects.toThrow('ENOENT');
   });
 
-  it('takes the place of a copy that is here already', async () => {
+  it('succeeds when the same content is already stored', async () => {
     const bytes = someBytes(5000);
     const { blob } = await put(fixture.blobs, bytes);
     await writeFile(source(), bytes);
@@ -180,7 +180,7 @@ describe('taking a file over', () => {
     expect(Buffer.compare(await readFile(fixture.blobs.path(blob)), bytes)).toBe(0);
   });
 
-  it('copies a file that has a second name, because that name can still be written', async () => {
+  it('copies a file that has another hard link, through which it could still be modified', async () => {
     const other = join(fixture.root, 'other-name');
     await writeFile(source(), someBytes(4000));
     await link(source(), other);
@@ -190,7 +190,7 @@ describe('taking a file over', () => {
     expect(await stat(fixture.blobs.path(blob))).toMatchObject({ nlink: 1 });
   });
 
-  it('refuses symbolic links, folders, missing files and its own files', async () => {
+  it("rejects symbolic links, folders, missing files and the store's own files", async () => {
     await writeFile(source(), 'x');
     await symlink(source(), join(fixture.root, 'a-link'));
     await mkdir(join(fixture.root, 'a-folder'));
@@ -202,7 +202,7 @@ describe('taking a file over', () => {
     expect(Buffer.compare(await content(fixture.blobs.read(blob)), someBytes(10))).toBe(0);
   });
 
-  it('puts the file back where it was when it could not be recorded', async () => {
+  it('moves the file back when the database commit fails', async () => {
     await writeFile(source(), someBytes(3000));
     fixture.commitError = enospc();
     await expect(fixture.blobs.adopt(source())).rejects.toMatchObject({ code: 'blobs/no-space' });
@@ -211,7 +211,7 @@ describe('taking a file over', () => {
     expect(await fixture.blobs.adopt(source())).toMatchObject({ size: 3000 });
   });
 
-  it('leaves the file in its place when nobody knows whether it was recorded', async () => {
+  it('leaves the file in the store when the outcome of the commit is unknown', async () => {
     await writeFile(source(), someBytes(3000));
     fixture.commitError = storeErrors('unknown', { folder: '', reason: 'EIO' });
     await expect(fixture.blobs.adopt(source())).rejects.toMatchObject({ code: 'store/unknown' });
@@ -223,7 +223,7 @@ describe('taking a file over', () => {
 });
 
 describe('a full disk', () => {
-  it('refuses what would leave too little free, and goes on when there is room', async () => {
+  it('rejects a blob that would leave too little free space, and accepts it once space is available', async () => {
     fixture.freeBytes = 1.5 * MiB;
     await expect(put(fixture.blobs, someBytes(3 * MiB))).rejects.toMatchObject({ code: 'blobs/no-space' });
     expect(await leftovers()).toEqual([]);
@@ -231,7 +231,7 @@ describe('a full disk', () => {
     expect(await put(fixture.blobs, someBytes(3 * MiB))).toMatchObject({ size: 3 * MiB });
   });
 
-  it('is one error, whether writing or recording failed, and leaves nothing', async () => {
+  it('gives the same error whether the write or the commit failed, and leaves no files behind', async () => {
     fixture.writeError = enospc();
     await expect(put(fixture.blobs, someBytes(3 * MiB))).rejects.toMatchObject({ code: 'blobs/no-space' });
     fixture.writeError = undefined;
@@ -246,15 +246,15 @@ describe('a full disk', () => {
   });
 });
 
-describe('a start after a crash', () => {
-  it('empties what was half written', async () => {
+describe('recovery after a crash', () => {
+  it('deletes partly written files', async () => {
     await writeFile(join(fixture.folder, 'tmp', 'half'), 'half');
     await fixture.restart();
     expect(await leftovers()).toEqual([]);
     expect(await listed()).toEqual([]);
   });
 
-  it('takes in a whole file that was renamed and not recorded', async () => {
+  it('registers a complete file that was moved into place but not recorded', async () => {
     const donor = await BlobFixture.create();
     try {
       const { blob } = await put(await donor.open(), someBytes(MiB + 1));
@@ -268,7 +268,7 @@ describe('a start after a crash', () => {
     }
   });
 
-  it('moves a file aside whose bytes are not those of its name', async () => {
+  it('quarantines a file whose content does not match its blob id', async () => {
     const { blob } = await put(fixture.blobs, someBytes(10));
     const name = `${blob.slice(0, 20)}${blob.slice(20, 30).split('').reverse().join('')}${blob.slice(30)}`;
     await writeFile(join(fixture.folder, blob.slice(-2), name), 'other bytes');
@@ -277,7 +277,7 @@ describe('a start after a crash', () => {
     expect(await readdir(join(fixture.folder, 'quarantine'))).toEqual([name]);
   });
 
-  it('leaves a file alone that is no blob', async () => {
+  it('does not touch a file that is not a blob', async () => {
     const foreign = join(fixture.folder, 'aa', 'README');
     await writeFile(foreign, 'mine');
     await fixture.restart();
@@ -287,7 +287,7 @@ describe('a start after a crash', () => {
 
   it('reports a recorded blob whose file is missing, and serves it again once the file is back', async () => {
     const { blob } = await put(fixture.blobs, someBytes(500));
-    // Until then the store has the bytes of so small a blob, and would make its file again.
+    // Restart first: until then the database holds the content of a small blob and would recreate its file.
     await fixture.restart();
     const path = fixture.blobs.path(blob);
     await rename(path, join(fixture.root, 'elsewhere'));
@@ -303,7 +303,7 @@ describe('a start after a crash', () => {
 });
 
 describe('quarantine', () => {
-  it('stops serving a damaged blob, also after a restart, until it is here again', async () => {
+  it('stops serving a damaged blob, even after a restart, until it is stored again', async () => {
     const { blob } = await put(fixture.blobs, someBytes(500));
     await fixture.blobs.quarantine(blob, 'a bit fell over');
     expect(fixture.blobs.has(blob)).toBe(false);

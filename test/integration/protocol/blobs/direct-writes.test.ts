@@ -7,14 +7,14 @@ import { enospc, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fi
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 
 const CHUNKS = 20;
-/** Its end fits no block of a disk. */
+/** Content whose length is not a multiple of any disk block size. */
 const LARGE = someBytes(CHUNKS * MiB + 777);
 
 let net: TransferFixture;
 let home: TransferNode;
 let holder: TransferNode;
 let writes: { direct: number; cached: number };
-/** Thrown by the direct write with this number, counted from 1. */
+/** Makes the direct write number `at` (1-based) throw `error`. */
 let failing: { at: number; error: Error } | undefined;
 
 function isDirect({ fd }: FileHandle): boolean {
@@ -22,18 +22,18 @@ function isDirect({ fd }: FileHandle): boolean {
   return (Number.parseInt(flags, 8) & constants.O_DIRECT) !== 0;
 }
 
-function openIn(folder: string): string[] {
+function listOpenFiles(folder: string): string[] {
   return readdirSync('/proc/self/fd').flatMap((fd) => {
     try {
       return [readlinkSync(`/proc/self/fd/${fd}`)].filter((path) => path.startsWith(folder));
     } catch {
-      // It was that of the listing itself.
+      // The descriptor belonged to the folder listing itself and is already closed.
       return [];
     }
   });
 }
 
-const expectWhole = (id: string, bytes = LARGE) =>
+const expectIntact = (id: string, bytes = LARGE) =>
   expect(Buffer.compare(readFileSync(holder.blobs.path(id)), bytes)).toBe(0);
 
 beforeEach(async () => {
@@ -51,45 +51,45 @@ beforeEach(async () => {
 
 afterEach(() => net.remove());
 
-it('a folder that is on no local disk is written through the cache', () => {
+it('does not use direct writes for a folder that is not on a local disk', () => {
   expect(supportsDirectWrites('/dev')).toBe(false);
 });
 
 describe.skipIf(!supportsDirectWrites(tmpdir()))('the page cache', () => {
-  it('is passed by the whole chunks of a large copy, which is whole and leaves no file open', async () => {
+  it('is bypassed for the full chunks of a large replica, which arrives intact and leaves no file open', async () => {
     const { blob } = await put(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
     expect(writes).toEqual({ direct: CHUNKS, cached: 0 });
-    expect(openIn(holder.fixture.folder)).toEqual([]);
-    expectWhole(blob);
+    expect(listOpenFiles(holder.fixture.folder)).toEqual([]);
+    expectIntact(blob);
   });
 
-  it('takes a blob that was fetched for a reader, and a copy that is not large', async () => {
+  it('is used for a blob fetched for a reader, and for a small replica', async () => {
     const { blob } = await put(home.blobs, LARGE, MiB);
     await holder.fetcher.fetch({ id: blob, sources: [{ peer: 'home' }] });
     await home.push('holder', [(await put(home.blobs, someBytes(3 * MiB, 2), MiB)).blob]);
     expect(writes).toEqual({ direct: 0, cached: CHUNKS + 3 });
   });
 
-  it('takes everything once the file system has refused a direct write', async () => {
+  it('is used for all writes once the file system has rejected a direct write', async () => {
     failing = { at: 3, error: Object.assign(new Error('EINVAL: invalid argument, write'), { code: 'EINVAL' }) };
     const { blob } = await put(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
-    expectWhole(blob);
+    expectIntact(blob);
     const other = someBytes(CHUNKS * MiB, 2);
     const next = await put(home.blobs, other, MiB);
     writes = { direct: 0, cached: 0 };
     await home.push('holder', [next.blob]);
     expect(writes).toEqual({ direct: 0, cached: CHUNKS });
-    expectWhole(next.blob, other);
+    expectIntact(next.blob, other);
   });
 
-  it('is passed again by a copy that goes on after the disk was full', async () => {
+  it('is still bypassed when a transfer resumes after the disk was full', async () => {
     failing = { at: 5, error: enospc() };
     const { blob } = await put(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: false, code: 'blobs/no-space' }]);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
     expect(writes).toEqual({ direct: CHUNKS + 1, cached: 0 });
-    expectWhole(blob);
+    expectIntact(blob);
   });
 });

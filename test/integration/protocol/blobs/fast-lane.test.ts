@@ -26,7 +26,7 @@ beforeEach(() => {
 });
 afterEach(() => net.remove());
 
-const until = (look: () => void) => vi.waitFor(look, { timeout: HANG_MS, interval: 5 });
+const until = (assertion: () => void) => vi.waitFor(assertion, { timeout: HANG_MS, interval: 5 });
 
 async function pair(options: { hasLane?: boolean } = {}): Promise<{ home: LaneNode; holder: LaneNode }> {
   const [home, holder] = [await net.node(), await net.node(options)];
@@ -39,27 +39,30 @@ async function pairWithBlob(options: { hasLane?: boolean } = {}) {
   return { home, holder, id: (await put(home.blobs, BYTES, MiB)).blob };
 }
 
-async function expectWhole(node: LaneNode, id: string): Promise<void> {
+async function expectIntact(node: LaneNode, id: string): Promise<void> {
   expect(Buffer.compare(await content(node.blobs.read(id)), BYTES)).toBe(0);
 }
 
-/** The fetch goes on without the lane meanwhile, and could be over before a slow handshake is. */
-function holdWritesUntilLane(node: LaneNode): void {
+/**
+ * Pauses the node's writes until the fast transfer channel opens. Otherwise the fetch could finish over libp2p before a
+ * slow handshake does.
+ */
+function pauseWritesUntilChannel(node: LaneNode): void {
   let writes = 0;
   node.fixture.beforeWrite = async (bytes) => {
     if (bytes === MiB && ++writes === 5) await until(() => expect(node.lanes()?.opened.dialled).toBe(1));
   };
 }
 
-describe('a large blob takes the fast lane', () => {
-  it('in a push: the receiver dials, the cap holds, and nothing stays open', async () => {
+describe('the fast transfer channel', () => {
+  it('carries a large push: the receiver dials, the rate limit applies, and nothing stays open', async () => {
     const { home, holder, id } = await pairWithBlob();
     let paced = 0;
     const pace = async (bytes: number) => {
       paced += bytes;
     };
     expect(await home.push(holder.peer, id, pace)).toMatchObject({ held: true, sent: true });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     expect(holder.lanes()?.opened).toEqual({ dialled: 1, accepted: 0 });
     expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
     expect(paced).toBeGreaterThan(BYTES.length);
@@ -68,30 +71,30 @@ describe('a large blob takes the fast lane', () => {
     }
   });
 
-  it('in a fetch', async () => {
+  it('carries a large fetch', async () => {
     const { home, holder, id } = await pairWithBlob();
-    holdWritesUntilLane(holder);
+    pauseWritesUntilChannel(holder);
     await holder.fetcher.fetch({ id, sources: [home] });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     expect(holder.lanes()?.bytes.received).toBeGreaterThan(4 * MiB);
     await until(() => expect(home.host.figures?.()).toMatchObject({ streams: 0, lanes: { open: 0 } }));
     expect(holder.lanes()?.missed).toBe(0);
   });
 
-  it('and a small one does not', async () => {
+  it('is not used for a small blob', async () => {
     const { home, holder } = await pair();
     expect(await home.push(holder.peer, (await put(home.blobs, someBytes(MiB))).blob)).toMatchObject({ held: true });
     expect(home.firewall.tries + holder.firewall.tries).toBe(0);
   });
 
-  it('dialled by the sender when the receiver gets no answer, who then does not try for a while', async () => {
+  it("is dialled by the sender when the receiver's dial times out, and the receiver then backs off", async () => {
     const { home, holder, id } = await pairWithBlob();
     home.firewall.tls = 'is swallowed';
     const pushed = home.push(holder.peer, id);
     await until(() => expect(home.firewall.tries).toBe(1));
     net.clock.advance(FAST_CHANNEL_DIAL_TIMEOUT_MS);
     expect(await pushed).toMatchObject({ held: true, sent: true });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     await home.push(holder.peer, id);
     expect(holder.lanes()?.opened).toEqual({ dialled: 0, accepted: 2 });
     expect(home.firewall.tries).toBe(1);
@@ -99,11 +102,11 @@ describe('a large blob takes the fast lane', () => {
 });
 
 describe('a large blob stays on libp2p', () => {
-  it('when neither side gets through, and they try again only after a while', async () => {
+  it('when neither side can connect, and both back off before retrying', async () => {
     const { home, holder, id } = await pairWithBlob();
     home.firewall.tls = holder.firewall.tls = 'is refused';
     expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     await home.push(holder.peer, id);
     expect([home.firewall.tries, holder.firewall.tries, home.lanes()?.missed]).toEqual([1, 1, 1]);
     home.firewall.tls = 'passes';
@@ -112,66 +115,66 @@ describe('a large blob stays on libp2p', () => {
     expect(holder.lanes()?.opened.dialled).toBe(1);
   });
 
-  it('with a peer that has no lane, in both directions', async () => {
+  it('in both directions when the peer has no fast transfer channel', async () => {
     const { home, holder, id } = await pairWithBlob({ hasLane: false });
     expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
     expect(home.fastLane.mayOpen(holder.peer)).toBe(false);
     const third = await net.node();
     await third.fetcher.fetch({ id, sources: [{ peer: holder.peer, addresses: holder.host.addresses() }] });
-    await expectWhole(third, id);
+    await expectIntact(third, id);
     expect([home, holder, third].map(({ firewall }) => firewall.tries)).toEqual([0, 0, 0]);
   });
 });
 
-describe('a lane that breaks midway', () => {
-  it('fails a push, which goes on through libp2p next time', async () => {
+describe('a fast transfer channel that breaks during a transfer', () => {
+  it('fails a push, which resumes over libp2p on the next attempt', async () => {
     const { home, holder, id } = await pairWithBlob();
     home.firewall.onTls = (_bytes, passed) => passed < 5 * MiB;
     await expect(home.push(holder.peer, id)).rejects.toThrow();
     expect(holder.blobs.has(id)).toBe(false);
     await until(() => expect(home.lanes()?.missed).toBe(1));
     await until(async () => expect(await home.push(holder.peer, id)).toMatchObject({ held: true }));
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     expect(home.firewall.tries).toBe(1);
   });
 
-  it('by a bit that flips on the line does not fail a fetch', async () => {
+  it('does not fail a fetch when a bit is flipped in transit', async () => {
     const { home, holder, id } = await pairWithBlob();
-    holdWritesUntilLane(holder);
+    pauseWritesUntilChannel(holder);
     home.firewall.onTls = (bytes, passed) => {
       if (passed > 2 * MiB) bytes[0] = (bytes[0] as number) ^ 1;
       return true;
     };
     await holder.fetcher.fetch({ id, sources: [home] });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     expect([holder.lanes()?.missed, holder.wrong]).toEqual([1, []]);
   });
 });
 
-describe('a lane', () => {
-  it('carries no wrong chunk onto the disk', async () => {
+describe('an open fast transfer channel', () => {
+  it('never writes a corrupt chunk to disk', async () => {
     const { home, holder } = await pair();
     const { blob: id, size } = await put(home.blobs, someBytes(2 * MiB));
-    const lane = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
-    const reader = new FrameReader(lane);
+    const channel = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    const reader = new FrameReader(channel);
     const items = [{ id, size, manifest: await manifestOf(home.blobs, id) }];
-    await writeFrame(lane, encodeRequest({ kind: 'offer', items }));
+    await writeFrame(channel, encodeRequest({ kind: 'offer', items }));
     await readOfferReply(reader, [size]);
-    await writeFrame(lane, BlobPiece.encode({ item: 0, chunk: 1 }));
-    await lane.write(someBytes(MiB, 2));
+    await writeFrame(channel, BlobPiece.encode({ item: 0, chunk: 1 }));
+    await channel.write(someBytes(MiB, 2));
     expect(await readConfirm(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
     expect(holder.wrong).toEqual([{ peer: home.peer, id, chunk: 1 }]);
   });
 
-  it.each(['home', 'holder'] as const)('ends when the %s hangs up on libp2p', async (who) => {
+  it.each(['home', 'holder'] as const)('closes when the %s disconnects from libp2p', async (who) => {
     const nodes = await pair();
     const { home, holder } = nodes;
-    const lane = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    const channel = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
     await nodes[who].host.disconnect((who === 'home' ? holder : home).peer);
-    await until(() => expect([lane.closed, home.lanes()?.open, holder.lanes()?.open]).toEqual([true, 0, 0]));
+    await until(() => expect([channel.closed, home.lanes()?.open, holder.lanes()?.open]).toEqual([true, 0, 0]));
   });
 
-  it('ends when the peer closes only the stream that it was agreed on', async () => {
+  it('closes when the peer closes only the negotiation stream', async () => {
     const { home, holder } = await pair();
     const control = await openChannel(home.host, holder.peer, fastChannelNegotiation);
     const [name, key] = [randomBytes(16).toString('hex'), randomBytes(32).toString('hex')];
@@ -187,34 +190,34 @@ describe('a lane', () => {
   });
 });
 
-describe('on a long line', () => {
-  async function farPair() {
-    const made = await pairWithBlob();
-    for (const { host } of [made.home, made.holder])
+describe('on a high-latency link', () => {
+  async function highLatencyPair() {
+    const nodes = await pairWithBlob();
+    for (const { host } of [nodes.home, nodes.holder])
       Object.assign(host.lanes ?? {}, { stripesFor: () => FAST_CHANNEL_CONNECTIONS_MAX });
-    return made;
+    return nodes;
   }
 
   it.each(['passes', 'is refused'] as const)(
     'a push uses several connections when TLS to the sender %s',
     async (tls) => {
-      const { home, holder, id } = await farPair();
+      const { home, holder, id } = await highLatencyPair();
       home.firewall.tls = tls;
       expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
-      await expectWhole(holder, id);
+      await expectIntact(holder, id);
       expect((tls === 'passes' ? home : holder).firewall.tries).toBe(FAST_CHANNEL_CONNECTIONS_MAX);
       expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
       for (const node of [home, holder]) await until(() => expect(node.lanes()).toMatchObject({ open: 0, missed: 0 }));
     },
   );
 
-  it('a fetch goes on over libp2p when one of the connections is cut', async () => {
-    const { home, holder, id } = await farPair();
+  it('a fetch continues over libp2p when one of the connections is cut', async () => {
+    const { home, holder, id } = await highLatencyPair();
     let cuts = 0;
     home.firewall.onTls = (_bytes, passed) => passed < MiB / 2 || cuts++ > 0;
-    holdWritesUntilLane(holder);
+    pauseWritesUntilChannel(holder);
     await holder.fetcher.fetch({ id, sources: [{ peer: home.peer }] });
-    await expectWhole(holder, id);
+    await expectIntact(holder, id);
     expect(cuts).toBeGreaterThan(0);
     for (const node of [home, holder]) await until(() => expect(node.lanes()?.open).toBe(0));
   });

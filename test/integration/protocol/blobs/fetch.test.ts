@@ -5,11 +5,11 @@ import { refused, TransferFixture, type TransferNode } from '../../../fixtures/p
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let net: TransferFixture;
-let here: TransferNode;
+let local: TransferNode;
 
 beforeEach(async () => {
   net = new TransferFixture();
-  here = await net.node('here');
+  local = await net.node('here');
 });
 
 afterEach(() => net.remove());
@@ -22,7 +22,7 @@ async function holders(names: readonly string[], bytes: Uint8Array): Promise<str
 
 const from = (...names: string[]) => names.map((peer) => ({ peer }));
 
-/** Flips a bit of every packet of a chunk's size after so many bytes. */
+/** Flips one bit in every large packet from `peer` after the first `afterBytes` bytes. */
 function corrupt(peer: string, afterBytes: number): void {
   net.network.onTheWire(peer, 'here', (bytes, at) => {
     if (at < afterBytes || bytes.length < 1000) return bytes;
@@ -33,39 +33,39 @@ function corrupt(peer: string, afterBytes: number): void {
 }
 
 describe('a fetch', () => {
-  it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB, 18 * MiB + 3])('brings a blob of %i bytes', async (size) => {
+  it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB, 18 * MiB + 3])('downloads a blob of %i bytes', async (size) => {
     const bytes = someBytes(size);
     const id = await holders(['a'], bytes);
-    expect(await here.fetcher.fetch({ id, size, sources: from('a') })).toEqual({ blob: id, size });
-    expect(Buffer.compare(await content(here.blobs.read(id)), bytes)).toBe(0);
+    expect(await local.fetcher.fetch({ id, size, sources: from('a') })).toEqual({ blob: id, size });
+    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
   });
 
-  it('uses several sources at once', async () => {
+  it('uses several sources in parallel', async () => {
     const bytes = someBytes(24 * MiB);
     const id = await holders(['a', 'b', 'c'], bytes);
-    await here.fetcher.fetch({ id, sources: from('a', 'b', 'c') });
-    expect(Buffer.compare(await content(here.blobs.read(id)), bytes)).toBe(0);
+    await local.fetcher.fetch({ id, sources: from('a', 'b', 'c') });
+    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
     expect(new Set(net.network.streams.map(({ remotePeer }) => remotePeer))).toEqual(new Set(['a', 'b', 'c']));
   });
 
-  it('drops a source that sends wrong bytes, reports it, and ends with another', async () => {
+  it('drops and reports a source that sends corrupt data, and finishes with another', async () => {
     const bytes = someBytes(5 * MiB);
     const id = await holders(['liar', 'honest'], bytes);
     corrupt('liar', 2 * MiB);
-    await here.fetcher.fetch({ id, sources: from('liar', 'honest') });
-    expect(Buffer.compare(await content(here.blobs.read(id)), bytes)).toBe(0);
-    expect(here.wrong).toMatchObject([{ peer: 'liar', id }]);
+    await local.fetcher.fetch({ id, sources: from('liar', 'honest') });
+    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(local.wrong).toMatchObject([{ peer: 'liar', id }]);
   });
 
-  it('with wrong bytes everywhere brings nothing and names each source’s reason', async () => {
+  it('stores nothing when all sources send corrupt data, and gives the reason for each', async () => {
     const id = await holders(['a', 'b'], someBytes(3 * MiB));
     corrupt('a', 0);
     corrupt('b', 0);
-    const fetch = here.fetcher.fetch({ id, sources: from('a', 'b', 'nobody') });
+    const fetch = local.fetcher.fetch({ id, sources: from('a', 'b', 'nobody') });
     await expect(fetch).rejects.toMatchObject({ code: 'blobs/unavailable', data: { sources: 3 } });
     await expect(fetch).rejects.toThrow(/a: Chunk \d .*nobody: /);
-    expect(here.blobs.has(id)).toBe(false);
-    expect(here.wrong.map(({ peer }) => peer).sort()).toEqual(['a', 'b']);
+    expect(local.blobs.has(id)).toBe(false);
+    expect(local.wrong.map(({ peer }) => peer).sort()).toEqual(['a', 'b']);
   });
 
   it('reports a source whose manifest is that of another blob', async () => {
@@ -76,47 +76,47 @@ describe('a fetch', () => {
       changed[20] = (changed[20] as number) ^ 1;
       return changed;
     });
-    await expect(here.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
-    expect(here.wrong).toEqual([{ peer: 'a', id, chunk: undefined }]);
+    await expect(local.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
+    expect(local.wrong).toEqual([{ peer: 'a', id, chunk: undefined }]);
   });
 
-  it('passes over sources that refuse, lack the blob or cannot be reached', async () => {
+  it('skips sources that deny access, lack the blob or cannot be reached', async () => {
     const id = await holders(['closed', 'good'], someBytes(MiB));
     const empty = await net.node('empty');
     net.network.cutOff('away');
     const closed = await net.node('shut');
     closed.access.mayServe = () => refused('not your account');
     expect(empty.blobs.has(id)).toBe(false);
-    await here.fetcher.fetch({ id, sources: from('away', 'empty', 'shut', 'good') });
-    expect(here.blobs.has(id)).toBe(true);
+    await local.fetcher.fetch({ id, sources: from('away', 'empty', 'shut', 'good') });
+    expect(local.blobs.has(id)).toBe(true);
   });
 
-  it('says why each source did not give it', async () => {
+  it('reports why each source failed', async () => {
     const id = await holders(['shut'], someBytes(10));
     await net.remove();
     net = new TransferFixture();
-    here = await net.node('here');
+    local = await net.node('here');
     const shut = await net.node('shut');
     shut.access.mayServe = () => refused('not your account');
     await net.node('empty');
-    const fetch = here.fetcher.fetch({ id, sources: from('shut', 'empty') });
+    const fetch = local.fetcher.fetch({ id, sources: from('shut', 'empty') });
     await expect(fetch).rejects.toThrow(/shut: .*not your account.*blobs\/not-allowed/);
     await expect(fetch).rejects.toThrow(/empty: .*blobs\/not-found/);
   });
 
-  it('without any source is unavailable at once', async () => {
+  it('fails immediately when there is no source', async () => {
     const id = await holders(['a'], someBytes(10));
-    await expect(here.fetcher.fetch({ id, sources: [] })).rejects.toThrow('no holder is known');
+    await expect(local.fetcher.fetch({ id, sources: [] })).rejects.toThrow('no holder is known');
   });
 
-  it('is one for all who ask at the same time', async () => {
+  it('is shared by concurrent callers', async () => {
     const id = await holders(['a'], someBytes(2 * MiB));
-    await Promise.all([1, 2, 3].map(() => here.fetcher.fetch({ id, sources: from('a') })));
+    await Promise.all([1, 2, 3].map(() => local.fetcher.fetch({ id, sources: from('a') })));
     expect(net.network.streams).toHaveLength(1);
-    await here.fetcher.fetch({ id, sources: [] });
+    await local.fetcher.fetch({ id, sources: [] });
   });
 
-  it('goes on for the others when one gives up, and ends with the last', async () => {
+  it('continues when one caller aborts, and stops when the last one does', async () => {
     const id = await holders(['a'], someBytes(2 * MiB));
     let open = () => {};
     const gate = new Promise<void>((resolve) => {
@@ -127,8 +127,8 @@ describe('a fetch', () => {
       return bytes;
     });
     const first = new AbortController();
-    const one = expect(here.fetcher.fetch({ id, sources: from('a') }, first.signal)).rejects.toThrow('one went');
-    const other = here.fetcher.fetch({ id, sources: from('a') });
+    const one = expect(local.fetcher.fetch({ id, sources: from('a') }, first.signal)).rejects.toThrow('one went');
+    const other = local.fetcher.fetch({ id, sources: from('a') });
     first.abort(new Error('one went'));
     await one;
     open();
@@ -137,62 +137,62 @@ describe('a fetch', () => {
     const next = await holders(['b'], someBytes(2 * MiB, 7));
     net.network.onTheWire('b', 'here', () => new Promise(() => {}));
     const alone = new AbortController();
-    const ended = expect(here.fetcher.fetch({ id: next, sources: from('b') }, alone.signal)).rejects.toThrow('alone');
+    const ended = expect(local.fetcher.fetch({ id: next, sources: from('b') }, alone.signal)).rejects.toThrow('alone');
     alone.abort(new Error('alone'));
     await ended;
-    await here.fetcher.stop();
-    expect(here.blobs.has(next)).toBe(false);
+    await local.fetcher.stop();
+    expect(local.blobs.has(next)).toBe(false);
   });
 
-  it('goes on after a crash with what it had', async () => {
+  it('resumes after a crash with the chunks already received', async () => {
     const bytes = someBytes(20 * MiB);
     const id = await holders(['a', 'b'], bytes);
     corrupt('a', 15.5 * MiB);
-    await expect(here.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
-    await here.fetcher.stop();
-    await here.fixture.restart();
-    await here.serve();
+    await expect(local.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
+    await local.fetcher.stop();
+    await local.fixture.restart();
+    await local.serve();
     let sent = 0;
     net.network.onTheWire('b', 'here', (packet) => {
       sent += packet.length;
       return packet;
     });
-    await here.fetcher.fetch({ id, sources: from('b') });
-    expect(Buffer.compare(await content(here.blobs.read(id)), bytes)).toBe(0);
-    // Five chunks lack, and four come with the manifest before anyone knows that they are here.
+    await local.fetcher.fetch({ id, sources: from('b') });
+    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    // Five chunks are missing, and four more are requested with the manifest before the fetcher knows it has them.
     expect(sent).toBeLessThan(11 * MiB);
   });
 
-  it('ends with the reason of this node when its disk is full', async () => {
+  it('fails with a local error when the local disk is full', async () => {
     const id = await holders(['a', 'b'], someBytes(3 * MiB));
-    here.fixture.freeBytes = MiB;
-    const fetch = here.fetcher.fetch({ id, sources: from('a', 'b') });
+    local.fixture.freeBytes = MiB;
+    const fetch = local.fetcher.fetch({ id, sources: from('a', 'b') });
     await expect(fetch).rejects.toMatchObject({ code: 'blobs/no-space' });
-    await here.fetcher.stop();
-    here.fixture.freeBytes = undefined;
-    await here.serve();
-    expect(await here.fetcher.fetch({ id, sources: from('a') })).toMatchObject({ blob: id });
+    await local.fetcher.stop();
+    local.fixture.freeBytes = undefined;
+    await local.serve();
+    expect(await local.fetcher.fetch({ id, sources: from('a') })).toMatchObject({ blob: id });
   });
 
-  it('does not believe a source that declares another size', async () => {
+  it('rejects a source that declares a different size', async () => {
     const id = await holders(['a'], someBytes(10));
-    await expect(here.fetcher.fetch({ id, size: 11, sources: from('a') })).rejects.toMatchObject({
+    await expect(local.fetcher.fetch({ id, size: 11, sources: from('a') })).rejects.toMatchObject({
       code: 'blobs/unavailable',
     });
   });
 });
 
-describe('a fetch from a source that falls silent', () => {
+describe('a fetch from a source that stops responding', () => {
   let clock: ManualClock;
 
   beforeEach(async () => {
     await net.remove();
     clock = new ManualClock();
     net = new TransferFixture(clock);
-    here = await net.node('here');
+    local = await net.node('here');
   });
 
-  it('asks the next one soon', async () => {
+  it('tries the next source after a short delay', async () => {
     const id = await holders(['mute', 'good'], someBytes(3 * MiB));
     let reached = () => {};
     const isSilent = new Promise<void>((resolve) => {
@@ -202,21 +202,21 @@ describe('a fetch from a source that falls silent', () => {
       reached();
       return new Promise(() => {});
     });
-    const fetch = here.fetcher.fetch({ id, sources: from('mute', 'good') });
+    const fetch = local.fetcher.fetch({ id, sources: from('mute', 'good') });
     await isSilent;
     clock.advance(2500);
     expect(await fetch).toMatchObject({ blob: id });
   });
 
-  it('takes over the chunks that a silent source owes', async () => {
+  it('requests the outstanding chunks from another source', async () => {
     const bytes = someBytes(24 * MiB);
     const id = await holders(['mute', 'good'], bytes);
     net.network.onTheWire('mute', 'here', (packet, at) => (at > 8 * MiB ? new Promise(() => {}) : packet));
-    await here.fetcher.fetch({ id, sources: from('mute', 'good') });
-    expect(Buffer.compare(await content(here.blobs.read(id)), bytes)).toBe(0);
+    await local.fetcher.fetch({ id, sources: from('mute', 'good') });
+    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
   });
 
-  it('ends after the deadline when there is no other', async () => {
+  it('fails after the deadline when there is no other source', async () => {
     const id = await holders(['mute'], someBytes(3 * MiB));
     let reached = () => {};
     const isSilent = new Promise<void>((resolve) => {
@@ -227,7 +227,9 @@ describe('a fetch from a source that falls silent', () => {
       reached();
       return new Promise(() => {});
     });
-    const fetch = expect(here.fetcher.fetch({ id, sources: from('mute') })).rejects.toThrow(/mute: Nothing came/);
+    const fetch = expect(local.fetcher.fetch({ id, sources: from('mute') })).rejects.toThrow(
+      /mute: The transfer with the other node made no progress/,
+    );
     await isSilent;
     clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
     await fetch;

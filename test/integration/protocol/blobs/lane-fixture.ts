@@ -1,4 +1,4 @@
-/** Real hosts on loopback with a blob store each, and each behind a gate of the test that can be unkind to TLS. */
+/** Real hosts on loopback, each with a blob store and behind a test firewall that can block or corrupt TLS. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { CorruptDataReport } from '../../../../protocol/blobs/access.js';
 import { FastTransferChannel } from '../../../../protocol/blobs/fast-lane.js';
@@ -13,17 +13,20 @@ import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { BlobFixture } from '../../../fixtures/protocol/blobs/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-/** What stands in front of a host's port. libp2p always passes. */
+/** A TCP proxy in front of a host's port that can interfere with TLS connections. libp2p traffic always passes. */
 export class Firewall {
   tls: 'passes' | 'is refused' | 'is swallowed' = 'passes';
-  /** TLS connections that have come. */
+  /** Number of TLS connection attempts received. */
   tries = 0;
-  /** Sees the bytes of TLS either way, with how many have passed; may change them. False cuts the connection. */
+  /**
+   * Hook called with TLS data in either direction and the byte count so far. It may modify the data, or return false to
+   * cut the connection.
+   */
   onTls: (bytes: Buffer, passed: number) => boolean = () => true;
   target = 0;
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer({ allowHalfOpen: true }, (outer) => {
-    this.keep(outer).once('data', (first: Buffer) => this.pass(outer, first));
+    this.track(outer).once('data', (first: Buffer) => this.pass(outer, first));
   });
 
   async listen(): Promise<number> {
@@ -41,7 +44,7 @@ export class Firewall {
     if (isTls) this.tries += 1;
     if (isTls && this.tls === 'is refused') outer.destroy();
     if (isTls && this.tls !== 'passes') return;
-    const inner = this.keep(connect({ port: this.target, host: '127.0.0.1', allowHalfOpen: true }));
+    const inner = this.track(connect({ port: this.target, host: '127.0.0.1', allowHalfOpen: true }));
     const cut = () => [inner, outer].map((socket) => socket.destroy());
     let passed = 0;
     inner.write(first);
@@ -54,7 +57,7 @@ export class Firewall {
     }
   }
 
-  private keep(socket: Socket): Socket {
+  private track(socket: Socket): Socket {
     this.sockets.add(socket);
     return socket.on('error', () => {});
   }
@@ -64,14 +67,15 @@ export type LaneNode = Awaited<ReturnType<LaneFixture['node']>>;
 
 export class LaneFixture {
   readonly clock = new ManualClock();
-  private readonly ends: (() => Promise<void>)[] = [];
+  private readonly cleanups: (() => Promise<void>)[] = [];
 
-  /** Without `hasLane` it is like a peer of version 0.1.0: it does not know the protocol. */
+  /** Starts a node. With `hasLane: false` it behaves like version 0.1.0, which has no fast transfer channel. */
   async node({ hasLane = true } = {}) {
     const { clock } = this;
     const firewall = new Firewall();
     const port = await firewall.listen();
-    // A port that is free, so that the firewall knows it: a host that announces another address does not say its own.
+    // Pick a free port up front for the firewall's target: a host with an announce address does not report its listen
+    // address.
     const probe = new Firewall();
     firewall.target = await probe.listen();
     const listen = [`/ip4/127.0.0.1/tcp/${firewall.target}`];
@@ -96,7 +100,7 @@ export class LaneFixture {
     const allowed = () => ({ allowed: true }) as const;
     await serveBlobs({ ...deps, access: { mayServe: allowed, mayHold: allowed } }, { storeId: 'store' });
     const fetcher = new BlobFetcher(deps);
-    this.ends.push(async () => {
+    this.cleanups.push(async () => {
       await fetcher.stop();
       await host.stop();
       firewall.close();
@@ -112,6 +116,6 @@ export class LaneFixture {
   }
 
   async remove(): Promise<void> {
-    await Promise.all(this.ends.map((end) => end()));
+    await Promise.all(this.cleanups.map((end) => end()));
   }
 }

@@ -32,7 +32,7 @@ describe.skipIf(WEED === undefined)('a bucket (needs SeaweedFS)', () => {
     await fixture.remove();
   });
 
-  it('keeps what the folder has no room for, serves it, survives the loss of the disk, and waits out an outage', async () => {
+  it('stores and serves blobs that exceed the cache, survives the loss of the disk, and reports an outage', async () => {
     const small = someBytes(100_000, 1);
     const large = someBytes(20 * MiB + 5, 2);
     const refs = [await put(fixture.blobs, small), await put(fixture.blobs, large)];

@@ -1,4 +1,4 @@
-/** What the blob store has acknowledged is there when the power was cut, with nothing but what was synced. */
+/** Tests that acknowledged blobs survive a power cut in which all unsynced writes are lost. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -32,7 +32,7 @@ async function cutPower(): Promise<void> {
 }
 
 describe('a blob that was acknowledged before the power was cut', () => {
-  it.each([0, 10, MiB, 2.5 * MiB])('is there when it was put, with %d bytes', async (size) => {
+  it.each([0, 10, MiB, 2.5 * MiB])('survives when it was stored with put (%d bytes)', async (size) => {
     const bytes = someBytes(size);
     const { blob } = await put(fixture.blobs, bytes);
     await cutPower();
@@ -40,7 +40,7 @@ describe('a blob that was acknowledged before the power was cut', () => {
     expect(fixture.blobs.damaged()).toEqual([]);
   });
 
-  it('is there when a file was taken over, and when it came in chunks', async () => {
+  it('survives when it was adopted from a file or received in chunks', async () => {
     const [taken, fetched] = [someBytes(3000, 2), someBytes(1.5 * MiB, 3)];
     const { blob: other } = await put(fixture.blobs, fetched);
     const manifest = await manifestOf(fixture.blobs, other);
@@ -56,7 +56,7 @@ describe('a blob that was acknowledged before the power was cut', () => {
     expect(Buffer.compare(await content(fixture.blobs.read(other)), fetched)).toBe(0);
   });
 
-  it('is there when it was written past the page cache, across a cut in the middle', async () => {
+  it('survives when it was written with direct I/O, even with a power cut during the transfer', async () => {
     const bytes = someBytes(20.5 * MiB, 4);
     const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
     const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));

@@ -31,12 +31,12 @@ const listed = async (node: TransferNode) => {
   return ids;
 };
 
-const idOf = async (bytes: Uint8Array) => (await put(home.blobs, bytes, MiB)).blob;
+const storeAtHome = async (bytes: Uint8Array) => (await put(home.blobs, bytes, MiB)).blob;
 
 describe('a push', () => {
-  it('brings blobs of every size and confirms each by the holder’s store', async () => {
+  it('transfers blobs of every size, each confirmed with the holder’s store id', async () => {
     const sizes = [0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB];
-    const ids = await Promise.all(sizes.map((size) => idOf(someBytes(size))));
+    const ids = await Promise.all(sizes.map((size) => storeAtHome(someBytes(size))));
     const outcomes = await home.push('holder', ids);
     expect(outcomes.map(({ id }) => id).sort()).toEqual([...ids].sort());
     expect(outcomes.every((outcome) => outcome.held && outcome.sent && outcome.storeId === 'store-of-holder')).toBe(
@@ -49,10 +49,10 @@ describe('a push', () => {
     expect(net.network.errors).toEqual([]);
   });
 
-  it('asks before each small part when it is paced, and ends where that ends', async () => {
+  it('calls the rate limiter before each small part, and fails when the limiter throws', async () => {
     const parts: number[] = [];
     home.pace = async (bytes) => void parts.push(bytes);
-    const id = await idOf(someBytes(2.5 * MiB));
+    const id = await storeAtHome(someBytes(2.5 * MiB));
     const [outcome] = await home.push('holder', [id]);
     expect(outcome).toMatchObject({ held: true, sent: true });
     expect(Math.max(...parts)).toBeLessThanOrEqual(64 * 1024);
@@ -60,10 +60,10 @@ describe('a push', () => {
     home.pace = async () => {
       throw new Error('stopped');
     };
-    await expect(home.push('holder', [await idOf(someBytes(MiB, 2))])).rejects.toThrow('stopped');
+    await expect(home.push('holder', [await storeAtHome(someBytes(MiB, 2))])).rejects.toThrow('stopped');
   });
 
-  it('of 1200 small blobs is a few requests on one stream', async () => {
+  it('sends 1200 small blobs on a single stream', async () => {
     const refs = await Promise.all(Array.from({ length: 1200 }, (_, seed) => put(home.blobs, someBytes(2048, seed))));
     const outcomes = await home.push(
       'holder',
@@ -77,8 +77,8 @@ describe('a push', () => {
   });
 
   it('sends small blobs before a large one that was offered first, and many of them in one write', async () => {
-    const large = await idOf(someBytes(2 * MiB));
-    const small = await Promise.all(Array.from({ length: 20 }, (_, seed) => idOf(someBytes(100, seed + 2))));
+    const large = await storeAtHome(someBytes(2 * MiB));
+    const small = await Promise.all(Array.from({ length: 20 }, (_, seed) => storeAtHome(someBytes(100, seed + 2))));
     const parts: number[] = [];
     home.pace = async (bytes) => void parts.push(bytes);
     const outcomes = await home.push('holder', [large, ...small]);
@@ -89,8 +89,8 @@ describe('a push', () => {
     expect(await listed(holder)).toEqual(await listed(home));
   });
 
-  it('lets others have their turn at the holder while it judges a full offer', async () => {
-    const ids = await Promise.all(Array.from({ length: 512 }, (_, seed) => idOf(someBytes(16, seed))));
+  it('yields to the event loop on the holder while a full offer is checked', async () => {
+    const ids = await Promise.all(Array.from({ length: 512 }, (_, seed) => storeAtHome(someBytes(16, seed))));
     let [inTurn, most] = [0, 0];
     holder.access.mayHold = () => {
       if (inTurn === 0) setImmediate(() => (inTurn = 0));
@@ -101,35 +101,35 @@ describe('a push', () => {
     expect(most).toBe(STEPS_PER_YIELD);
   });
 
-  it('sends nothing of what is there already', async () => {
-    const id = await idOf(someBytes(2 * MiB));
+  it('does not send a blob that the holder already has', async () => {
+    const id = await storeAtHome(someBytes(2 * MiB));
     await put(holder.blobs, someBytes(2 * MiB));
     expect(await home.push('holder', [id])).toEqual([{ id, held: true, storeId: 'store-of-holder', sent: false }]);
   });
 
-  it('tells of blobs that are not here and brings the others', async () => {
-    const id = await idOf(someBytes(10));
+  it('reports blobs that the sender lacks and transfers the others', async () => {
+    const id = await storeAtHome(someBytes(10));
     const missing = (await put(holder.blobs, someBytes(11))).blob;
     const outcomes = await home.push('holder', [missing, id]);
     expect(outcomes).toContainEqual(expect.objectContaining({ id: missing, held: false, code: 'blobs/not-found' }));
     expect(outcomes).toContainEqual(expect.objectContaining({ id, held: true }));
   });
 
-  it('is refused for lack of room, and the smaller ones still go', async () => {
+  it('is rejected for a blob that does not fit, while smaller ones are transferred', async () => {
     holder.fixture.freeBytes = 2 * MiB;
-    const large = await idOf(someBytes(3 * MiB));
-    const small = await idOf(someBytes(MiB, 2));
+    const large = await storeAtHome(someBytes(3 * MiB));
+    const small = await storeAtHome(someBytes(MiB, 2));
     const outcomes = await home.push('holder', [large, small]);
     expect(outcomes).toContainEqual(expect.objectContaining({ id: large, held: false, code: 'blobs/no-space' }));
     expect(outcomes).toContainEqual(expect.objectContaining({ id: small, held: true }));
     expect(await listed(holder)).toEqual([small]);
   });
 
-  it('is refused where the holder may not hold, with the reason', async () => {
+  it("is rejected with the reason when the holder's access policy forbids a blob", async () => {
     holder.access.mayHold = (peer, { size }) =>
       size > 100 ? refused(`${peer} has no account here`) : { allowed: true };
-    const no = await idOf(someBytes(101));
-    const yes = await idOf(someBytes(100));
+    const no = await storeAtHome(someBytes(101));
+    const yes = await storeAtHome(someBytes(100));
     const outcomes = await home.push('holder', [no, yes]);
     const refusal = outcomes.find(({ id }) => id === no);
     expect(refusal).toMatchObject({ held: false, code: 'blobs/not-allowed' });
@@ -137,9 +137,9 @@ describe('a push', () => {
     expect(await listed(holder)).toEqual([yes]);
   });
 
-  it('gives up a blob whose disk rotted here, moves it aside, and brings the others', async () => {
-    const rotten = await idOf(someBytes(3 * MiB));
-    const good = await idOf(someBytes(2 * MiB, 2));
+  it('abandons and quarantines a blob that is corrupt on the sender, and transfers the others', async () => {
+    const rotten = await storeAtHome(someBytes(3 * MiB));
+    const good = await storeAtHome(someBytes(2 * MiB, 2));
     const path = home.blobs.path(rotten);
     const bytes = await readFile(path);
     bytes[2 * MiB + 5] = (bytes[2 * MiB + 5] as number) ^ 1;
@@ -156,19 +156,19 @@ describe('a push', () => {
   it.each([
     ['rotted', (path: string) => chmod(path, 0o644).then(() => writeFile(path, someBytes(2048, 999)))],
     ['vanished', (path: string) => rm(path)],
-  ])('gives up a small blob that %s among many, and brings those around it', async (_, spoil) => {
-    const ids = await Promise.all(Array.from({ length: 70 }, (_, seed) => idOf(someBytes(2048, seed))));
-    const spoilt = ids[40] as string;
-    await spoil(home.blobs.path(spoilt));
+  ])('abandons one small blob that %s, and transfers the rest of the batch', async (_, damage) => {
+    const ids = await Promise.all(Array.from({ length: 70 }, (_, seed) => storeAtHome(someBytes(2048, seed))));
+    const damaged = ids[40] as string;
+    await damage(home.blobs.path(damaged));
     const outcomes = await home.push('holder', ids);
-    expect(outcomes.filter(({ held }) => !held)).toMatchObject([{ id: spoilt, code: 'blobs/given-up' }]);
+    expect(outcomes.filter(({ held }) => !held)).toMatchObject([{ id: damaged, code: 'blobs/given-up' }]);
     expect(outcomes).toHaveLength(70);
-    expect(home.blobs.damaged()).toMatchObject([{ id: spoilt }]);
+    expect(home.blobs.damaged()).toMatchObject([{ id: damaged }]);
     expect(holder.wrong).toEqual([]);
-    expect(await listed(holder)).toEqual(ids.filter((id) => id !== spoilt).sort());
+    expect(await listed(holder)).toEqual(ids.filter((id) => id !== damaged).sort());
   });
 
-  it('of wrong bytes stores nothing of that chunk and is reported', async () => {
+  it('with a corrupt chunk is reported, and the chunk is not stored', async () => {
     const bytes = someBytes(10);
     const manifest = encodeManifest(10, blake3(someBytes(10, 99)));
     const { blob: good } = await put(home.blobs, bytes);
@@ -193,9 +193,9 @@ describe('a push', () => {
     expect(await readdir(join(holder.fixture.folder, 'tmp'))).toEqual([]);
   });
 
-  it('that fails at the holder for one blob goes on for the others', async () => {
-    const first = await idOf(someBytes(3 * MiB));
-    const second = await idOf(someBytes(10, 2));
+  it('reports a write failure on the holder, and succeeds on the next attempt', async () => {
+    const first = await storeAtHome(someBytes(3 * MiB));
+    const second = await storeAtHome(someBytes(10, 2));
     let outcomesSeen = 0;
     holder.fixture.writeError = Object.assign(new Error('EIO: i/o error, write'), { code: 'EIO' });
     const outcomes = await home.push('holder', [first]);
@@ -208,9 +208,9 @@ describe('a push', () => {
     expect(outcomesSeen).toBe(3);
   });
 
-  it('that is cut goes on where it was, and the half is never listed', async () => {
+  it('resumes after an interruption, and the partial blob is never listed', async () => {
     const bytes = someBytes(6 * MiB);
-    const id = await idOf(bytes);
+    const id = await storeAtHome(bytes);
     const stop = new AbortController();
     let sent = 0;
     net.network.onTheWire('home', 'holder', (packet, at) => {
@@ -233,8 +233,8 @@ describe('a push', () => {
     expect(Buffer.compare(await content(holder.blobs.read(id)), bytes)).toBe(0);
   });
 
-  it('keeps within a bounded lead over a holder whose disk is slower than the network', async () => {
-    const id = await idOf(someBytes(48 * MiB));
+  it("applies backpressure when the holder's disk is slower than the network", async () => {
+    const id = await storeAtHome(someBytes(48 * MiB));
     let sent = 0;
     let written = 0;
     let leadMax = 0;
@@ -243,7 +243,7 @@ describe('a push', () => {
       leadMax = Math.max(leadMax, sent - written);
       return packet;
     });
-    // Each write waits until the sender can do nothing more.
+    // Delay each write until the sender is blocked.
     holder.fixture.beforeWrite = async (bytes) => {
       for (let before = -1, quiet = 0; quiet < 20; quiet++) {
         if (sent !== before) quiet = 0;
@@ -257,7 +257,7 @@ describe('a push', () => {
     expect(leadMax).toBeLessThanOrEqual(BLOB_UNWRITTEN_BYTES_MAX + 4 * MiB);
   });
 
-  it('of small blobs does not stand still while the disk of the holder syncs', async () => {
+  it('keeps sending small blobs while the holder syncs its disk', async () => {
     const bytesEach = 4096;
     const refs = await Promise.all(
       Array.from({ length: 400 }, (_, seed) => put(home.blobs, someBytes(bytesEach, seed))),
@@ -272,7 +272,7 @@ describe('a push', () => {
       if (arrived >= refs.length * bytesEach) allArrived();
       return packet;
     });
-    // Nothing becomes durable before the last byte has left: whoever waits for confirmations in between never ends.
+    // Block all commits until the last byte is sent, so a sender that waits for confirmations would deadlock.
     holder.fixture.beforeCommit = () => isAllThere;
     const outcomes = await home.push(
       'holder',
@@ -286,7 +286,7 @@ describe('a push', () => {
     ['its folder is synced', 100_000, 'beforeSync'],
     ['the bytes of a small blob are in the store', 2048, 'beforeCommit'],
   ] as const)('confirms nothing before %s', async (_, size, step) => {
-    const id = await idOf(someBytes(size));
+    const id = await storeAtHome(someBytes(size));
     let sync = () => {};
     const mayBeSynced = new Promise<void>((resolve) => {
       sync = resolve;
@@ -310,19 +310,19 @@ describe('a push', () => {
     expect(await push).toMatchObject([{ held: true }]);
   });
 
-  it('stays usable for messages that are not messages: the stream ends, the store is untouched', async () => {
+  it('still works after the holder has aborted streams with malformed messages', async () => {
     for (const junk of [someBytes(300), encodeFrame(someBytes(50)), encodeFrame(new Uint8Array())]) {
       const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
       await stream.write(junk);
       await stream.closeWrite();
       await expect(content(stream.source())).rejects.toThrow();
     }
-    expect(await home.push('holder', [await idOf(someBytes(5))])).toMatchObject([{ held: true }]);
+    expect(await home.push('holder', [await storeAtHome(someBytes(5))])).toMatchObject([{ held: true }]);
   });
 });
 
-describe('a push to a holder that falls silent', () => {
-  it('ends after the deadline and says so', async () => {
+describe('a push to a holder that stops responding', () => {
+  it('fails as stalled after the deadline', async () => {
     const clock = new ManualClock();
     const silent = new TransferFixture(clock);
     try {
@@ -347,12 +347,12 @@ describe('a push to a holder that falls silent', () => {
   });
 });
 
-describe('the question what is held', () => {
-  it('is answered for any number of ids, without what may not be known', async () => {
+describe('querying which blobs a peer holds', () => {
+  it('handles any number of ids, and omits blobs that the caller may not access', async () => {
     const ids = (await Promise.all([1, 2, 3].map((seed) => put(holder.blobs, someBytes(9, seed))))).map(
       ({ blob }) => blob,
     );
-    const absent = await idOf(someBytes(1));
+    const absent = await storeAtHome(someBytes(1));
     const secret = ids[2] as string;
     holder.access.mayServe = (_, id) => (id === secret ? refused('secret') : { allowed: true });
     const many = Array.from({ length: 5000 }, () => absent);

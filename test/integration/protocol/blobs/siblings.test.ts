@@ -25,18 +25,18 @@ afterEach(async () => {
   await a.remove();
 });
 
-const take = (blob: string, onComing?: IncomingBlobCallback, signal = NEVER) =>
+const importBlob = (blob: string, onComing?: IncomingBlobCallback, signal = NEVER) =>
   b.blobs.takeFromSibling?.(blob, signal, onComing);
 const inodeOf = async (fixture: BlobFixture, blob: string) => (await stat(fixture.blobs.path(blob))).ino;
 
-async function spoil(path: string, length: number): Promise<void> {
+async function corruptFile(path: string, length: number): Promise<void> {
   await chmod(path, 0o644);
   await writeFile(path, someBytes(length, 99));
   await chmod(path, 0o444);
 }
 
-/** A large blob of the sibling, whose link is held back until `go`. */
-async function heldLarge() {
+/** Stores a large blob on node A, and blocks node B from linking it until `go` is called. */
+async function prepareBlockedImport() {
   const bytes = Buffer.from(someBytes(SHARED_MANIFEST_BLOB_BYTES_MIN + 10));
   const { blob } = await put(a.blobs, bytes, MiB);
   await a.restart();
@@ -46,109 +46,111 @@ async function heldLarge() {
   return { bytes, blob, go };
 }
 
-describe("a sibling's file", () => {
-  it('is taken without a byte written, also from a dead sibling on a full share, and outlasts a start', async () => {
+describe("another node's file in the shared folder", () => {
+  it('is imported without writing content, even from a crashed node on a full disk, and survives a restart', async () => {
     const { blob } = await put(a.blobs, BYTES);
     const inode = await inodeOf(a, blob);
     await a.crash();
     b.freeBytes = 0;
-    expect(await Promise.all([take(blob), take(blob)])).toEqual([true, true]);
-    expect(b.lines.filter(({ message }) => message.includes('was taken'))).toHaveLength(1);
+    expect(await Promise.all([importBlob(blob), importBlob(blob)])).toEqual([true, true]);
+    expect(b.lines.filter(({ message }) => message.includes('imported a blob'))).toHaveLength(1);
     await b.restart();
     expect(await inodeOf(b, blob)).toBe(inode);
     expect(await content(b.blobs.read(blob))).toEqual(BYTES);
   });
 
-  it('stays when the sibling deletes it or is wiped, and is not found once all have deleted it', async () => {
+  it('remains after the other node deletes it or is wiped, and is gone once all nodes have deleted it', async () => {
     const { blob } = await put(a.blobs, BYTES);
-    await take(blob);
+    await importBlob(blob);
     expect(await a.blobs.remove(blob, async () => true)).toBe(true);
     await rm(a.folder, { recursive: true });
     expect(await content(b.blobs.read(blob))).toEqual(BYTES);
     await b.blobs.remove(blob, async () => true);
-    expect(await take(blob)).toBe(false);
+    expect(await importBlob(blob)).toBe(false);
   });
 
-  it('is copied where links are refused, if there is room', async () => {
+  it('is copied when hard links are not permitted, if there is enough space', async () => {
     const { blob } = await put(a.blobs, BYTES);
     b.linkError = new Error('EPERM');
     b.freeBytes = 2000;
-    expect(await take(blob)).toBe(false);
+    expect(await importBlob(blob)).toBe(false);
     b.freeBytes = undefined;
-    expect(await take(blob)).toBe(true);
+    expect(await importBlob(blob)).toBe(true);
     expect(await inodeOf(b, blob)).not.toBe(await inodeOf(a, blob));
     expect(await content(b.blobs.read(blob))).toEqual(BYTES);
   });
 
-  it('is copied when somebody may write to it', async () => {
+  it('is copied when it is writable', async () => {
     const { blob } = await put(a.blobs, BYTES);
     await chmod(a.blobs.path(blob), 0o644);
-    expect(await take(blob)).toBe(true);
+    expect(await importBlob(blob)).toBe(true);
     expect(await inodeOf(b, blob)).not.toBe(await inodeOf(a, blob));
   });
 
-  it.each(['linked', 'copied'])('is not %s when its bytes are wrong, and not read again at once', async (how) => {
+  it.each(['linked', 'copied'])('is not %s when it is corrupt, and is not read again immediately', async (how) => {
     const { blob } = await put(a.blobs, BYTES);
-    await spoil(a.blobs.path(blob), BYTES.length);
+    await corruptFile(a.blobs.path(blob), BYTES.length);
     if (how === 'copied') b.linkError = new Error('EPERM');
-    expect([await take(blob), await take(blob)]).toEqual([false, false]);
+    expect([await importBlob(blob), await importBlob(blob)]).toEqual([false, false]);
     expect(b.lines.filter(({ level }) => level === 'warn')).toHaveLength(1);
     expect(b.blobs.usage().blobs).toBe(0);
     expect(await readdir(join(b.folder, 'tmp'))).toEqual([]);
   });
 
-  it('is no symbolic link', async () => {
+  it('is not imported when it is a symbolic link', async () => {
     const { blob } = await put(a.blobs, BYTES);
     await rm(a.blobs.path(blob));
     await writeFile(join(a.root, 'elsewhere'), BYTES);
     await symlink(join(a.root, 'elsewhere'), a.blobs.path(blob));
-    expect(await take(blob)).toBe(false);
+    expect(await importBlob(blob)).toBe(false);
   });
 
-  it('that is damaged under both names is moved aside by each alone, and healed from a third sibling', async () => {
+  it('is quarantined separately by each node when both links are corrupt, and repaired from a third node', async () => {
     const { blob } = await put(a.blobs, BYTES);
-    await take(blob);
-    await spoil(a.blobs.path(blob), BYTES.length);
-    await b.blobs.quarantine(blob, 'its bytes do not match its name any more');
+    await importBlob(blob);
+    await corruptFile(a.blobs.path(blob), BYTES.length);
+    await b.blobs.quarantine(blob, 'its content no longer matches its hash');
     expect((await stat(a.blobs.path(blob))).isFile()).toBe(true);
-    expect(await take(blob)).toBe(false);
+    expect(await importBlob(blob)).toBe(false);
     await mkdir(join(share, 'node-c', blob.slice(-2)), { recursive: true });
     await writeFile(join(share, 'node-c', blob.slice(-2), blob), BYTES, { mode: 0o444 });
-    expect(await take(blob)).toBe(true);
+    expect(await importBlob(blob)).toBe(true);
     expect(b.blobs.damaged()).toEqual([]);
     expect(await content(b.blobs.read(blob))).toEqual(BYTES);
   });
 });
 
-describe('a large file of a sibling', () => {
-  it('is read before it is hashed, and still comes when its first reader has given up', async () => {
-    const { bytes, blob, go } = await heldLarge();
+describe("another node's large file in the shared folder", () => {
+  it('can be read before it is hashed, and is still imported when its first reader aborts', async () => {
+    const { bytes, blob, go } = await prepareBlockedImport();
     const impatient = new AbortController();
-    const coming = await new Promise<IncomingBlob>((resolve) => take(blob, resolve, impatient.signal)?.catch(() => {}));
-    expect(Buffer.from((await coming.chunk(8, NEVER)) ?? [])).toEqual(bytes.subarray(SHARED_MANIFEST_BLOB_BYTES_MIN));
+    const incoming = await new Promise<IncomingBlob>((resolve) =>
+      importBlob(blob, resolve, impatient.signal)?.catch(() => {}),
+    );
+    expect(Buffer.from((await incoming.chunk(8, NEVER)) ?? [])).toEqual(bytes.subarray(SHARED_MANIFEST_BLOB_BYTES_MIN));
     const added = new Promise((resolve) => b.blobs.onAdded(resolve));
     impatient.abort();
     go();
     await added;
-    expect(await coming.chunk(0, NEVER)).toBeUndefined();
+    expect(await incoming.chunk(0, NEVER)).toBeUndefined();
     await b.blobs.stop?.();
     expect(await readdir(join(b.folder, 'manifests'))).toEqual([blob]);
     await a.blobs.remove(blob, async () => true);
     expect(await readdir(join(a.folder, 'manifests'))).toEqual([]);
   });
 
-  it('gives a reader no wrong chunk', async () => {
-    const { bytes, blob, go } = await heldLarge();
-    await spoil(a.blobs.path(blob), bytes.length);
+  it('never returns a corrupt chunk to a reader', async () => {
+    const { bytes, blob, go } = await prepareBlockedImport();
+    await corruptFile(a.blobs.path(blob), bytes.length);
     let taken: Promise<boolean> | undefined;
-    const coming = await new Promise<IncomingBlob>((resolve) => (taken = take(blob, resolve)));
-    await expect(coming.chunk(0, NEVER)).rejects.toMatchObject({ code: 'blobs/unavailable' });
+    const incoming = await new Promise<IncomingBlob>((resolve) => (taken = importBlob(blob, resolve)));
+    await expect(incoming.chunk(0, NEVER)).rejects.toMatchObject({ code: 'blobs/unavailable' });
     go();
     expect(await taken).toBe(false);
   });
 });
 
-it('users have the room of the fuller file system, and copies of others that of the share', () => {
+it('limits user data by the fuller file system, and replicas by the shared folder', () => {
   a.freeBytes = 9000;
   a.workFreeBytes = 3000;
   expect([a.blobs.room(), a.blobs.usage().freeBytes]).toEqual([2000, 8000]);

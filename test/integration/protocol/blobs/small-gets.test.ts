@@ -12,12 +12,12 @@ import { ManualClock } from '../../../support/manual-clock.js';
 const FILES = Array.from({ length: 80 }, (_, index) => Buffer.from(`file ${index};`.repeat(index)));
 let clock: ManualClock;
 let net: TransferFixture;
-let here: TransferNode;
+let local: TransferNode;
 
 beforeEach(async () => {
   clock = new ManualClock();
   net = new TransferFixture(clock);
-  here = await net.node('here');
+  local = await net.node('here');
 });
 afterEach(() => net.remove());
 
@@ -29,17 +29,17 @@ async function holder(name: string, files: readonly Uint8Array[] = FILES) {
 function fetchAll(refs: readonly BlobRef[], ...peers: string[]): Promise<void> {
   const sources = peers.map((peer) => ({ peer }));
   return fetchBlobsConcurrently(refs, undefined, ({ blob, size }, signal) =>
-    here.fetcher.fetch({ id: blob, sizeHint: size, sources }, signal),
+    local.fetcher.fetch({ id: blob, sizeHint: size, sources }, signal),
   );
 }
 
 async function expectStored(refs: readonly BlobRef[], files: readonly Uint8Array[] = FILES): Promise<void> {
   for (const [index, { blob }] of refs.entries()) {
-    expect(Buffer.compare(await content(here.blobs.read(blob)), files[index] as Uint8Array)).toBe(0);
+    expect(Buffer.compare(await content(local.blobs.read(blob)), files[index] as Uint8Array)).toBe(0);
   }
 }
 
-it('all requests leave on a few streams before any answer, and a silent source is replaced', async () => {
+it('pipelines all requests on a few streams, and replaces a source that does not respond', async () => {
   const { refs } = await holder('good');
   const silent = await net.node('silent');
   let answer = () => {};
@@ -52,7 +52,7 @@ it('all requests leave on a few streams before any answer, and a silent source i
     sent += Buffer.from(bytes).toString('latin1');
     return bytes;
   });
-  const opened = vi.spyOn(here.host, 'openStream');
+  const opened = vi.spyOn(local.host, 'openStream');
   const fetching = fetchAll(refs, 'silent', 'good');
   await vi.waitFor(() => expect(refs.filter(({ blob }) => !sent.includes(blob))).toEqual([]), HANG_MS);
   expect(opened).toHaveBeenCalledTimes(BLOB_BATCHED_STREAMS_MAX);
@@ -61,7 +61,7 @@ it('all requests leave on a few streams before any answer, and a silent source i
   await expectStored(refs);
 });
 
-it('files that a source lacks or falsifies come from the next one', async () => {
+it('fetches files from the next source when one lacks or corrupts them', async () => {
   const { refs } = await holder('good');
   await holder('poor', FILES.slice(20, 40));
   net.network.onTheWire('poor', 'here', (bytes) =>
@@ -69,10 +69,10 @@ it('files that a source lacks or falsifies come from the next one', async () => 
   );
   await fetchAll(refs, 'absent', 'poor', 'good');
   await expectStored(refs);
-  expect(here.wrong).toEqual([{ peer: 'poor', id: refs[30]?.blob, chunk: 0 }]);
+  expect(local.wrong).toEqual([{ peer: 'poor', id: refs[30]?.blob, chunk: 0 }]);
 });
 
-it('a wrong size hint affects neither that file nor those behind it', async () => {
+it('a wrong size hint affects neither that file nor the following ones', async () => {
   const files = [2 * MiB + 1, BLOB_BATCHED_BYTES_MAX + 1, BLOB_BATCHED_BYTES_MAX, 0, 7].map((size) => someBytes(size));
   const { refs } = await holder('good', files);
   await fetchAll(
@@ -82,13 +82,13 @@ it('a wrong size hint affects neither that file nor those behind it', async () =
   await expectStored(refs, files);
 });
 
-it('a file that nobody has fails the batch', async () => {
+it('fails the batch when no source has one of the files', async () => {
   const { refs } = await holder('unasked', FILES.slice(0, 3));
   await holder('poor', FILES.slice(0, 2));
   await expect(fetchAll(refs, 'poor')).rejects.toMatchObject({ code: 'blobs/unavailable' });
 });
 
-it('an offer from an unlisted host costs few questions about owners, and each file gets its own verdict', async () => {
+it('batches the owner lookups for an offer from an unlisted host, and decides on each file separately', async () => {
   const { node, refs } = await holder('unlisted');
   const ids = refs.map(({ blob }) => blob);
   const allowed = ids.filter((_, index) => index % 3 === 0);
@@ -106,8 +106,8 @@ it('an offer from an unlisted host costs few questions about owners, and each fi
     gate: { refusal: () => undefined },
     placement: { policy, blobRules },
   };
-  here.access = new PeerAccessPolicy(deps as unknown as PeerAccessPolicyDeps, { mayHoldFrom: ['Lyon'] }).toBlobs();
+  local.access = new PeerAccessPolicy(deps as unknown as PeerAccessPolicyDeps, { mayHoldFrom: ['Lyon'] }).toBlobs();
   await node.push('here', ids);
-  expect(ids.filter((id) => here.blobs.has(id))).toEqual(allowed);
+  expect(ids.filter((id) => local.blobs.has(id))).toEqual(allowed);
   expect(askOwners.mock.calls.length).toBeLessThan(ids.length / 10);
 });

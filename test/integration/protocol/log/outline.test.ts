@@ -1,4 +1,4 @@
-/** A view that reads its records when they are asked for: the same as one that has them all, whatever was written in between. */
+/** Tests that a view that loads records lazily from the record index equals a fully loaded view. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
@@ -58,8 +58,8 @@ const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
   })),
 );
 
-/** Everything that a view answers without reading the records it is about, and the records. */
-function answers(view: AccountView) {
+/** Returns the results of all queries that a view serves from its record index, plus the records themselves. */
+function queryView(view: AccountView) {
   const items = [HISTORY, hex(0xb2)].map((one) => {
     const { datasets, collections } = view.items(one);
     const ids = [...datasets, ...collections].map((item) => item.id).sort();
@@ -76,8 +76,8 @@ async function recordsOf({ store }: TestLog): Promise<StoredRecord[]> {
   return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StoredRecord);
 }
 
-describe('a view opened on outlines', () => {
-  it('is the fold of all entries, for any part that was there before and any order in which the rest comes', async () => {
+describe('a view opened from the record index', () => {
+  it('equals the result of applying all entries, however many were stored before and in any order of arrival', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.array(draft, { minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 4 }),
@@ -89,7 +89,7 @@ describe('a view opened on outlines', () => {
           for (const [index, drafts] of lists.entries()) {
             const source = await openTestLog({ node: `node-${index}` });
             for (const one of drafts) await source.log.append(ACCOUNT, () => [one]);
-            // One entry a run, each with its own signed head.
+            // Use one entry per batch, each with its own signed head.
             const own: (SegmentEntryBatch | undefined)[] = [];
             for (const [text, { seq }] of Object.entries(await source.log.vector(ACCOUNT))) {
               const [, epoch, writer] = text.split('/') as [string, string, string];
@@ -101,22 +101,22 @@ describe('a view opened on outlines', () => {
           }
           const left = () => runs.filter((own) => own.length > 0);
           const all = runs.flat().length;
-          const take = async (log: TestLog, until: number) => {
+          const receiveUntil = async (log: TestLog, until: number) => {
             while (left().flat().length > until) {
               const own = left()[chance.next().value % left().length];
               const run = own?.shift();
               if (run) await log.log.receive(run);
             }
           };
-          await take(target, Math.floor((all * share) / 100));
+          await receiveUntil(target, Math.floor((all * share) / 100));
           await target.close();
           const again = await openTestLog({ node: 'holder', folder: target.folder });
-          await take(again, 0);
+          await receiveUntil(again, 0);
           const whole = new MaterialisedAccountView(ACCOUNT, await recordsOf(again));
-          expect(answers(await again.log.view(ACCOUNT))).toEqual(answers(whole));
+          expect(queryView(await again.log.view(ACCOUNT))).toEqual(queryView(whole));
           await again.close();
           const reopened = await openTestLog({ node: 'holder', folder: target.folder });
-          expect(answers(await reopened.log.view(ACCOUNT))).toEqual(answers(whole));
+          expect(queryView(await reopened.log.view(ACCOUNT))).toEqual(queryView(whole));
           await removeTestLogs();
         },
       ),
@@ -124,10 +124,10 @@ describe('a view opened on outlines', () => {
     );
   });
 
-  it('is made of the records where an earlier version kept none', async () => {
+  it('rebuilds the index from the records when an earlier version stored none', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 3), jobSubmitted(hex(2), hex(1))]);
-    const before = answers(await first.log.view(ACCOUNT));
+    const before = queryView(await first.log.view(ACCOUNT));
     const row = JSON.parse(Buffer.from((await first.store.get(LOG_NAMESPACE.account, ACCOUNT)) ?? []).toString());
     const outlines = await collect(first.store.iterate(LOG_NAMESPACE.outline));
     await first.store.commit([
@@ -136,23 +136,23 @@ describe('a view opened on outlines', () => {
     ]);
     await first.close();
     const second = await openTestLog({ folder: first.folder });
-    expect(answers(await second.log.view(ACCOUNT))).toEqual(before);
+    expect(queryView(await second.log.view(ACCOUNT))).toEqual(before);
     await second.close();
     const third = await openTestLog({ folder: first.folder });
-    expect(answers(await third.log.view(ACCOUNT))).toEqual(before);
+    expect(queryView(await third.log.view(ACCOUNT))).toEqual(before);
   });
 
-  it('joins the rows of many changes when it is opened, and loses none', async () => {
+  it('compacts many index rows on opening without losing data', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated()]);
     for (let number = 1; number <= 100; number++) {
       await first.log.append(ACCOUNT, () => [datasetCreated(hex(number), number)]);
     }
-    const before = answers(await first.log.view(ACCOUNT));
+    const before = queryView(await first.log.view(ACCOUNT));
     await first.close();
     for (const rows of [1, 2]) {
       const again = await openTestLog({ folder: first.folder });
-      expect(answers(await again.log.view(ACCOUNT))).toEqual(before);
+      expect(queryView(await again.log.view(ACCOUNT))).toEqual(before);
       await again.log.append(ACCOUNT, () => [jobSubmitted(hex(0xe0 + rows), hex(1))]);
       before.jobs.push(hex(0xe0 + rows));
       before.records = viewToCanonicalJson(await again.log.view(ACCOUNT));
@@ -161,11 +161,11 @@ describe('a view opened on outlines', () => {
     }
   });
 
-  it('writes one joined row in a turn, so that a long history holds nobody up when it is opened', async () => {
+  it('writes one compacted row per event loop turn, so that opening a long history does not block', async () => {
     const ids = Array.from({ length: 28_000 }, (_, number) => hex(number + 1));
     async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
       for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
-        // Every row also speaks of the very first dataset, and the last word counts.
+        // Every row also mentions the first dataset; the last row must win.
         const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
         yield [`${ACCOUNT}/${toSortableKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
       }
@@ -192,7 +192,7 @@ describe('a view opened on outlines', () => {
 });
 
 describe('a long log', () => {
-  it('is served at once and checked behind that: one with a hole is not served any more', async () => {
+  it('is served immediately and verified in the background, and is no longer served once a gap is found', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated()]);
     const many = Array.from({ length: 10_100 }, (_, index) => ({
@@ -203,14 +203,14 @@ describe('a long log', () => {
     const [[key] = ['']] = await collect(first.store.iterate(LOG_NAMESPACE.entry, { reverse: true, limit: 1 }));
     await first.store.commit([{ ns: LOG_NAMESPACE.entry, key, delete: true }]);
     await first.close();
-    let tell: () => void = () => {};
-    const told = new Promise<void>((resolve) => {
-      tell = resolve;
+    let onError: () => void = () => {};
+    const errorLogged = new Promise<void>((resolve) => {
+      onError = resolve;
     });
-    const logger: Logger = Object.assign(Object.create(silentLogger), { error: () => tell() });
+    const logger: Logger = Object.assign(Object.create(silentLogger), { error: () => onError() });
     const second = await openTestLog({ folder: first.folder, logger });
     expect((await second.log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('n10099');
-    await told;
+    await errorLogged;
     await expect(second.log.view(ACCOUNT)).rejects.toMatchObject({
       code: 'log/corrupt',
       data: { reason: 'it is missing' },

@@ -19,27 +19,30 @@ afterEach(async () => {
   folder.remove();
 });
 
-it.each([1, 200])('removes deleted keys and values from all files, under a reader (%i batches)', async (batches) => {
-  for (let batch = 0; batch < batches; batch++) {
-    const keys = Array.from({ length: 500 }, (_, row) => hash('sha512', `${batch} ${row}`));
-    const personal = { ns: 'names', key: `${KEY}${batch}`, value: VALUE };
-    await store.commit([personal, ...keys.map((key) => ({ ns: 'rows', key, value: key }))]);
-  }
-  // Opening writes a table whose first key is personal, and quotes that key in MANIFEST.
-  await store.close();
-  store = await openStore(folder.path);
-  const read: string[] = [];
-  for await (const [key] of store.iterate('rows')) {
-    if (read.push(key) > 1) continue;
-    await deleteRows(store, 'names', {});
-    expect(tracesInFiles(folder.path, [KEY]).join()).toContain('MANIFEST');
-    await store.compact?.(['names']);
-    expect(tracesInFiles(folder.path, [KEY, VALUE])).toEqual([]);
-  }
-  expect([read.length, new Set(read).size]).toEqual([batches * 500, batches * 500]);
-});
+it.each([1, 200])(
+  'removes deleted keys and values from all files while an iterator is open (%i batches)',
+  async (batches) => {
+    for (let batch = 0; batch < batches; batch++) {
+      const keys = Array.from({ length: 500 }, (_, row) => hash('sha512', `${batch} ${row}`));
+      const personal = { ns: 'names', key: `${KEY}${batch}`, value: VALUE };
+      await store.commit([personal, ...keys.map((key) => ({ ns: 'rows', key, value: key }))]);
+    }
+    // Reopening writes a table whose first key is personal data, and copies that key into MANIFEST.
+    await store.close();
+    store = await openStore(folder.path);
+    const read: string[] = [];
+    for await (const [key] of store.iterate('rows')) {
+      if (read.push(key) > 1) continue;
+      await deleteRows(store, 'names', {});
+      expect(tracesInFiles(folder.path, [KEY]).join()).toContain('MANIFEST');
+      await store.compact?.(['names']);
+      expect(tracesInFiles(folder.path, [KEY, VALUE])).toEqual([]);
+    }
+    expect([read.length, new Set(read).size]).toEqual([batches * 500, batches * 500]);
+  },
+);
 
-it('refuses while a backup reads the store, and succeeds afterwards', async () => {
+it('fails while a backup reads the store, and succeeds afterwards', async () => {
   await store.commit([{ ns: 'rows', key: 'one', value: VALUE }]);
   const snapshot = store.snapshot?.();
   await deleteRows(store, 'rows', {});
@@ -49,7 +52,7 @@ it('refuses while a backup reads the store, and succeeds afterwards', async () =
   expect(tracesInFiles(folder.path, [VALUE])).toEqual([]);
 });
 
-it('neither skips nor repeats rows of readers that it interrupts', async () => {
+it('does not make concurrent iterators skip or repeat rows', async () => {
   const keys = Array.from({ length: 5000 }, (_, row) => hash('sha256', String(row))).sort();
   await store.commit(keys.map((key) => ({ ns: 'rows', key, value: key })));
   let isOver = false;

@@ -1,6 +1,6 @@
 /**
- * Random entries of every type. The record is complete by its type: an entry type without a generator does not compile.
- * Ids, stamps and values come from small pools, because what has to be tested is what happens when entries meet.
+ * Generators of random log entries. An entry type without a generator is a compile error. Ids, timestamps and values
+ * come from small pools, so that entries often conflict.
  */
 import fc from 'fast-check';
 import {
@@ -25,7 +25,7 @@ const time = fc.integer({ min: 0, max: 5 });
 const name = fc.constantFrom('', 'a', 'b', 'ü');
 const hid = fc.integer({ min: 1, max: 6 });
 const json = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<JsonValue>;
-// Names that an object already has by birth are ordinary names here.
+// Names inherited from `Object.prototype` must work as ordinary field names.
 const fieldName = fc.constantFrom('x', 'y', '__proto__', 'constructor', 'toString');
 const jsonObject = fc.dictionary(fieldName, fc.oneof(json, fc.constant(null)), {
   maxKeys: 3,
@@ -65,7 +65,7 @@ const content: fc.Arbitrary<DatasetContent> = fc.record({
 const elements = fc.array(
   fc.oneof(
     fc.record({ identifier: name, kind: fc.constant('dataset' as const), id: dataset }),
-    // Also itself and each other: nothing may go round for ever.
+    // Collections may contain themselves or each other, to check that cycles cause no infinite loop.
     fc.record({ identifier: name, kind: fc.constant('collection' as const), id: collection }),
   ),
   { maxLength: 3 },
@@ -121,7 +121,7 @@ const folderFields = {
   ...rights,
 };
 
-const shownFields = {
+const shareableFields = {
   annotation: optional(fc.option(name)),
   tags: optional(tags),
   deleted: optional(fc.boolean()),
@@ -130,11 +130,11 @@ const shownFields = {
   slug: optional(fc.option(name)),
 };
 
-const pageFields = { title: optional(name), ...shownFields };
+const pageFields = { title: optional(name), ...shareableFields };
 
 const workflowFields = {
   name: optional(name),
-  ...shownFields,
+  ...shareableFields,
   hidden: optional(fc.boolean()),
   showInToolPanel: optional(fc.boolean()),
 };
@@ -429,7 +429,7 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
 
 export type FreeEntry = Pick<AccountLogEntry, 'type' | 'version' | 'payload'>;
 
-/** Type and payload, as it reads after a journey as JSON. */
+/** Generates the type, version and payload of an entry, after a JSON round trip. */
 export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
   ...(Object.keys(payloads) as EntryType[]).map((type) =>
     (payloads[type] as fc.Arbitrary<object>).map((payload) => ({
@@ -443,7 +443,10 @@ export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
 
 const WRITERS = ['1111111111111111', '2222222222222222', '3333333333333333'];
 
-/** Entries of a few segments of one account: in each, seqs without gaps and times that rise; between them, times meet. */
+/**
+ * Generates a few segments of one account. Within a segment, sequence numbers have no gaps and timestamps increase;
+ * across segments, timestamps may be equal.
+ */
 export const segments: fc.Arbitrary<AccountLogEntry[][]> = fc
   .array(fc.array(fc.record({ step: fc.integer({ min: 1, max: 3 }), entry: freeEntry }), { maxLength: 12 }), {
     minLength: 1,

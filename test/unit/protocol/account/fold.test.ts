@@ -11,7 +11,7 @@ import { ACCOUNT, payloads, segments } from './arbitraries.js';
 
 const runs = { numRuns: 300 };
 
-/** Everything folding gives: the records with their stamps, and the view of them. */
+/** Returns the complete reduced state for comparison: the stored records with their timestamps, and their view. */
 function result(records: Map<string, StoredRecord>): unknown {
   const sorted = [...records].sort(([a], [b]) => (a < b ? -1 : 1));
   return { records: sorted, view: viewToCanonicalJson(new MaterialisedAccountView(ACCOUNT, records.values())) };
@@ -20,13 +20,13 @@ function result(records: Map<string, StoredRecord>): unknown {
 const shuffled = <T>(list: readonly T[]) =>
   list.length === 0 ? fc.constant<T[]>([]) : fc.shuffledSubarray([...list], { minLength: list.length });
 
-/** The same entries in another order, some of them more than once. */
+/** Generates the same entries shuffled, with some duplicated. */
 function disordered(entries: AccountLogEntry[]): fc.Arbitrary<AccountLogEntry[]> {
   return fc.tuple(shuffled(entries), fc.subarray(entries)).chain(([all, again]) => shuffled([...all, ...again]));
 }
 
-describe('folding entries', () => {
-  it.each(Object.keys(payloads) as EntryType[])('has a generator for %s that makes what its schema takes', (type) => {
+describe('applying entries', () => {
+  it.each(Object.keys(payloads) as EntryType[])('has a generator for %s whose payloads satisfy the schema', (type) => {
     fc.assert(
       fc.property(payloads[type] as fc.Arbitrary<object>, (payload) => {
         expect(entrySchemas[type].safeParse(JSON.parse(JSON.stringify(payload))).error).toBeUndefined();
@@ -36,7 +36,7 @@ describe('folding entries', () => {
     );
   });
 
-  it('gives the same for any permutation and duplication of the entries', () => {
+  it('gives the same state for any permutation and duplication of the entries', () => {
     fc.assert(
       fc.property(
         segments.chain((lists) => {
@@ -51,7 +51,7 @@ describe('folding entries', () => {
     );
   });
 
-  it('gives the same when a part was folded before, in any interleaving of the segments', () => {
+  it('gives the same state when a prefix was applied earlier, for any interleaving of segments', () => {
     fc.assert(
       fc.property(
         segments.chain((lists) => fc.tuple(fc.constant(lists), fc.array(fc.nat(2), { maxLength: 40 }), fc.nat(36))),
@@ -64,7 +64,7 @@ describe('folding entries', () => {
           }
           interleaved.push(...queues.flat());
           const prefix = reduceEntries(interleaved.slice(0, cut));
-          // A journey through the disk in between.
+          // Round-trip through JSON, as if the records had been stored on disk.
           const stored = new Map(JSON.parse(JSON.stringify([...prefix])) as [string, StoredRecord][]);
           expect(result(reduceEntries(interleaved.slice(cut), stored))).toEqual(result(reduceEntries(lists.flat())));
         },
@@ -73,7 +73,7 @@ describe('folding entries', () => {
     );
   });
 
-  it('gives in a view that takes entry by entry what folding all at once gives', () => {
+  it('gives the same view incrementally as in one pass', () => {
     fc.assert(
       fc.property(segments, (lists) => {
         const entries = lists.flat();
@@ -106,15 +106,15 @@ describe('folding entries', () => {
               (item) => item.history === history.id && !('parent' in item && item.parent !== undefined),
             );
             expect(items).toEqual(expected);
-            // Apply times derived on loading are those that were derived on the way.
+            // Apply times derived on loading must equal those derived incrementally.
             expect([...reloaded.items(history.id)[kind]].sort(byId)).toEqual(items);
             for (const item of items) {
               expect(view.nextHid(history.id)).toBeGreaterThan(Math.max(item.hid, item.settledHid ?? 0));
               expect(view.changedAt(history.id)).toBeGreaterThanOrEqual(item.applied);
             }
           }
-          // An item may be created twice with two histories (no node does that). The one it left has seen a change that
-          // nothing in it tells of after loading.
+          // Random entries may create one item in two histories, which no node does. The history that lost the item has
+          // a change that leaves no trace after loading.
           if (left.has(history.id))
             expect(reloaded.changedAt(history.id)).toBeLessThanOrEqual(view.changedAt(history.id));
           else expect(reloaded.changedAt(history.id)).toBe(view.changedAt(history.id));
@@ -127,7 +127,7 @@ describe('folding entries', () => {
 
 const NO_BYTES = 'The uploaded bytes';
 
-describe('single rules', () => {
+describe('individual merge rules', () => {
   let time = 0;
   const entry = (type: EntryType, payload: JsonObject, at = ++time, writer = '1'.repeat(16)): AccountLogEntry => ({
     account: ACCOUNT,
@@ -195,14 +195,14 @@ describe('single rules', () => {
       writer,
     );
 
-  it('shows a record only when its creation has arrived, with all that came before it', () => {
+  it('shows a record only once its creation has arrived, including updates that arrived earlier', () => {
     const renamed = entry('history.updated', { id: id(1), name: 'second' }, 5);
     expect(viewOf(renamed).get('history', id(1))).toBeUndefined();
     expect([...viewOf(renamed).list('history')]).toEqual([]);
     expect(viewOf(renamed, history).get('history', id(1))?.name).toBe('second');
   });
 
-  it('lets the later write of a field win, and at the same time the higher writer', () => {
+  it('lets the later write of a field win, and breaks ties by the higher writer id', () => {
     const early = entry('history.updated', { id: id(1), name: 'early' }, 5, '2'.repeat(16));
     const late = entry('history.updated', { id: id(1), name: 'late' }, 6, '1'.repeat(16));
     const higher = entry('history.updated', { id: id(1), name: 'higher' }, 6, '3'.repeat(16));
@@ -210,7 +210,7 @@ describe('single rules', () => {
     expect(viewOf(history, higher, late).get('history', id(1))?.name).toBe('higher');
   });
 
-  it('settles fields one by one', () => {
+  it('merges each field independently', () => {
     const a = entry('history.updated', { id: id(1), name: 'renamed' }, 5);
     const b = entry('history.updated', { id: id(1), tags: ['x'] }, 6);
     expect(viewOf(b, history, a).get('history', id(1))).toMatchObject({ name: 'renamed', tags: ['x'] });
@@ -231,13 +231,13 @@ describe('single rules', () => {
     expect(preferences(set({ a: null }, 3), set({ a: 1 }, 4))).toEqual({ a: 1 });
   });
 
-  it('keeps purged for ever, and nothing said means not purged', () => {
+  it('treats purged as permanent, and as false by default', () => {
     const purged = entry('history.purged', { id: id(1) }, 2);
     expect(viewOf(history).get('history', id(1))?.purged).toBe(false);
     expect(viewOf(purged, history).get('history', id(1))?.purged).toBe(true);
   });
 
-  it('takes the outcome of the highest epoch, then attempt, then the one that was shown first', () => {
+  it('prefers the outcome with the highest epoch, then the highest attempt, then the earliest timestamp', () => {
     const sizes = (...outcomes: AccountLogEntry[]) => {
       const view = viewOf(history, submitted, output, ...outcomes);
       const dataset = view.get('dataset', id(2));
@@ -253,27 +253,30 @@ describe('single rules', () => {
   it.each<[string, JsonObject]>([
     ['that lacked what the job needed', { epoch: 0, unable: true }],
     [
-      'that had no bytes, in the words of a later home',
+      'that lacked the uploaded content as a later home',
       { epoch: 3, message: `${NO_BYTES} are no longer on this node. …` },
     ],
-    ['that asked for the bytes in vain', { epoch: 3, message: `${NO_BYTES} cannot be had any more: it is gone. …` }],
-  ])('puts the word of a node %s below every other outcome', (_case, said) => {
+    [
+      'that failed to fetch the uploaded content',
+      { epoch: 3, message: `${NO_BYTES} cannot be had any more: it is gone. …` },
+    ],
+  ])('ranks the failure report of a node %s below every other outcome', (_case, report) => {
     const without = (more: JsonObject) => {
-      const made = outcome(3, 1, 0, 4);
-      return { ...made, payload: { ...made.payload, state: 'error', exitCode: null, startedAt: null, ...more } };
+      const base = outcome(3, 1, 0, 4);
+      return { ...base, payload: { ...base.payload, state: 'error', exitCode: null, startedAt: null, ...more } };
     };
     const shown = (...outcomes: AccountLogEntry[]) => viewOf(submitted, ...outcomes).get('job', id(9))?.outcome?.state;
-    expect(shown(without(said))).toBe('error');
-    // A node that is in no network writes in epoch 0.
+    expect(shown(without(report))).toBe('error');
+    // A standalone node writes in epoch 0.
     for (const epoch of [0, 1]) {
-      expect(shown(without(said), outcome(epoch, 1, 10, 5))).toBe('ok');
-      expect(shown(outcome(epoch, 1, 10, 3), without(said))).toBe('ok');
+      expect(shown(without(report), outcome(epoch, 1, 10, 5))).toBe('ok');
+      expect(shown(outcome(epoch, 1, 10, 3), without(report))).toBe('ok');
     }
     expect(shown(outcome(1, 1, 10, 3), without({ message: 'The job was started 3 times.' }))).toBe('error');
     expect(shown(outcome(1, 1, 10, 3), without({ state: 'deleted' }))).toBe('deleted');
   });
 
-  it('takes more files only of the run whose content counts', () => {
+  it('includes extra files only from the winning run', () => {
     const more = (epoch: number, attempt: number, paths: string[], part = 0) => {
       const files = paths.map((path) => ({ role: 'extra', path, blob: 'b', size: 1 }));
       return entry('dataset.files', { id: id(2), part, epoch, attempt, files }, 7);
@@ -306,7 +309,7 @@ describe('single rules', () => {
     expect(paths(found(1, 1), more(1, 1, ['a']), found(1, 2))).toEqual([]);
   });
 
-  it('does not let a late creation undo the hid that the home settled', () => {
+  it('does not let a late creation override the hid that the home node assigned', () => {
     const settled = entry('item.hid', { kind: 'dataset', id: id(2), hid: 7 }, 0);
     const view = viewOf(history, settled, output);
     expect(view.get('dataset', id(2))).toMatchObject({ hid: 1, settledHid: 7 });

@@ -23,8 +23,8 @@ const only = (counts: Partial<ChangedObjectCounts>) => ({
   ...counts,
 });
 
-describe('what a person counts', () => {
-  it('in an upload is one dataset, wherever it is cut', () => {
+describe('the count of changed objects', () => {
+  it('is one dataset for an upload, even when its first entries are missing', () => {
     const id = deriveEntityId(JOB, 'output0');
     const upload: [string, JsonObject][] = [
       ['job.submitted', { id: JOB, outputs: { output0: id } }],
@@ -65,9 +65,9 @@ describe('what a person counts', () => {
       ],
       { settings: 1 },
     ],
-    ['another open history', [['account.updated', { id: ACCOUNT, currentHistory: SET }]], {}],
+    ['a change of the current history', [['account.updated', { id: ACCOUNT, currentHistory: SET }]], {}],
     [
-      'a start, another number, the end of a session',
+      'a job start, a renumbered item and a revoked session',
       [
         ['job.started', { id: JOB }],
         ['item.hid', { id: SET }],
@@ -76,16 +76,16 @@ describe('what a person counts', () => {
       {},
     ],
     ['an entry of a later version', [['thing.invented', { id: SET }]], {}],
-  ])('in %s', (_case, entries, counts) => {
+  ])('for %s', (_case, entries, counts) => {
     expect(count(...entries)).toEqual(only(counts));
   });
 
-  it('is said in a few words', () => {
+  it('is formatted as a short phrase', () => {
     expect(describeChangedObjects(only({}))).toBe('');
     expect(describeChangedObjects(only({ dataset: 1 }))).toBe('1 dataset');
     expect(describeChangedObjects(only({ dataset: 2, history: 1 }))).toBe('2 datasets and 1 history');
     expect(describeChangedObjects(only({ dataset: 2, collection: 3, history: 4, job: 5, settings: 1 }))).toBe(
-      '2 datasets, 3 collections, 4 histories, 5 jobs and 1 change of your settings',
+      '2 datasets, 3 collections, 4 histories, 5 jobs and 1 change to your settings',
     );
   });
 });

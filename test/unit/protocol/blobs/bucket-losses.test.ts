@@ -1,4 +1,4 @@
-/** A bucket that answers, and has lost objects. */
+/** Tests a bucket that is reachable but has lost objects. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -38,8 +38,8 @@ afterEach(() => fixture.remove());
 
 it.each([
   ['missing', () => objects.delete(first)],
-  ['cut short', () => objects.set(first, new Uint8Array(10))],
-])('an object that is %s is damage and no outage, and can be brought again', async (_, harm) => {
+  ['truncated', () => objects.set(first, new Uint8Array(10))],
+])('treats a %s object as damage rather than an outage, and can store it again', async (_, harm) => {
   const { blobs } = fixture;
   harm();
   await expect(content(blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
@@ -49,14 +49,14 @@ it.each([
   expect([blobs.damaged(), objects.get(first)?.length]).toEqual([[], 100]);
 });
 
-it('one missing object leads to the others', async () => {
+it('checks the whole bucket after finding one missing object', async () => {
   objects.clear();
   await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
   await compared();
   expect([fixture.blobs.has(second), fixture.blobs.comparison?.().missing]).toEqual([false, 1]);
 });
 
-it('a read that fails while the object is there condemns nothing', async () => {
+it('does not mark an existing object as damaged when a read fails', async () => {
   isFailing = true;
   await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/bucket-away' });
   expect(fixture.blobs.damaged()).toEqual([]);

@@ -26,18 +26,18 @@ const inPieces = (bytes: Uint8Array, length: number) =>
   );
 
 describe('writing to the disk', () => {
-  it('puts many pieces, empty ones among them, where they belong', async () => {
+  it('writes many buffers, including empty ones, at the right position', async () => {
     const bytes = someBytes(10_000);
-    // More than one call to the system takes.
+    // Use more buffers than one system call accepts.
     const pieces = [new Uint8Array(), ...inPieces(bytes, 3), new Uint8Array()];
     await systemDisk.write(file, pieces, 5);
     expect(Buffer.compare((await readFile(join(folder, 'file'))).subarray(5), bytes)).toBe(0);
   });
 
-  it('goes on where the system stopped in the middle of a piece', async () => {
+  it('continues after a short write in the middle of a buffer', async () => {
     const bytes = someBytes(1000);
     const short: Pick<FileHandle, 'write' | 'writev'> = {
-      // Cast: only this one of its overloads is used.
+      // The cast is safe because only this overload of `write` is used.
       write: ((buffer: Uint8Array, offset: number, length: number, position: number) =>
         file.write(buffer, offset, Math.min(length, 7), position)) as FileHandle['write'],
       async writev(buffers, position) {
@@ -50,7 +50,7 @@ describe('writing to the disk', () => {
     expect(Buffer.compare(await readFile(join(folder, 'file')), bytes)).toBe(0);
   });
 
-  it('of nothing is nothing', async () => {
+  it('writes nothing for empty input', async () => {
     await systemDisk.write(file, [], 0);
     await systemDisk.write(file, new Uint8Array(), 0);
     expect(await readFile(join(folder, 'file'))).toHaveLength(0);

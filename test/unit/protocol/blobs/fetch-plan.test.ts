@@ -4,7 +4,7 @@ import { Bitmap } from '../../../../protocol/blobs/bitmap.js';
 import { FetchPlan, HEDGE_AFTER_CHUNKS } from '../../../../protocol/blobs/fetch-plan.js';
 
 describe('a fetch plan', () => {
-  it('hands each chunk that lacks out once while there are new ones', () => {
+  it('assigns each missing chunk only once while unassigned chunks remain', () => {
     const plan = new FetchPlan(Bitmap.of(10, [0, 4, 5]));
     expect(plan.left).toBe(7);
     expect(plan.take('a', 16)).toEqual({ start: 1, count: 3 });
@@ -13,7 +13,7 @@ describe('a fetch plan', () => {
     expect(plan.unasked).toBe(0);
   });
 
-  it('goes on from the chunk that a reader waits for, and comes back for the rest', () => {
+  it('continues from the chunk that a reader waits for, and returns to the skipped ones later', () => {
     const plan = new FetchPlan(Bitmap.empty(8));
     plan.take('a', 2);
     plan.want(5);
@@ -32,7 +32,7 @@ describe('a fetch plan', () => {
     expect(plan.take('c', 1)?.start).toBe(2 + HEDGE_AFTER_CHUNKS);
   });
 
-  it('hands out again what a dropped source did not bring', () => {
+  it('reassigns the chunks that a dropped source did not deliver', () => {
     const plan = new FetchPlan(Bitmap.empty(4));
     plan.take('a', 16);
     plan.got(1);
@@ -42,7 +42,7 @@ describe('a fetch plan', () => {
     expect(plan.take('b', 16)).toBeUndefined();
   });
 
-  it('lets an idle source take what another one owes, once', () => {
+  it("assigns a slow source's outstanding chunks to at most one idle source", () => {
     const plan = new FetchPlan(Bitmap.empty(3));
     plan.take('slow', 16);
     expect(plan.take('quick', 2)).toEqual({ start: 0, count: 2 });
@@ -50,7 +50,7 @@ describe('a fetch plan', () => {
     expect(plan.take('third', 16)).toBeUndefined();
   });
 
-  it('ends with every chunk, whatever sources do in whatever order', () => {
+  it('completes for any sequence of deliveries and dropped sources', () => {
     const step = fc.record({ source: fc.integer({ min: 0, max: 3 }), brings: fc.nat(8), drops: fc.boolean() });
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 60 }), fc.array(step, { maxLength: 60 }), (chunks, steps) => {

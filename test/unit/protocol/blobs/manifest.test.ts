@@ -28,7 +28,7 @@ const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
 );
 
 describe('the id as a CID', () => {
-  it('is the CID that multiformats makes of its manifest', () => {
+  it('equals the CID that multiformats computes for the manifest', () => {
     fc.assert(
       fc.property(manifests.map(manifestToBytes), (bytes) => {
         expect(computeBlobId(bytes)).toBe(CID.createV1(0x55, createDigest(0x1e, blake3(bytes))).toString());
@@ -39,12 +39,12 @@ describe('the id as a CID', () => {
 });
 
 describe('BLAKE3', () => {
-  it('gives the hash of the published test vector for no bytes', () => {
+  it('matches the published test vector for empty input', () => {
     const hex = Buffer.from(blake3(new Uint8Array())).toString('hex');
     expect(hex).toBe('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262');
   });
 
-  it('is the same natively, portably and in pieces', () => {
+  it('gives the same hash natively, portably and incrementally', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 5000 }), fc.nat(5000), (bytes, cut) => {
         const pieces = createBlake3().update(bytes.subarray(0, cut)).update(bytes.subarray(cut)).digest();
@@ -57,7 +57,7 @@ describe('BLAKE3', () => {
 });
 
 describe('a manifest', () => {
-  it('survives the way to bytes and back, and names itself', () => {
+  it('round-trips through its encoding and verifies against its blob id', () => {
     fc.assert(
       fc.property(manifests, (manifest) => {
         const bytes = manifestToBytes(manifest);
@@ -69,7 +69,7 @@ describe('a manifest', () => {
     );
   });
 
-  it('is refused when any byte of it is another', () => {
+  it('is rejected when any byte is changed', () => {
     fc.assert(
       fc.property(manifests, fc.nat(), fc.integer({ min: 1, max: 255 }), (manifest, position, change) => {
         const bytes = manifestToBytes(manifest);
@@ -81,7 +81,7 @@ describe('a manifest', () => {
     );
   });
 
-  it('is refused when arbitrary bytes pretend to be one', () => {
+  it('cannot be parsed from random bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => parseManifest(bytes)).toThrow(expect.objectContaining({ code: 'blobs/bad-manifest' }));
@@ -101,7 +101,7 @@ describe('a manifest', () => {
 });
 
 describe('the id of a blob', () => {
-  it('is not what merely looks like one', () => {
+  it('is distinguished from similar invalid strings', () => {
     const id = computeBlobId(manifestToBytes({ size: 0, chunkSize: CHUNK_BYTES, chunks: [] }));
     expect(isBlobId(id)).toBe(true);
     for (const wrong of ['', id.slice(1), `${id}a`, id.toUpperCase(), `../${id}`, `${id.slice(0, -1)}b`]) {
@@ -115,7 +115,7 @@ describe('a bitmap', () => {
     .integer({ min: 0, max: 300 })
     .chain((length) => fc.tuple(fc.constant(length), length === 0 ? fc.constant([]) : fc.array(fc.nat(length - 1))));
 
-  it('says of each chunk what was said to it, also after the way through bytes', () => {
+  it('preserves its bits through serialisation and inversion', () => {
     fc.assert(
       fc.property(bits, ([length, set]) => {
         const bitmap = Bitmap.empty(length);
@@ -130,7 +130,7 @@ describe('a bitmap', () => {
     );
   });
 
-  it('is refused with a wrong length or with bits past its end', () => {
+  it('is rejected with a wrong length or with bits set past its end', () => {
     expect(Bitmap.parse(9, new Uint8Array(1))).toBeUndefined();
     expect(Bitmap.parse(9, Uint8Array.of(255, 2))).toBeUndefined();
     expect(Bitmap.parse(9, Uint8Array.of(255, 1))?.isFull).toBe(true);

@@ -29,7 +29,7 @@ beforeEach(async () => {
 afterEach(() => Promise.all([origin.remove(), fixture.remove()]));
 
 describe('a partial blob', () => {
-  it('becomes a blob once all chunks are there, in any order', async () => {
+  it('becomes a blob once all chunks are written, in any order', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     for (const index of [4, 0, 2, 1]) await partial.write(index, chunk(index));
     expect(partial.missing()).toEqual([3]);
@@ -42,7 +42,7 @@ describe('a partial blob', () => {
     await expect(fixture.blobs.partial(id, manifest)).rejects.toMatchObject({ code: 'blobs/exists' });
   });
 
-  it('refuses wrong bytes and changes nothing', async () => {
+  it('rejects a corrupt chunk and stays unchanged', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     const wrong = chunk(1);
     wrong[77] = (wrong[77] as number) ^ 1;
@@ -52,7 +52,7 @@ describe('a partial blob', () => {
     expect(partial.missing()).toEqual([0, 1, 2, 3, 4]);
   });
 
-  it('goes on after a release where it was', async () => {
+  it('resumes after a release and a restart', async () => {
     const first = await fixture.blobs.partial(id, manifest);
     await first.write(0, chunk(0));
     await first.write(4, chunk(4));
@@ -70,7 +70,7 @@ describe('a partial blob', () => {
     const { blob } = await put(origin.blobs, large, MiB);
     const first = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
     for (let index = 0; index < 17; index++) await first.write(index, chunk(index, large));
-    // Waits for the checkpoint at 16 MiB without making one of its own.
+    // Wait for the automatic checkpoint at 16 MiB without triggering another one.
     await expect(first.finish()).rejects.toMatchObject({ code: 'blobs/incomplete' });
     const bitmap = join(fixture.folder, 'partial', `${blob}.chunks`);
     await expect.poll(async () => (await readFile(bitmap)).subarray(0, 2).every((byte) => byte === 255)).toBe(true);
@@ -80,7 +80,7 @@ describe('a partial blob', () => {
     expect(second.missing()).toEqual([16, 17]);
   });
 
-  it('starts anew when its files do not fit together', async () => {
+  it('starts from scratch when its files are inconsistent', async () => {
     const first = await fixture.blobs.partial(id, manifest);
     await first.write(0, chunk(0));
     await first.release();
@@ -89,20 +89,20 @@ describe('a partial blob', () => {
     expect(second.missing()).toEqual([0, 1, 2, 3, 4]);
   });
 
-  it('is one at a time', async () => {
+  it('can be opened by only one writer at a time', async () => {
     const first = await fixture.blobs.partial(id, manifest);
     await expect(fixture.blobs.partial(id, manifest)).rejects.toMatchObject({ code: 'blobs/busy' });
     await first.release();
     await (await fixture.blobs.partial(id, manifest)).release();
   });
 
-  it('is refused with the manifest of another blob', async () => {
+  it('is rejected with the manifest of another blob', async () => {
     const other = await put(origin.blobs, someBytes(3, 3));
     await expect(fixture.blobs.partial(other.blob, manifest)).rejects.toMatchObject({ code: 'blobs/bad-manifest' });
     await expect(fixture.blobs.partial('../../etc', manifest)).rejects.toMatchObject({ code: 'blobs/malformed-id' });
   });
 
-  it('is written from the pieces in which a chunk came', async () => {
+  it('accepts a chunk as several buffers', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     for (let index = 0; index < 5; index++) {
       const whole = chunk(index);
@@ -116,7 +116,7 @@ describe('a partial blob', () => {
     expect(Buffer.compare(await content(fixture.blobs.read(id)), bytes)).toBe(0);
   });
 
-  it('refuses pieces that are wrong together', async () => {
+  it('rejects buffers that do not add up to the correct chunk', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     const whole = chunk(1);
     const [first, second] = [whole.subarray(0, 1000), whole.subarray(1000)];
@@ -125,7 +125,7 @@ describe('a partial blob', () => {
     expect(partial.missing()).toContain(1);
   });
 
-  it('of one chunk is read-only on the shelf, also when it took two tries', async () => {
+  it('of one chunk is stored read-only, even after a failed first attempt', async () => {
     for (const error of ['write', 'commit'] as const) {
       const small = someBytes(100_000, error.length);
       const { blob } = await put(origin.blobs, small);
@@ -167,7 +167,7 @@ describe('a partial blob', () => {
     expect(fixture.blobs.size(blob)).toBe(0);
   });
 
-  it('yields to the same blob put here meanwhile', async () => {
+  it('is discarded when the same blob was stored in the meantime', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     for (let index = 0; index < 5; index++) await partial.write(index, chunk(index));
     await put(fixture.blobs, bytes);
@@ -177,8 +177,8 @@ describe('a partial blob', () => {
   });
 });
 
-describe('room for partial blobs', () => {
-  it('is reserved when one is opened and given back when it is released', async () => {
+describe('disk space for partial blobs', () => {
+  it('is reserved on opening and freed on release', async () => {
     fixture.freeBytes = 8 * MiB;
     const first = await fixture.blobs.partial(id, manifest);
     const otherBytes = someBytes(4 * MiB, 5);
@@ -190,7 +190,7 @@ describe('room for partial blobs', () => {
     await (await fixture.blobs.partial(other.blob, otherManifest)).release();
   });
 
-  it('ends at the capacity offered to others, which does not bind what is put here', async () => {
+  it('is limited by the capacity offered to peers, which does not apply to local uploads', async () => {
     await fixture.remove();
     fixture = await BlobFixture.create();
     fixture.capacityBytes = 4 * MiB;
@@ -201,7 +201,7 @@ describe('room for partial blobs', () => {
     expect(fixture.blobs.usage().freeBytes).toBe(0);
   });
 
-  it('is found by giving up fetches that nobody goes on with', async () => {
+  it('is reclaimed by deleting abandoned fetches', async () => {
     const first = await fixture.blobs.partial(id, manifest);
     await first.write(0, chunk(0));
     await first.release();
@@ -212,7 +212,7 @@ describe('room for partial blobs', () => {
     expect(await readdir(join(fixture.folder, 'partial'))).toEqual([]);
   });
 
-  it('lost in the middle is an error that can be overcome', async () => {
+  it('can run out during a transfer, which continues once space is available', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     await partial.write(0, chunk(0));
     fixture.writeError = enospc();

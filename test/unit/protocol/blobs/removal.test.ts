@@ -1,4 +1,4 @@
-/** A blob is deleted only when nobody brings it, is promised it or refers to it meanwhile, and whole or not at all. */
+/** Tests that deleting a blob is atomic, and is cancelled by a concurrent upload, retention request or reference. */
 import { existsSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlobFixture, content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
@@ -18,8 +18,8 @@ beforeEach(async () => {
 
 afterEach(() => fixture.remove());
 
-/** Asked inside the lock, and answered when the test says so. */
-function question() {
+/** Returns a deletion check that runs inside the lock and stays pending until the test resolves it. */
+function pendingCheck() {
   let answer: (may: boolean) => void = () => {};
   let asked: () => void = () => {};
   const isAsked = new Promise<void>((resolve) => (asked = resolve));
@@ -31,7 +31,7 @@ function question() {
 }
 
 describe('the removal of a blob', () => {
-  it('takes its file, its record and its room, also of one with a long manifest', async () => {
+  it('deletes its file and record and frees its space, even with a multi-chunk manifest', async () => {
     const blobs = await fixture.open();
     const { blob } = await put(blobs, someBytes(2.5 * MiB));
     const path = blobs.path(blob);
@@ -43,7 +43,7 @@ describe('the removal of a blob', () => {
     expect(await again.remove(blob, async () => true)).toBe(false);
   });
 
-  it('is refused by who decides, and told since when the blob is kept', async () => {
+  it('can be vetoed by the callback, which receives the time when the blob was stored', async () => {
     const blobs = await fixture.open();
     const { blob, size } = await put(blobs, someBytes(10));
     const since = clock.now();
@@ -52,35 +52,35 @@ describe('the removal of a blob', () => {
     expect(blobs.has(blob)).toBe(true);
   });
 
-  it('is called off by an upload of the same bytes, which then stay as if they had just come', async () => {
+  it("is cancelled by an upload of the same content, which renews the blob's timestamp", async () => {
     const blobs = await fixture.open();
     const bytes = someBytes(1000);
     const { blob } = await put(blobs, bytes);
     clock.advance(HOUR_MS);
-    const { mayGo, isAsked, answer } = question();
+    const { mayGo, isAsked, answer } = pendingCheck();
     const removal = blobs.remove(blob, mayGo);
     await isAsked;
     const upload = put(blobs, bytes);
-    // It waits at the lock: nothing is said of these bytes before it is known whether they stay.
+    // The upload waits for the lock: it must not be acknowledged before the deletion is decided.
     await expect(Promise.race([upload, blobs.keep([]).then(() => 'waits')])).resolves.toBe('waits');
     await new Promise((resolve) => setImmediate(resolve));
-    let isHere = blobs.has(blob);
+    let isStored = blobs.has(blob);
     answer(true);
     await Promise.all([removal, upload]);
-    isHere &&= blobs.has(blob);
-    expect(isHere).toBe(true);
+    isStored &&= blobs.has(blob);
+    expect(isStored).toBe(true);
     expect(Buffer.compare(await content(blobs.read(blob)), bytes)).toBe(0);
     expect(await blobs.remove(blob, async ({ keptAt }) => keptAt < clock.now())).toBe(false);
   });
 
-  it('is called off by a promise, and by an entry that refers to the blob', async () => {
+  it('is cancelled by a retention request, and by a log entry that references the blob', async () => {
     const blobs = await fixture.open();
     for (const [seed, act] of [
       [1, (blob: string) => void blobs.keep([blob])],
       [2, (blob: string) => blobs.refer([blob])],
     ] as const) {
       const { blob } = await put(blobs, someBytes(1000, seed));
-      const { mayGo, isAsked, answer } = question();
+      const { mayGo, isAsked, answer } = pendingCheck();
       const removal = blobs.remove(blob, mayGo);
       await isAsked;
       act(blob);
@@ -90,13 +90,13 @@ describe('the removal of a blob', () => {
     }
   });
 
-  it('is over before anybody is told that the blob is here, and the bytes can come again', async () => {
+  it('is decided before the blob is reported as present, and the blob can be stored again', async () => {
     const blobs = await fixture.open();
     const bytes = someBytes(1.5 * MiB);
     const { blob } = await put(blobs, bytes);
     const manifest = await manifestOf(blobs, blob);
-    const [went, kept] = await Promise.all([blobs.remove(blob, async () => true), blobs.keep([blob])]);
-    expect(kept.has(blob)).toBe(!went);
+    const [wasRemoved, kept] = await Promise.all([blobs.remove(blob, async () => true), blobs.keep([blob])]);
+    expect(kept.has(blob)).toBe(!wasRemoved);
     await blobs.remove(blob, async () => true);
     const partial = await blobs.partial(blob, manifest);
     await partial.write(0, bytes.subarray(0, MiB));
@@ -105,7 +105,7 @@ describe('the removal of a blob', () => {
     expect(Buffer.compare(await content(blobs.read(blob)), bytes)).toBe(0);
   });
 
-  it('that the disk did not take leaves the blob as it was', async () => {
+  it('leaves the blob intact when the commit fails', async () => {
     const blobs = await fixture.open();
     const { blob } = await put(blobs, someBytes(1000));
     fixture.commitError = new Error('the disk is full');
@@ -114,25 +114,25 @@ describe('the removal of a blob', () => {
     expect((await content(blobs.read(blob))).length).toBe(1000);
   });
 
-  it('leaves a whole blob or none when the power is cut, and a promise outlives the cut', async () => {
+  it('is atomic across a power cut, and a retention request survives the cut', async () => {
     const db = new ForgetfulDb();
     fixture.openDb = db.openDb;
     const disk = await ForgetfulDisk.watch(fixture.root, ['store']);
     try {
       const blobs = await fixture.open();
-      const [gone, promised] = [await put(blobs, someBytes(1000, 1)), await put(blobs, someBytes(1000, 2))];
+      const [gone, retained] = [await put(blobs, someBytes(1000, 1)), await put(blobs, someBytes(1000, 2))];
       clock.advance(HOUR_MS);
       expect(await blobs.remove(gone.blob, async () => true)).toBe(true);
-      await blobs.keep([promised.blob]);
+      await blobs.keep([retained.blob]);
       await db.cut();
       await fixture.crash();
       disk.cut();
       const after = await fixture.open();
-      // The file's name was not synced away: it is taken in again, whole, and goes another time.
+      // The unlink was not synced, so recovery may register the intact file again, to be deleted later.
       expect(after.damaged()).toEqual([]);
       if (after.has(gone.blob)) expect((await content(after.read(gone.blob))).length).toBe(1000);
       const seen: number[] = [];
-      await after.remove(promised.blob, async ({ keptAt }) => seen.push(keptAt) < 0);
+      await after.remove(retained.blob, async ({ keptAt }) => seen.push(keptAt) < 0);
       expect(seen).toEqual([clock.now()]);
     } finally {
       disk.release();

@@ -15,7 +15,7 @@ const scratch = scratchFolder();
 afterAll(() => scratch.remove());
 let folders = 0;
 
-async function world() {
+async function setUp() {
   const clock = new ManualClock();
   const store = new MemoryStore();
   let names = 0;
@@ -36,7 +36,7 @@ async function world() {
     return blob;
   };
   for (const text of texts) await put(text);
-  // From then on the files are the only copies here.
+  // After a restart the database no longer holds small blobs, so the files are the only local copies.
   await blobs.stop?.();
   blobs = await open();
   const state = { isBusy: false, peersHave: true };
@@ -58,7 +58,7 @@ async function world() {
       },
       { withinMs: WITHIN_MS },
     );
-  /** The disk changes a bit, and says nothing. */
+  /** Simulates silent corruption by flipping one bit of a blob's file. */
   const flip = async (text: string) => {
     const path = blobs.path(ids.get(text) as string);
     const bytes = await readFile(path);
@@ -69,9 +69,9 @@ async function world() {
   return { clock, blobs, ids, state, asked, make, flip };
 }
 
-describe('reading every file again', () => {
-  it('finds what the disk has damaged, and fetches it from others', async () => {
-    const { clock, blobs, ids, asked, make, flip } = await world();
+describe('a scrub', () => {
+  it('finds corrupt files and fetches them from peers', async () => {
+    const { clock, blobs, ids, asked, make, flip } = await setUp();
     const long = 'x'.repeat(3 * 2 ** 20 + 5);
     for (const text of ['two', long]) await flip(text);
     const scrub = make();
@@ -84,8 +84,8 @@ describe('reading every file again', () => {
     await blobs.stop?.();
   });
 
-  it('does not serve what is damaged, says so, and asks again until somebody has it', async () => {
-    const { clock, blobs, ids, state, asked, make, flip } = await world();
+  it('reports a damaged blob, stops serving it, and retries until a peer has it', async () => {
+    const { clock, blobs, ids, state, asked, make, flip } = await setUp();
     state.peersHave = false;
     await flip('one');
     const scrub = make();
@@ -102,28 +102,28 @@ describe('reading every file again', () => {
 });
 
 describe('the last good copy', () => {
-  /** The disk misreads the file "one" for as long as `fault` names a way to do so. */
-  async function misreading(fault: () => string | undefined) {
-    const made = await world();
-    const id = made.ids.get('one') as string;
-    const read = made.blobs.read.bind(made.blobs);
-    vi.spyOn(made.blobs, 'read').mockImplementation(async function* (blob) {
+  /** Runs a scrub in which reading the blob "one" fails in the way that `fault` returns, if any. */
+  async function scrubWithReadFault(fault: () => string | undefined) {
+    const fixture = await setUp();
+    const id = fixture.ids.get('one') as string;
+    const read = fixture.blobs.read.bind(fixture.blobs);
+    vi.spyOn(fixture.blobs, 'read').mockImplementation(async function* (blob) {
       const code = blob === id ? fault() : undefined;
       if (code === undefined) yield* read(blob);
       else if (code === 'wrong bytes') yield Buffer.from('onf');
       else throw Object.assign(new Error(code), { code });
     });
-    made.state.peersHave = false;
-    const moved = vi.spyOn(made.blobs, 'quarantine');
-    const scrub = made.make();
+    fixture.state.peersHave = false;
+    const moved = vi.spyOn(fixture.blobs, 'quarantine');
+    const scrub = fixture.make();
     await scrub.start();
-    await driveUntil(made.clock, () => scrub.status().checkedAgoMs !== null, 3_600_000);
-    return { ...made, id, scrub, moved };
+    await driveUntil(fixture.clock, () => scrub.status().checkedAgoMs !== null, 3_600_000);
+    return { ...fixture, id, scrub, moved };
   }
 
-  it.each(['EIO', 'EACCES'])('stays in place while reading it fails with %s, and the round goes on', async (code) => {
+  it.each(['EIO', 'EACCES'])('stays in place while reading it fails with %s, and the scrub continues', async (code) => {
     let fault: string | undefined = code;
-    const { clock, blobs, scrub, moved, make } = await misreading(() => fault);
+    const { clock, blobs, scrub, moved, make } = await scrubWithReadFault(() => fault);
     await scrub.stop();
     const next = make();
     await next.start();
@@ -135,16 +135,16 @@ describe('the last good copy', () => {
     await blobs.stop?.();
   });
 
-  it('is not condemned by one wrong reading', async () => {
+  it('is not quarantined after a single bad read', async () => {
     const faults = ['wrong bytes'];
-    const { blobs, scrub, moved } = await misreading(() => faults.pop());
+    const { blobs, scrub, moved } = await scrubWithReadFault(() => faults.pop());
     expect(moved).not.toHaveBeenCalled();
     await scrub.stop();
     await blobs.stop?.();
   });
 
-  it('makes way, when it cannot be read, once another holder has it', async () => {
-    const { clock, blobs, scrub, state, moved } = await misreading(() => 'EIO');
+  it('is replaced when it is unreadable only once another holder has the blob', async () => {
+    const { clock, blobs, scrub, state, moved } = await scrubWithReadFault(() => 'EIO');
     expect(moved).not.toHaveBeenCalled();
     state.peersHave = true;
     await driveUntil(clock, () => scrub.status().healed > 0, 60_000);
@@ -152,8 +152,8 @@ describe('the last good copy', () => {
     await blobs.stop?.();
   });
 
-  it('is put back when it was moved aside, is whole, and nobody else gives it', async () => {
-    const { clock, blobs, id, scrub } = await misreading(() => undefined);
+  it('is restored from quarantine when it is intact and no peer provides it', async () => {
+    const { clock, blobs, id, scrub } = await scrubWithReadFault(() => undefined);
     await blobs.quarantine(id, 'the disk cannot read it');
     await driveUntil(clock, () => blobs.has(id), 60_000);
     expect(await readFile(blobs.path(id), 'utf8')).toBe('one');
@@ -162,7 +162,7 @@ describe('the last good copy', () => {
   });
 });
 
-it('a round is spread over its time, rests while there is more to do, and not when it would be late', () => {
+it('spreads a scrub over its interval, and pauses while the node is busy unless it is behind schedule', () => {
   const at = (change: Partial<ScrubProgress>) =>
     getScrubPauseMs({ now: 0, begunAt: 0, withinMs: 1000, done: 50, total: 100, isBusy: false, ...change });
   expect(at({})).toBe(400);

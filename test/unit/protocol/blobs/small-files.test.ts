@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SmallFileIo } from '../../../../protocol/blobs/small-files.js';
 
-function world() {
+function setUp() {
   const time = { ms: 0 };
   const files = new SmallFileIo({ monotonic: () => time.ms });
-  /** A call that takes so long when it is made directly. */
+  /** Simulates a file operation that takes `ms` when it runs synchronously. */
   const call = (ms: number) =>
     files.either(
       () => {
@@ -19,25 +19,25 @@ function world() {
   return { time, files, call };
 }
 
-describe('the file calls of small blobs', () => {
-  it('let everything else run after 5 ms', async () => {
-    const { time, call } = world();
+describe('file operations for small blobs', () => {
+  it('yield to the event loop after 5 ms', async () => {
+    const { time, call } = setUp();
     const nextTurnAt = new Promise((resolve) => setImmediate(() => resolve(time.ms)));
-    const ways = await Promise.all(Array.from({ length: 100 }, () => call(0.5)));
-    expect(new Set(ways)).toEqual(new Set(['directly']));
+    const modes = await Promise.all(Array.from({ length: 100 }, () => call(0.5)));
+    expect(new Set(modes)).toEqual(new Set(['directly']));
     expect(await nextTurnAt).toBe(5);
   });
 
-  it('go through threads when the disk has kept one waiting, until that is made up for', async () => {
-    const { time, call } = world();
+  it('use the thread pool for a while after a slow synchronous call', async () => {
+    const { time, call } = setUp();
     await call(100);
     expect(await call(100)).toBe('in a thread');
     time.ms = 1000;
     expect(await call(0)).toBe('directly');
   });
 
-  it.each([0, 100])('do the same either way, after a wait of %d ms', async (waitedMs) => {
-    const { files, call } = world();
+  it.each([0, 100])('behave the same synchronously and in the thread pool, after a call of %d ms', async (waitedMs) => {
+    const { files, call } = setUp();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-small-'));
     const umask = process.umask(0o077);
     onTestFinished(async () => {

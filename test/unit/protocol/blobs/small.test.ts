@@ -1,4 +1,4 @@
-/** Small blobs are confirmed with their bytes in the store, and their files are synced later. */
+/** Small blobs are confirmed once their content is in the database; their files are synced later. */
 import { chmod, type FileHandle, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -19,7 +19,7 @@ import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore, Rows } from '../../../support/memory-store.js';
 
-// A start makes 256 folders and a cut makes them again. Four are enough for the blobs here, and many times faster.
+// Start-up creates 256 fan-out folders, again after each power cut. Four are enough for these tests and much faster.
 const FANS = ['aa', 'ba', 'ca', 'da'];
 
 type Step = 'create' | 'write' | 'folder' | 'commit' | 'committed';
@@ -30,10 +30,10 @@ let rows: Rows;
 let clock: ManualClock;
 let blobs: BlobStore;
 let steps: Step[];
-/** Awaited at each step that changes a disk. */
-let at: (step: Step) => Promise<void> | void;
+/** Hook awaited at each step that writes to disk. */
+let onStep: (step: Step) => Promise<void> | void;
 let seed: number;
-/** A process that is cut off in a write closes nothing. */
+/** File handles to close after the test, because a simulated crash during a write leaves them open. */
 const written: FileHandle[] = [];
 
 beforeEach(async () => {
@@ -42,7 +42,7 @@ beforeEach(async () => {
   disk = await ForgetfulDisk.watch(root);
   rows = new Rows();
   seed = 0;
-  at = () => {};
+  onStep = () => {};
   await start();
 });
 
@@ -53,12 +53,12 @@ afterEach(async () => {
   await rm(root, { recursive: true, force: true });
 });
 
-/** The process before it is left as it is: its clock stands still. */
+/** Opens a new blob store. The previous one is abandoned without being stopped, and its clock no longer advances. */
 async function start(options: Partial<BlobStoreOptions> = {}): Promise<void> {
   clock = new ManualClock();
   const step = async (name: Step) => {
     steps.push(name);
-    await at(name);
+    await onStep(name);
   };
   const watched: DiskOperations = {
     freeBytes: systemDisk.freeBytes,
@@ -99,9 +99,9 @@ async function stored(size?: number) {
   return { ...one, path: blobs.path(one.blob) };
 }
 
-const withRows = () => rows.range(BLOB_CONTENT_NAMESPACE, {}).map(([blob]) => blob);
+const blobsInDatabase = () => rows.range(BLOB_CONTENT_NAMESPACE, {}).map(([blob]) => blob);
 
-async function expectWhole({ blob, bytes }: { blob: string; bytes: Uint8Array }): Promise<void> {
+async function expectIntact({ blob, bytes }: { blob: string; bytes: Uint8Array }): Promise<void> {
   expect(Buffer.compare(await readFile(blobs.path(blob)), bytes)).toBe(0);
   expect((await stat(blobs.path(blob))).mode & 0o777).toBe(0o444);
 }
@@ -111,18 +111,18 @@ async function overwrite(path: string, bytes: Uint8Array): Promise<void> {
   await writeFile(path, bytes);
 }
 
-/** Resolves when the step is reached, which then waits for the function that is given. */
-function holdAt(wanted: Step): Promise<() => void> {
+/** Pauses at the given step, and resolves with a function that resumes it. */
+function pauseAt(wanted: Step): Promise<() => void> {
   return new Promise((reached) => {
-    at = (step) => {
+    onStep = (step) => {
       if (step !== wanted) return;
-      at = () => {};
-      return new Promise((goOn) => reached(goOn));
+      onStep = () => {};
+      return new Promise((resume) => reached(resume));
     };
   });
 }
 
-const WAYS: Record<string, (one: ReturnType<typeof small>) => Promise<unknown>> = {
+const INGEST_METHODS: Record<string, (one: ReturnType<typeof small>) => Promise<unknown>> = {
   'an upload': ({ bytes }) => put(blobs, bytes, 500),
   "a job's output": async ({ bytes }) => {
     await writeFile(join(root, 'output'), bytes);
@@ -135,44 +135,44 @@ const WAYS: Record<string, (one: ReturnType<typeof small>) => Promise<unknown>> 
   },
 };
 
-describe.each(Object.entries(WAYS))('%s that is small', (_, take) => {
-  it('costs one batch and no other sync, and outlives a power cut', async () => {
+describe.each(Object.entries(INGEST_METHODS))('%s that is small', (_, ingest) => {
+  it('needs one database batch and no other sync, and survives a power cut', async () => {
     const one = small(SMALL_BLOB_BYTES_MAX);
     const synced = vi.spyOn(disk, 'synced');
-    await take(one);
+    await ingest(one);
     expect(steps).toEqual(['create', 'commit', 'committed']);
     expect(synced).not.toHaveBeenCalled();
-    await expectWhole(one);
+    await expectIntact(one);
     await cutPower();
-    await expectWhole(one);
-    expect(withRows()).toEqual([]);
+    await expectIntact(one);
+    expect(blobsInDatabase()).toEqual([]);
   });
 
   it.each(['create', 'commit'])(
-    'leaves nothing when the disk is full at the step %s, and can come again',
+    'leaves nothing behind when the disk is full at the step %s, and can be retried',
     async (full) => {
       const one = small();
-      at = (step) => (step === full ? Promise.reject(enospc()) : undefined);
-      await expect(take(one)).rejects.toMatchObject({ code: 'blobs/no-space' });
+      onStep = (step) => (step === full ? Promise.reject(enospc()) : undefined);
+      await expect(ingest(one)).rejects.toMatchObject({ code: 'blobs/no-space' });
       expect(await readdir(join(root, 'blobs', one.blob.slice(-2)))).toEqual([]);
-      at = () => {};
+      onStep = () => {};
       await start();
       expect(blobs.has(one.blob)).toBe(false);
-      await take(one);
-      await expectWhole(one);
+      await ingest(one);
+      await expectIntact(one);
     },
   );
 });
 
 describe('a power cut', () => {
-  it('at any step of taking in, settling, deleting and starting loses no confirmed blob', async () => {
+  it('at any step of storing, syncing, deleting or starting loses no confirmed blob', async () => {
     let isOver = false;
     let cuts = 0;
     for (; !isOver; cuts++) {
       const confirmed = new Set<ReturnType<typeof small>>();
       const [first, second, deleted] = [small(), small(), small()];
       let isDeleted = false;
-      const life = async () => {
+      const scenario = async () => {
         for (const one of [first, deleted]) await put(blobs, one.bytes).then(() => confirmed.add(one));
         confirmed.delete(deleted);
         isDeleted = await blobs.remove(deleted.blob, async () => true);
@@ -183,27 +183,27 @@ describe('a power cut', () => {
       };
       let left = cuts;
       await new Promise<void>((cut, fail) => {
-        at = () => {
+        onStep = () => {
           if (left-- > 0) return;
           cut();
           return new Promise(() => {});
         };
-        life().then(cut, fail);
+        scenario().then(cut, fail);
       });
-      at = () => {};
+      onStep = () => {};
       await cutPower();
-      // The second shows that the start has made durable whatever it took out of the store.
+      // The second cut checks that start-up synced every file whose content it removed from the database.
       await cutPower();
-      for (const one of confirmed) await expectWhole(one);
+      for (const one of confirmed) await expectIntact(one);
       if (isDeleted) expect(blobs.has(deleted.blob)).toBe(false);
       expect(blobs.damaged()).toEqual([]);
-      expect(withRows()).toEqual([]);
+      expect(blobsInDatabase()).toEqual([]);
       for (const { blob } of [first, second, deleted]) await blobs.remove(blob, async () => true);
     }
     expect(cuts).toBeGreaterThan(15);
   });
 
-  it('may leave a file missing, empty, short, long or wrong: the start makes it again', async () => {
+  it('may leave a file missing, empty, short, long or corrupt, and start-up recreates it', async () => {
     const all = [await stored()];
     await rm(all[0]!.path);
     for (const left of [0, 100, 2048, 4096]) {
@@ -212,140 +212,140 @@ describe('a power cut', () => {
       all.push(one);
     }
     await start();
-    for (const one of all) await expectWhole(one);
+    for (const one of all) await expectIntact(one);
   });
 
-  it('after a crash does not take a file that the start took in', async () => {
+  it('does not lose a file that was recovered after a crash', async () => {
     const one = small();
-    const reached = holdAt('commit');
+    const reached = pauseAt('commit');
     void put(blobs, one.bytes);
     await reached;
     await start();
     await cutPower();
-    await expectWhole(one);
+    await expectIntact(one);
   });
 
-  it('may leave an empty file that was never recorded, which is no damage', async () => {
+  it('may leave an empty, unrecorded file, which is not treated as damage', async () => {
     const { blob } = small();
     await writeFile(join(root, 'blobs', blob.slice(-2), blob), '');
     await start();
     expect(await readdir(join(root, 'blobs'), { recursive: true })).not.toContainEqual(expect.stringContaining(blob));
   });
 
-  it('and a full disk: the process starts, serves nothing wrong, and mends the file when there is room', async () => {
+  it('with a full disk: the store starts, serves no corrupt data, and repairs the file once there is space', async () => {
     const one = await stored();
     await overwrite(one.path, new Uint8Array(2048));
-    at = (step) => (step === 'write' ? Promise.reject(enospc()) : undefined);
+    onStep = (step) => (step === 'write' ? Promise.reject(enospc()) : undefined);
     await start();
     await expect(content(blobs.read(one.blob))).rejects.toMatchObject({ code: 'blobs/not-found' });
     expect(blobs.damaged()).toMatchObject([{ id: one.blob }]);
-    at = () => {};
+    onStep = () => {};
     expect(await blobs.reinstate(one.blob)).toBe('whole');
     await cutPower();
-    await expectWhole(one);
+    await expectIntact(one);
   });
 
-  it('and `upgrade --undo`: the files are written out for the older program', async () => {
+  it('before `upgrade --undo`: the files are written out for the older version', async () => {
     const all = [await stored(), await stored()];
     disk.cut();
     const folder = { path: root, file: (name: string) => join(root, name) };
     await writeOutSmallBlobs.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
-    expect(withRows()).toEqual([]);
+    expect(blobsInDatabase()).toEqual([]);
     disk.cut();
-    for (const one of all) await expectWhole(one);
+    for (const one of all) await expectIntact(one);
   });
 });
 
-describe('the bytes in the store', () => {
-  it('go after a minute, when file and folder are synced', async () => {
+describe('the database copy of a small blob', () => {
+  it('is deleted after a minute, once the file and folder are synced', async () => {
     const one = await stored();
-    const reached = holdAt('committed');
+    const reached = pauseAt('committed');
     clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
     await reached;
-    expect(withRows()).toEqual([]);
+    expect(blobsInDatabase()).toEqual([]);
     await cutPower();
-    await expectWhole(one);
+    await expectIntact(one);
   });
 
-  it('stay when the folder cannot be synced', async () => {
+  it('is retained when the folder cannot be synced', async () => {
     const one = await stored();
-    at = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
+    onStep = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
     await blobs.stop?.();
-    expect(withRows()).toEqual([one.blob]);
+    expect(blobsInDatabase()).toEqual([one.blob]);
   });
 
-  it('stay for a blob that was deleted and came again while its first file was settled', async () => {
+  it('is retained when the blob was deleted and stored again while its first file was being synced', async () => {
     const one = await stored();
-    const reached = holdAt('folder');
+    const reached = pauseAt('folder');
     clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
-    const goOn = await reached;
+    const resume = await reached;
     await blobs.remove(one.blob, async () => true);
     await put(blobs, one.bytes);
-    const settledAgain = holdAt('folder');
+    const settledAgain = pauseAt('folder');
     const stopped = blobs.stop?.();
-    goOn();
+    resume();
     const end = await settledAgain;
-    expect(withRows()).toEqual([one.blob]);
+    expect(blobsInDatabase()).toEqual([one.blob]);
     end();
     await stopped;
   });
 
-  it('do not bring a deleted blob back', async () => {
+  it('does not resurrect a deleted blob', async () => {
     const one = await stored();
     await blobs.remove(one.blob, async () => true);
-    expect(withRows()).toEqual([]);
+    expect(blobsInDatabase()).toEqual([]);
     await blobs.stop?.();
     expect(await readdir(dirname(one.path))).toEqual([]);
   });
 
-  it('do not bring a blob back from quarantine, until it is reinstated', async () => {
+  it('does not restore a quarantined blob until it is reinstated', async () => {
     const one = await stored();
     await blobs.quarantine(one.blob, 'a bit fell over');
     await blobs.stop?.();
     await cutPower();
     expect(blobs.has(one.blob)).toBe(false);
     expect(await blobs.reinstate(one.blob)).toBe('whole');
-    await expectWhole(one);
+    await expectIntact(one);
   });
 
-  it('are bounded: settling begins at half, and beyond the bound each file is synced as it comes', async () => {
+  it('has a limited backlog: syncing starts at half the limit, and beyond it each file is synced immediately', async () => {
     const usual = SYNC_BACKLOG_MAX.blobs;
     SYNC_BACKLOG_MAX.blobs = 4;
     try {
-      const reached = holdAt('folder');
+      const reached = pauseAt('folder');
       const all = [await stored(), await stored()];
       await reached;
       for (let more = 0; more < 4; more++) all.push(await stored());
-      expect(withRows()).toHaveLength(4);
+      expect(blobsInDatabase()).toHaveLength(4);
       await cutPower();
-      for (const one of all) await expectWhole(one);
+      for (const one of all) await expectIntact(one);
     } finally {
       SYNC_BACKLOG_MAX.blobs = usual;
     }
   });
 
-  it('go when the disk is well again, also when so many wait that no new one joins them', async () => {
+  it('is deleted once the disk recovers, even when the backlog is full', async () => {
     const usual = SYNC_BACKLOG_MAX.blobs;
     SYNC_BACKLOG_MAX.blobs = 1;
     try {
-      at = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
+      onStep = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
       await stored();
       await vi.waitUntil(() => steps.includes('folder'), HANG_MS);
-      at = () => {};
+      onStep = () => {};
       await vi.waitUntil(() => {
         clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
-        return withRows().length === 0;
+        return blobsInDatabase().length === 0;
       }, HANG_MS);
     } finally {
       SYNC_BACKLOG_MAX.blobs = usual;
     }
   });
 
-  it('are not written in a shared folder, where siblings count on the file', async () => {
+  it('is not written for a shared folder, where other nodes rely on the file', async () => {
     await start({ shared: { workFolder: root } });
     const one = await stored();
-    expect(withRows()).toEqual([]);
+    expect(blobsInDatabase()).toEqual([]);
     await cutPower();
-    await expectWhole(one);
+    await expectIntact(one);
   });
 });

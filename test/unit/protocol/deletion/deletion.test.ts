@@ -10,7 +10,7 @@ afterEach(async () => {
   for (const one of running.splice(0)) await one.stop();
 });
 
-function world(verdicts: Record<string, BlobDeletionDecision>) {
+function setUp(verdicts: Record<string, BlobDeletionDecision>) {
   const clock = new ManualClock();
   const looks: number[] = [];
   const blobs = {
@@ -26,7 +26,7 @@ function world(verdicts: Record<string, BlobDeletionDecision>) {
   };
   const deletion = new BlobGarbageCollector({ blobs, judges, clock, log: silentLogger }, { graceMs: 30 * DAY_MS });
   running.push(deletion);
-  /** Time passes, and what became due is done. */
+  /** Advances the clock and lets the work that became due finish. */
   const pass = async (ms: number) => {
     clock.advance(ms);
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -36,9 +36,9 @@ function world(verdicts: Record<string, BlobDeletionDecision>) {
 
 const late: BlobDeletionDecision = { may: 'stay', because: 'reports', of: ['Oslo', 'Uppsala'] };
 
-describe('the passes over all blobs', () => {
-  it('come once a day; sooner while somebody holds deletions up, and less and less often', async () => {
-    const { deletion, looks, pass, verdicts } = world({ a: late });
+describe('garbage collection passes', () => {
+  it('run daily, or sooner with backoff while a member blocks deletions', async () => {
+    const { deletion, looks, pass, verdicts } = setUp({ a: late });
     await deletion.start();
     for (let minute = 0; minute < 60; minute++) await pass(60_000);
     expect(looks.length).toBeGreaterThan(2);
@@ -52,16 +52,16 @@ describe('the passes over all blobs', () => {
     expect(looks.length).toBe(before + 1);
   });
 
-  it('tell the operator how much waits, and for whom', async () => {
+  it('report how much awaits deletion, and which members block it', async () => {
     const grace: BlobDeletionDecision = { may: 'stay', because: 'grace', until: 5 };
-    const { deletion } = world({ a: late, b: grace, c: { may: 'stay', because: 'needed' }, d: { may: 'go' } });
+    const { deletion } = setUp({ a: late, b: grace, c: { may: 'stay', because: 'needed' }, d: { may: 'go' } });
     await deletion.look();
     const status = deletion.status();
     expect(status).toMatchObject({ waiting: { objects: 2, bytes: 2000 }, deleted: { objects: 1, bytes: 1000 } });
     expect(formatDeletionStatus(status)).toEqual([
-      'To be deleted: 2 files, 2.0 kB that nothing refers to any more, each after its grace period',
-      'Held up by Oslo: 1 file, 1.0 kB; it has not reported its changes since',
-      'Held up by Uppsala: 1 file, 1.0 kB; it has not reported its changes since',
+      'To be deleted: 2 files, 2.0 kB (no longer referenced; each is deleted after its grace period)',
+      'Deletion blocked by Oslo: 1 file, 1.0 kB; that node has not reported its latest changes',
+      'Deletion blocked by Uppsala: 1 file, 1.0 kB; that node has not reported its latest changes',
     ]);
   });
 });

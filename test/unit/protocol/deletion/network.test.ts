@@ -1,6 +1,6 @@
 /**
- * Deletion over several holders, under a partition: real logs, real blob stores and the coordinator's own judges, with a clock
- * that the test moves. A member that is cut off neither reports nor hears anything, and may refer to what others purge.
+ * Tests deletion across several holders during a partition, with real logs, blob stores and coordinator checks on a
+ * manual clock. A partitioned member exchanges no messages, and may reference blobs that others purge.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RepositoryDeletionChecker } from '../../../../coordinator/repository/deletion-checker.js';
@@ -50,7 +50,7 @@ afterEach(async () => {
   for (const store of stores) await store.remove();
 });
 
-/** A node with one account at home there. */
+/** Creates a member that is the home node of one account. */
 async function member(name: string, account: string) {
   const test = await openTestLog({ node: name, clock });
   const fixture = await BlobFixture.create();
@@ -99,7 +99,7 @@ async function member(name: string, account: string) {
   await test.log.append(account, () => [historyCreated()]);
   return {
     name,
-    /** How often it looked up who needs a blob. */
+    /** Returns how often the node has looked up which accounts reference a blob. */
     lookUps: () => lookUps,
     blobs,
     ledger,
@@ -111,7 +111,7 @@ async function member(name: string, account: string) {
     busy: (since: number | undefined) => {
       busySince = since;
     },
-    /** One day of its life: it looks, brings what it wrote, and says so. */
+    /** Simulates one day: runs a deletion pass, replicates the log to the repository, and reports the progress. */
     async day() {
       await deletion.look();
       if (isCutOff) return;
@@ -126,15 +126,15 @@ async function member(name: string, account: string) {
 
 type Member = Awaited<ReturnType<typeof member>>;
 
-/** So many days pass; what is said on one is known on the next, so the first and the last ones are lived one by one. */
-async function days(count: number, ...members: Member[]): Promise<void> {
+/** Advances `count` days. A report takes effect the next day, so the first and last days are simulated individually. */
+async function advanceDays(count: number, ...members: Member[]): Promise<void> {
   for (const step of count > 3 ? [1, count - 3, 1, 1] : Array<number>(count).fill(1)) {
     clock.ms += step * DAY_MS;
     for (const one of members) await one.day();
   }
 }
 
-const showing = (id: string, { blob, size }: { blob: string; size: number }): DraftEntry =>
+const datasetWithBlob = (id: string, { blob, size }: { blob: string; size: number }): DraftEntry =>
   datasetCreated(id, 1, {
     content: {
       state: 'ok',
@@ -149,19 +149,19 @@ const showing = (id: string, { blob, size }: { blob: string; size: number }): Dr
   });
 const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
 
-describe('bytes in a network', () => {
-  it('go from every holder once everybody has reported, and not before', async () => {
+describe('blobs in a network', () => {
+  it('are deleted from every holder only after all members have reported', async () => {
     const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
     const bytes = someBytes(5000);
     const ref = await put(home.blobs, bytes);
     await put(holder.blobs, bytes);
-    await home.append(showing(hex(10), ref));
-    await days(40, home, holder);
+    await home.append(datasetWithBlob(hex(10), ref));
+    await advanceDays(40, home, holder);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
     await home.append(purged(hex(10)));
-    await days(29, home, holder);
+    await advanceDays(29, home, holder);
     expect(holder.deletion.status().waiting).toEqual({ objects: 1, bytes: ref.size });
-    await days(3, home, holder);
+    await advanceDays(3, home, holder);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([false, false]);
     expect(holder.deletion.status()).toMatchObject({
       waiting: { objects: 0 },
@@ -169,10 +169,10 @@ describe('bytes in a network', () => {
     });
   });
 
-  it('that are needed are looked up once in each pass', async () => {
+  it('that are referenced are looked up once per pass', async () => {
     const home = await member('Uppsala', hex(1));
     const refs = [await put(home.blobs, someBytes(100)), await put(home.blobs, someBytes(200))];
-    await home.append(...refs.map((ref, n) => showing(hex(10 + n), ref)));
+    await home.append(...refs.map((ref, n) => datasetWithBlob(hex(10 + n), ref)));
     await home.ledger.track(refs);
     for (const passes of [1, 2]) {
       await home.deletion.look();
@@ -183,77 +183,77 @@ describe('bytes in a network', () => {
     expect(home.deletion.status().waiting.objects).toBe(1);
   });
 
-  it('stay while a member is cut off, who is named, and for as long as what it copied meanwhile refers to them', async () => {
+  it('are retained while a member is partitioned, which the status names, and while its copy references them', async () => {
     const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
     const cut = await member('Oslo', hex(3));
     const bytes = someBytes(5000);
     const ref = await put(home.blobs, bytes);
     await put(holder.blobs, bytes);
-    await home.append(showing(hex(10), ref));
-    await days(1, home, holder, cut);
+    await home.append(datasetWithBlob(hex(10), ref));
+    await advanceDays(1, home, holder, cut);
     cut.cutOff(true);
-    // A copy of the shared dataset: an entry, and no bytes.
-    await cut.append(showing(hex(30), ref));
+    // Copying the shared dataset writes a log entry but transfers no content.
+    await cut.append(datasetWithBlob(hex(30), ref));
     await home.append(purged(hex(10)));
-    await days(90, home, holder, cut);
+    await advanceDays(90, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
     const byOslo = { name: 'Oslo', objects: 1, bytes: ref.size };
     expect(holder.deletion.status().heldUp).toEqual({ objects: 1, bytes: ref.size, by: [byOslo] });
     cut.cutOff(false);
-    await days(40, home, holder, cut);
+    await advanceDays(40, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
     expect(holder.deletion.status().waiting.objects).toBe(0);
     await cut.append(purged(hex(30)));
-    await days(32, home, holder, cut);
+    await advanceDays(32, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([false, false]);
   });
 
   it('do not wait for a member that was revoked, or that left with a receipt', async () => {
     const [home, gone] = [await member('Uppsala', hex(1)), await member('Oslo', hex(3))];
     const ref = await put(home.blobs, someBytes(100));
-    await days(40, home);
+    await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);
     states.set(gone.name, 'drained');
-    await days(1, home);
+    await advanceDays(1, home);
     expect(home.blobs.has(ref.blob)).toBe(false);
   });
 
-  it('uploaded again while others delete them are counted on nowhere but here, until they are copied anew', async () => {
+  it('lose their earlier confirmations when they are uploaded again while awaiting deletion', async () => {
     const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
     const bytes = someBytes(5000);
     const ref = await put(home.blobs, bytes);
     await put(holder.blobs, bytes);
-    await home.append(showing(hex(10), ref));
+    await home.append(datasetWithBlob(hex(10), ref));
     await home.ledger.track([ref]);
     await home.ledger.confirmBlobs('Freiburg', STORE, [ref.blob]);
     await home.append(purged(hex(10)));
-    await days(29, home, holder);
+    await advanceDays(29, home, holder);
     await put(home.blobs, bytes);
-    await home.append(showing(hex(11), ref));
+    await home.append(datasetWithBlob(hex(11), ref));
     expect(await home.ledger.track([ref])).toEqual([ref.blob]);
     expect((await home.ledger.blob(ref.blob))?.confirmations).toEqual([]);
-    await days(60, home, holder);
+    await advanceDays(60, home, holder);
     expect(home.blobs.has(ref.blob)).toBe(true);
-    // Its entry has come to the repository.
+    // The holder retains the blob because the new dataset's entry has reached the repository.
     expect(holder.blobs.has(ref.blob)).toBe(true);
   });
 
-  it('that a run here may read, or has made, wait for it', async () => {
+  it('are retained while a local job may be reading or have created them', async () => {
     const home = await member('Uppsala', hex(1));
     const ref = await put(home.blobs, someBytes(100));
     home.busy(clock.ms);
-    await days(40, home);
+    await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);
     home.busy(undefined);
-    await days(1, home);
+    await advanceDays(1, home);
     expect(home.blobs.has(ref.blob)).toBe(false);
   });
 
-  it('stay while the coordinator cannot be asked, and the operator reads why', async () => {
+  it('are retained while the coordinator is unreachable, and the status gives the reason', async () => {
     const home = await member('Uppsala', hex(1));
     const ref = await put(home.blobs, someBytes(100));
     home.cutOff(true);
-    await days(40, home);
+    await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);
     expect(home.deletion.status().problem).toContain('the coordinator is away');
   });

@@ -7,50 +7,50 @@ import {
 } from '../../../../protocol/deletion/decision.js';
 
 const NOW = 1_800_000_000_000;
-const alone = { now: NOW, graceMs: 30 * DAY_MS, busySince: undefined, reports: [] };
+const standalone = { now: NOW, graceMs: 30 * DAY_MS, busySince: undefined, reports: [] };
 const ended = { isNeeded: false, endedAt: NOW - 40 * DAY_MS, keptAt: NOW - 90 * DAY_MS };
 
-describe('whether a blob may be deleted', () => {
-  it('it may when nothing needs it, and the last use is a grace period ago', () => {
-    expect(decideBlobDeletion(ended, alone)).toEqual({ may: 'go' });
-    expect(decideBlobDeletion({ ...ended, isNeeded: true }, alone)).toEqual({ may: 'stay', because: 'needed' });
+describe('the decision to delete a blob', () => {
+  it('allows deletion of an unreferenced blob after the grace period', () => {
+    expect(decideBlobDeletion(ended, standalone)).toEqual({ may: 'go' });
+    expect(decideBlobDeletion({ ...ended, isNeeded: true }, standalone)).toEqual({ may: 'stay', because: 'needed' });
   });
 
-  it('the grace period begins with the last need, the last arrival and the last promise, whichever is latest', () => {
+  it('counts the grace period from the latest reference, arrival or retention request', () => {
     const recent = NOW - DAY_MS;
-    const until = recent + alone.graceMs;
-    for (const facts of [
+    const until = recent + standalone.graceMs;
+    for (const blob of [
       { ...ended, endedAt: recent },
       { ...ended, keptAt: recent },
       { ...ended, endedAt: undefined, keptAt: recent },
     ])
-      expect(decideBlobDeletion(facts, alone)).toEqual({ may: 'stay', because: 'grace', until });
-    expect(decideBlobDeletion({ ...ended, endedAt: undefined }, alone)).toEqual({ may: 'go' });
+      expect(decideBlobDeletion(blob, standalone)).toEqual({ may: 'stay', because: 'grace', until });
+    expect(decideBlobDeletion({ ...ended, endedAt: undefined }, standalone)).toEqual({ may: 'go' });
   });
 
-  it('is never shorter than a day, whoever asks', () => {
-    const facts = { ...ended, endedAt: NOW - DAY_MS / 2 };
-    expect(decideBlobDeletion(facts, { ...alone, graceMs: 0 })).toMatchObject({ because: 'grace' });
+  it('enforces a grace period of at least one day', () => {
+    const blob = { ...ended, endedAt: NOW - DAY_MS / 2 };
+    expect(decideBlobDeletion(blob, { ...standalone, graceMs: 0 })).toMatchObject({ because: 'grace' });
   });
 
-  it('a run that may read it, or have made it, is waited for', () => {
+  it('waits for a job that may be reading or have created the blob', () => {
     const busySince = ended.endedAt - 1;
-    expect(decideBlobDeletion(ended, { ...alone, busySince })).toEqual({ may: 'stay', because: 'work' });
-    expect(decideBlobDeletion(ended, { ...alone, busySince: NOW - DAY_MS })).toEqual({ may: 'go' });
+    expect(decideBlobDeletion(ended, { ...standalone, busySince })).toEqual({ may: 'stay', because: 'work' });
+    expect(decideBlobDeletion(ended, { ...standalone, busySince: NOW - DAY_MS })).toEqual({ may: 'go' });
   });
 
-  it('every member must have reported what it wrote until a while after the last use; the others are named', () => {
+  it('waits for, and names, members that have not reported their changes past the copy window', () => {
     const reports = sortReportsOldestFirst([
       { name: 'Uppsala', until: NOW },
       { name: 'Freiburg', until: ended.endedAt + DATASET_COPY_WINDOW_MS },
       { name: 'Oslo', until: undefined },
     ]);
-    expect(decideBlobDeletion(ended, { ...alone, reports })).toEqual({
+    expect(decideBlobDeletion(ended, { ...standalone, reports })).toEqual({
       may: 'stay',
       because: 'reports',
       of: ['Oslo', 'Freiburg'],
     });
     const later = reports.map(({ name }) => ({ name, until: ended.endedAt + DATASET_COPY_WINDOW_MS + 1 }));
-    expect(decideBlobDeletion(ended, { ...alone, reports: later })).toEqual({ may: 'go' });
+    expect(decideBlobDeletion(ended, { ...standalone, reports: later })).toEqual({ may: 'go' });
   });
 });

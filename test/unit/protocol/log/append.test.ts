@@ -18,10 +18,10 @@ import {
 afterEach(removeTestLogs);
 
 describe('appending to an account log', () => {
-  it('shows what was appended, numbers it from 1 and says so after the fsync', async () => {
+  it('applies the entries, numbers them from 1 and notifies listeners after the fsync', async () => {
     const { log } = await openTestLog();
-    const told: EntriesAppliedEvent[] = [];
-    log.onApplied((applied) => told.push(applied));
+    const reported: EntriesAppliedEvent[] = [];
+    log.onApplied((applied) => reported.push(applied));
     const { entries, view } = await log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1)]);
     expect(entries.map(({ seq, type, epoch }) => ({ seq, type, epoch }))).toEqual([
       { seq: 1, type: 'history.created', epoch: 1 },
@@ -29,12 +29,12 @@ describe('appending to an account log', () => {
     ]);
     expect(view.get('history', HISTORY)).toMatchObject({ name: 'a history', purged: false });
     expect(view.items(HISTORY).datasets.map(({ hid }) => hid)).toEqual([1]);
-    expect(told).toEqual([{ account: ACCOUNT, entries, own: true, journal: { writer: log.writer, position: 2 } }]);
+    expect(reported).toEqual([{ account: ACCOUNT, entries, own: true, journal: { writer: log.writer, position: 2 } }]);
     expect(await log.entry(entries[1] as never, 2)).toEqual(entries[1]);
     expect(await log.entry(entries[1] as never, 3)).toBeUndefined();
   });
 
-  it('lets each of many appends on their way see those begun before it', async () => {
+  it('lets each concurrent append see the ones started before it', async () => {
     const { log } = await openTestLog();
     await log.append(ACCOUNT, () => [historyCreated()]);
     const appends = Array.from({ length: 1000 }, (_, index) =>
@@ -49,7 +49,7 @@ describe('appending to an account log', () => {
     expect(vector).toMatchObject([{ seq: 1001 }]);
   });
 
-  it('refuses without a lease, and changes nothing', async () => {
+  it('fails without a lease and changes nothing', async () => {
     const { log, leases } = await openTestLog();
     leases.epoch = undefined;
     let built = false;
@@ -62,11 +62,15 @@ describe('appending to an account log', () => {
     expect((await log.view(ACCOUNT)).get('history', HISTORY)).toBeUndefined();
   });
 
-  it('refuses an entry of an unknown type, a wrong or an unknown field, too much nesting, too many bytes', async () => {
+  it('rejects an unknown type, an invalid or unknown field, excessive nesting and an oversized entry', async () => {
     const { log } = await openTestLog();
     const nested = JSON.parse(`${'['.repeat(200)}${']'.repeat(200)}`) as string[];
     const wrong: { draft: DraftEntry; code: string; reason: RegExp }[] = [
-      { draft: { type: 'history.exploded', payload: {} }, code: 'log/invalid-entry', reason: /no such type/ },
+      {
+        draft: { type: 'history.exploded', payload: {} },
+        code: 'log/invalid-entry',
+        reason: /the entry type is unknown/,
+      },
       { draft: historyCreated('not an id'), code: 'log/invalid-entry', reason: /^.*id/ },
       {
         draft: { type: 'history.updated', payload: { id: HISTORY, nam: 'x' } },
@@ -76,7 +80,7 @@ describe('appending to an account log', () => {
       {
         draft: { type: 'dataset.updated', payload: { id: hex(1), metadata: { nested } } },
         code: 'log/invalid-entry',
-        reason: /nested deeper/,
+        reason: /nested more than/,
       },
       {
         draft: { type: 'dataset.updated', payload: { id: hex(1), metadata: { text: 'x'.repeat(65_536) } } },
@@ -92,7 +96,7 @@ describe('appending to an account log', () => {
     expect(await log.vector(ACCOUNT)).toEqual({});
   });
 
-  it('writes what the caller adds in the same batch, and guards its own namespaces', async () => {
+  it("commits the caller's extra operations in the same batch, except in the log's own namespaces", async () => {
     const { log, store } = await openTestLog();
     const also = [{ ns: 'queue', key: 'job', value: 'waiting' }];
     await log.append(ACCOUNT, () => ({ drafts: [historyCreated()], also }));
@@ -100,10 +104,12 @@ describe('appending to an account log', () => {
     await log.append(ACCOUNT, () => ({ drafts: [], also: [{ ns: 'queue', key: 'job', delete: true }] }));
     expect(await store.get('queue', 'job')).toBeUndefined();
     const trespass = [{ ns: LOG_NAMESPACE.entry, key: 'x', value: '' }];
-    await expect(log.append(ACCOUNT, () => ({ drafts: [], also: trespass }))).rejects.toThrow('belongs to');
+    await expect(log.append(ACCOUNT, () => ({ drafts: [], also: trespass }))).rejects.toThrow(
+      'is reserved for the account log',
+    );
   });
 
-  it('keeps nothing of what the caller passed, and hands out nothing that can be changed', async () => {
+  it("copies the caller's payload and returns frozen records", async () => {
     const { log } = await openTestLog();
     const tags = ['first'];
     await log.append(ACCOUNT, () => [
@@ -115,7 +121,7 @@ describe('appending to an account log', () => {
     expect(() => history?.tags?.push('third')).toThrow(TypeError);
   });
 
-  it('is all there after a restart, with a new writer and its own segment on top of the old one', async () => {
+  it('survives a restart, after which a new writer starts a segment based on the old one', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated()]);
     const vector = await first.log.vector(ACCOUNT);
@@ -130,7 +136,7 @@ describe('appending to an account log', () => {
     expect((await second.log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('renamed');
   });
 
-  it('names in a base only what no other segment of it stands on', async () => {
+  it("lists in a segment's base only the segments that no other one builds on", async () => {
     const clock = (await openTestLog()).clock;
     let folder: string | undefined;
     const writers: string[] = [];
@@ -146,7 +152,7 @@ describe('appending to an account log', () => {
     }
   });
 
-  it('gives times that rise over a restart although the clock went back', async () => {
+  it('issues increasing timestamps across a restart even if the clock went back', async () => {
     const first = await openTestLog();
     const a = await first.log.append(ACCOUNT, () => [historyCreated()]);
     const appliedBefore = a.view.changedAt(HISTORY);
@@ -159,7 +165,7 @@ describe('appending to an account log', () => {
     expect(b.view.changedAt(HISTORY)).toBeGreaterThan(appliedBefore);
   });
 
-  it('keeps a journal of its own entries over all accounts, and those of earlier starts', async () => {
+  it('records a journal of its entries across all accounts, and retains the journals of earlier starts', async () => {
     const other = '00000000000000a2';
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
@@ -179,7 +185,7 @@ describe('appending to an account log', () => {
     expect(await collect(second.log.accounts())).toEqual([ACCOUNT, other]);
   });
 
-  it('is sealed until a newer lease is current', async () => {
+  it('is rejected after sealing until there is a newer lease', async () => {
     const { log, leases } = await openTestLog();
     expect(await log.seal('00000000000000a9')).toBeUndefined();
     await log.append(ACCOUNT, () => [historyCreated()]);
@@ -194,7 +200,7 @@ describe('appending to an account log', () => {
     expect(entries[0]).toMatchObject({ epoch: 2, seq: 1 });
   });
 
-  it('answers nothing after it was stopped', async () => {
+  it('finishes pending appends on stop and rejects later calls', async () => {
     const { log } = await openTestLog();
     const last = log.append(ACCOUNT, () => [historyCreated()]);
     await log.stop?.();
@@ -202,7 +208,7 @@ describe('appending to an account log', () => {
     await expect(log.view(ACCOUNT)).rejects.toMatchObject({ code: 'log/stopped' });
   });
 
-  it('lets a listener fail without failing the append', async () => {
+  it('succeeds even when a listener throws', async () => {
     const { log } = await openTestLog();
     log.onApplied(() => {
       throw new Error('of the listener');
@@ -210,17 +216,17 @@ describe('appending to an account log', () => {
     await expect(log.append(ACCOUNT, () => [historyCreated()])).resolves.toBeDefined();
   });
 
-  it('stays near the clock in a burst, and a poll misses no change of it, of a restart or of a move', async () => {
+  it('keeps change times near the clock, and polling misses no change across a burst, restart or move', async () => {
     const first = await openTestLog();
     const rename = ({ log }: typeof first, name: string) => log.append(ACCOUNT, () => [historyRenamed(name)]);
     const poll = async ({ log }: typeof first) => log.times.tell((await log.view(ACCOUNT)).changedAt(HISTORY));
     await first.log.append(ACCOUNT, () => [historyCreated()]);
     await Promise.all(Array.from({ length: 1100 }, (_, n) => rename(first, `name ${n}`)));
-    const told = await poll(first);
-    expect(told - first.clock.ms).toBeLessThan(1000);
+    const reported = await poll(first);
+    expect(reported - first.clock.ms).toBeLessThan(1000);
     await rename(first, 'after the poll');
     const later = await poll(first);
-    expect(later).toBeGreaterThan(told);
+    expect(later).toBeGreaterThan(reported);
 
     const other = await openTestLog({ clock: first.clock });
     await copy(first.log, other.log);
@@ -234,7 +240,7 @@ describe('appending to an account log', () => {
     expect(await poll(again)).toBeGreaterThan(later);
   });
 
-  it('bumps every history when the account is adopted, and remembers it', async () => {
+  it('durably updates the change time of every history when the account is adopted', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), historyCreated(hex(2), 'other')]);
     const view = await first.log.view(ACCOUNT);
@@ -250,7 +256,7 @@ describe('appending to an account log', () => {
 });
 
 describe('views in memory', () => {
-  it('are evicted beyond the bound and read again, also by somebody who held on to one', async () => {
+  it('are evicted over the limit and reloaded, and an old reference stays current', async () => {
     const { log } = await openTestLog({ viewRecordsMax: 10 });
     const accounts = Array.from({ length: 20 }, (_, index) => hex(0xa00 + index));
     const held = await log.view(accounts[0] as string);
@@ -265,7 +271,7 @@ describe('views in memory', () => {
     expect(held.nextHid(HISTORY)).toBe(4);
   });
 
-  it('stay right over ten thousand appends to more accounts than fit', async () => {
+  it('stay correct over ten thousand appends to more accounts than fit in memory', async () => {
     const { log } = await openTestLog({ viewRecordsMax: 2000 });
     const accounts = Array.from({ length: 10 }, (_, index) => hex(0xa00 + index));
     for (const account of accounts) {

@@ -1,4 +1,4 @@
-/** The log knows which blobs its accounts need, whatever the order in which entries come, and after a version that did not. */
+/** Tests the index of blobs that accounts reference, including accounts stored by a version without the index. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { EntryDefinition } from '../../../../protocol/account/kind.js';
@@ -24,8 +24,8 @@ afterEach(removeTestLogs);
 const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
 const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: { id } });
 
-describe('the blobs that an account needs', () => {
-  it('are those of datasets that are not purged, and since when one is not needed is told', async () => {
+describe('the blobs that an account references', () => {
+  it('are those of unpurged datasets, and the time when the last reference ended is recorded', async () => {
     const { log, clock } = await openTestLog();
     const copies = [hex(1), hex(2)];
     await log.append(ACCOUNT, () => [
@@ -41,7 +41,7 @@ describe('the blobs that an account needs', () => {
     expect(await log.needs.of(blob('b'))).toEqual({ neededBy: new Set(), endedAt: undefined });
   });
 
-  it('follow a job: what its dataset shows, and its logs; not what a run made that lost', async () => {
+  it("include a job's outputs and logs, but not the outputs of a superseded run", async () => {
     const { log } = await openTestLog();
     const [job, output] = [hex(8), hex(9)];
     await log.append(ACCOUNT, () => [
@@ -64,24 +64,24 @@ describe('the blobs that an account needs', () => {
     expect(await needed()).toEqual(['c']);
   });
 
-  it('are told of in the step that makes them needed, and to a holder of the log as well', async () => {
+  it('are reported to listeners as soon as they are referenced, including on a holder of the log', async () => {
     const from = await openTestLog();
     const to = await openTestLog({ node: 'node-b' });
-    const told: string[] = [];
-    to.log.needs.onNeeded((blobs) => told.push(...blobs));
+    const reported: string[] = [];
+    to.log.needs.onNeeded((blobs) => reported.push(...blobs));
     await from.log.append(ACCOUNT, () => [
       historyCreated(),
       datasetCreated(hex(1), 1, { content: holding(blob('a')) }),
     ]);
     await copy(from.log, to.log);
-    expect(told).toEqual([blob('a')]);
+    expect(reported).toEqual([blob('a')]);
     expect((await to.log.needs.of(blob('a'))).neededBy).toEqual(new Set([ACCOUNT]));
     await from.log.append(ACCOUNT, () => [purged(hex(1))]);
     await copy(from.log, to.log);
     expect((await to.log.needs.of(blob('a'))).neededBy.size).toBe(0);
   });
 
-  it('are found in an account that an older version folded, which wrote no such rows', async () => {
+  it('are indexed for an account that an older version stored without the index', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [
       historyCreated(),
@@ -99,7 +99,7 @@ describe('the blobs that an account needs', () => {
     expect((await log.needs.of(blob('a'))).neededBy).toEqual(new Set([ACCOUNT]));
   });
 
-  it('are asked of every kind of record whose entries name one', () => {
+  it('are declared by every record kind whose entries can contain a blob id', () => {
     const naming = Object.entries(RECORD_KIND_DEFINITIONS).filter(([, { entries }]) =>
       Object.values<EntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
     );
@@ -107,7 +107,7 @@ describe('the blobs that an account needs', () => {
     expect(naming.filter(([, kind]) => !('needs' in kind)).map(([kind]) => kind)).toEqual([]);
   });
 
-  it('include every blob whose id stands in what this version cannot read', () => {
+  it('include blob ids in entry types and fields that this version does not know', () => {
     const stone = { stone: { blob: blob('s') } };
     expect(findBlobsInUnknownFields({ type: 'sculpture.created', payload: stone })).toEqual([blob('s')]);
     expect(findBlobsInUnknownFields({ type: 'dataset.purged', payload: { id: hex(1), ...stone } })).toEqual([

@@ -1,4 +1,6 @@
-/** The totals in each account's row: they are right however the entries came, and a row without them hides no job. */
+/**
+ * Tests that per-account totals are correct for any order of entries, and that missing totals never hide an open job.
+ */
 import { afterEach, expect, it } from 'vitest';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
@@ -48,7 +50,7 @@ const STEPS: DraftEntry[][] = [
     { type: 'history.purged', payload: { id: hex(50) } },
   ],
 ];
-const AT_THE_END: AccountTotals = {
+const FINAL_TOTALS: AccountTotals = {
   ...{ jobs: 3, openJobs: 1, invocations: 2, openInvocations: 1 },
   ...{ histories: 1, datasets: 3, bytes: 40 },
 };
@@ -62,7 +64,7 @@ function countedIn(view: AccountView): Partial<AccountTotals> {
   };
 }
 
-it('holds the totals after each append, at the writer and at a node that is given the entries', async () => {
+it('updates the totals after each append, on the writer and on a log partner', async () => {
   const [home, partner] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
   for (const drafts of STEPS) {
     const { view } = await home.log.append(ACCOUNT, () => drafts);
@@ -70,10 +72,10 @@ it('holds the totals after each append, at the writer and at a node that is give
     for (const { log } of [home, partner]) expect((await log.census.of(ACCOUNT)).tally).toMatchObject(countedIn(view));
   }
   await partner.log.adopted(ACCOUNT);
-  for (const { log } of [home, partner]) expect((await log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+  for (const { log } of [home, partner]) expect((await log.census.of(ACCOUNT)).tally).toEqual(FINAL_TOTALS);
 });
 
-it('counts no job as open whose outcome arrives before its submission', async () => {
+it('does not count a job as open when its outcome arrives before its submission', async () => {
   const [first, second] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
   await first.log.append(ACCOUNT, () => [historyCreated(), ...job(1), ...job(2)]);
   second.leases.epoch = 2;
@@ -83,7 +85,7 @@ it('counts no job as open whose outcome arrives before its submission', async ()
   expect((await second.log.census.of(ACCOUNT)).tally).toMatchObject({ jobs: 2, openJobs: 1 });
 });
 
-it('names the accounts in which others have written', async () => {
+it('lists the accounts that have entries from other writers', async () => {
   const [home, other] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
   for (const account of [hex(1), hex(2)]) await home.log.append(account, () => [historyCreated()]);
   for (const epoch of [2, 3]) {
@@ -96,9 +98,9 @@ it('names the accounts in which others have written', async () => {
 
 it.each([
   ['lacks its totals', { tally: undefined }],
-  ['has totals that make no sense', { tally: { ...AT_THE_END, openJobs: -1 } }],
-  ['was folded by another version', { reducer: 0, tally: { ...AT_THE_END, openJobs: 0 } }],
-])('names an account whose row %s, and counts it anew when it is read', async (_name, change) => {
+  ['has invalid totals', { tally: { ...FINAL_TOTALS, openJobs: -1 } }],
+  ['was written by another reducer version', { reducer: 0, tally: { ...FINAL_TOTALS, openJobs: 0 } }],
+])('lists an account whose row %s, and recomputes its totals on loading', async (_name, change) => {
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => STEPS.flat());
   await first.log.append(hex(7), () => [historyCreated(hex(8))]);
@@ -112,27 +114,27 @@ it.each([
   await second.close();
 
   const third = await openTestLog({ folder: first.folder });
-  expect((await third.log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+  expect((await third.log.census.of(ACCOUNT)).tally).toEqual(FINAL_TOTALS);
 });
 
-it('folds an account anew whose row is gone, so that its totals do not begin at nothing', async () => {
+it('rebuilds an account whose row is missing, instead of restarting its totals at zero', async () => {
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => STEPS.flat());
   await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, delete: true }]);
   await first.close();
   const { log } = await openTestLog({ folder: first.folder });
   await log.view(ACCOUNT);
-  expect((await log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+  expect((await log.census.of(ACCOUNT)).tally).toEqual(FINAL_TOTALS);
 });
 
-it('names an account whose row cannot be read, and goes on to the others', async () => {
+it('lists an account whose row is unreadable, and continues with the others', async () => {
   const { log, store } = await openTestLog();
   for (const account of [hex(1), hex(2)]) await log.append(account, () => [historyCreated(), ...job(1)]);
   await store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: '{"redu' }]);
   expect(await collect(log.census.where(({ openJobs }) => openJobs > 0))).toEqual([hex(1), hex(2)]);
 });
 
-it('finds the owner of an id without a pass over the accounts, and that of none after one pass', async () => {
+it('finds the owner of a known id without scanning the accounts, and needs one scan for an unknown id', async () => {
   const first = await openTestLog();
   await first.log.append(ACCOUNT, () => [historyCreated()]);
   await first.close();

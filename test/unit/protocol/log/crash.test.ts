@@ -35,7 +35,7 @@ async function openFaulty(folder?: string) {
   return { ...test, faulty: faulty as FaultyStore };
 }
 
-/** Reads the entries and the records as they lie on disk. */
+/** Reads the entries and records directly from the store. */
 async function onDisk(store: Store): Promise<{ entries: AccountLogEntry[]; records: Map<string, StoredRecord> }> {
   const entries: AccountLogEntry[] = [];
   for (const [key, row] of await collect(store.iterate(LOG_NAMESPACE.entry))) {
@@ -54,7 +54,7 @@ const stripped = (records: Map<string, StoredRecord>) =>
   new Map([...records].map(([name, record]) => [name, { ...record, applied: 0 }]));
 
 describe('an account log whose store fails', () => {
-  it('forgets what was not saved, tells every caller on the way, and goes on in a new segment', async () => {
+  it('discards unsaved entries, rejects all pending appends, and continues in a new segment', async () => {
     const { log, faulty } = await openFaulty();
     await log.append(ACCOUNT, () => [historyCreated()]);
     const writer = log.writer;
@@ -73,7 +73,7 @@ describe('an account log whose store fails', () => {
     expect((await log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('saved');
   });
 
-  it('never continues a segment whose end is in doubt', async () => {
+  it('never continues a segment whose last write has an unknown outcome', async () => {
     const { log, faulty } = await openFaulty();
     await log.append(ACCOUNT, () => [historyCreated()]);
     const key = { account: ACCOUNT, epoch: 1, writer: log.writer };
@@ -89,7 +89,7 @@ describe('an account log whose store fails', () => {
     expect((await log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('after it');
   });
 
-  it('refuses changes for as long as the store fails, shows what is saved, and needs nobody when it works again', async () => {
+  it('rejects changes but serves saved data, and recovers automatically', async () => {
     const { log, faulty } = await openFaulty();
     await log.append(ACCOUNT, () => [historyCreated()]);
     for (let tries = 0; tries < 2; tries++) {
@@ -101,7 +101,7 @@ describe('an account log whose store fails', () => {
     expect(view.get('history', HISTORY)?.name).toBe('y');
   });
 
-  it('confirms a received run only when it is on disk', async () => {
+  it('confirms a received batch only once it is on disk', async () => {
     const source = await openTestLog({ node: 'node-b' });
     await source.log.append(ACCOUNT, () => [historyCreated()]);
     const run = await source.log.read({ account: ACCOUNT, epoch: 1, writer: source.log.writer }, 1, 10_000);
@@ -114,7 +114,7 @@ describe('an account log whose store fails', () => {
     expect(Object.values(await log.vector(ACCOUNT))).toMatchObject([{ seq: 1 }]);
   });
 
-  it('has after a crash at any write everything acknowledged, and views that are the fold of the entries', async () => {
+  it('retains all acknowledged entries, with matching views, after a crash at any write', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.constantFrom('lost' as const, 'kept' as const)), {
@@ -145,7 +145,7 @@ describe('an account log whose store fails', () => {
           const { entries, records } = await onDisk(store);
           await store.close();
           expect(stripped(reduceEntries(entries))).toEqual(records);
-          // Two entries of one append are there together or not at all.
+          // Appends are atomic: either both entries are stored or neither is.
           const ids = new Set(entries.map(({ payload }) => payload.id as string));
           for (const known of ids) expect(ids).toContain(hex(((Number.parseInt(known, 16) - 1) ^ 1) + 1));
           for (const known of acknowledged) expect(ids).toContain(known);
@@ -163,8 +163,8 @@ describe('an account log whose store fails', () => {
   });
 });
 
-describe('an account log whose machine loses its power', () => {
-  it('has everything that it acknowledged, in its entries and in its views', async () => {
+describe('an account log after a power cut', () => {
+  it('has every acknowledged change in its entries and views', async () => {
     const db = new ForgetfulDb();
     const { log, folder, close } = await openTestLog({ openDb: db.openDb });
     await log.append(ACCOUNT, () => [historyCreated()]);
@@ -210,7 +210,7 @@ describe('a damaged store', () => {
   const put = (ns: string, key: string, value: Uint8Array | string) => ({ ns, key, value });
   const gone = (ns: string, key: string) => ({ ns, key, delete: true as const });
 
-  it('with a missing entry is refused by name and not written over', async () => {
+  it('with a missing entry is rejected, naming the key, and is not overwritten', async () => {
     const refused = await damaged((store, segment) =>
       store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))]),
     );
@@ -219,30 +219,30 @@ describe('a damaged store', () => {
     });
   });
 
-  it('with a missing last entry is refused', async () => {
+  it('with a missing last entry is rejected', async () => {
     const refused = await damaged((store, segment) =>
       store.commit([gone(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 3))]),
     );
     expect(refused).toMatchObject({ data: { key: expect.stringMatching(/0000003$/), reason: 'it is missing' } });
   });
 
-  it('with a changed entry is refused', async () => {
+  it('with a modified entry is rejected', async () => {
     const refused = await damaged(async (store, segment) => {
       const row = Buffer.from((await store.get(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2))) ?? []);
       row.writeUInt8(row.readUInt8(row.length - 4) ^ 1, row.length - 4);
       await store.commit([put(LOG_NAMESPACE.entry, getEntryStoreKey(segment, 2), row)]);
     });
-    expect(refused).toMatchObject({ data: { reason: 'its hash does not fit' } });
+    expect(refused).toMatchObject({ data: { reason: 'its hash does not match' } });
   });
 
-  it('with a record that cannot be read is refused', async () => {
+  it('with an unreadable record is rejected', async () => {
     const refused = await damaged((store) =>
       store.commit([put(LOG_NAMESPACE.record, `${ACCOUNT}/history/${HISTORY}`, '{"kind":"hist')]),
     );
     expect(refused).toMatchObject({ data: { key: `log.record ${ACCOUNT}/history/${HISTORY}` } });
   });
 
-  it('with a lost header, position or whole segment is refused', async () => {
+  it('with a missing header, position or segment is rejected', async () => {
     for (const ns of [LOG_NAMESPACE.segment, LOG_NAMESPACE.position]) {
       const refused = await damaged((store, segment) => store.commit([gone(ns, segment)]));
       expect(refused).toMatchObject({ data: { key: expect.stringContaining(ns), reason: 'it is missing' } });
@@ -254,8 +254,8 @@ describe('a damaged store', () => {
   });
 });
 
-describe('records folded by another version of the reducers', () => {
-  it('are folded anew from the entries', async () => {
+describe('records written by another reducer version', () => {
+  it('are rebuilt from the entries', async () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1), historyRenamed('now')]);
     const before = await first.log.view(ACCOUNT);
@@ -281,7 +281,7 @@ describe('records folded by another version of the reducers', () => {
     const second = await openTestLog({ folder: first.folder });
     const view = await second.log.view(ACCOUNT);
     expect(viewToCanonicalJson(view)).toBe(digest);
-    // What did not change keeps its time; what did, has a new one.
+    // The rebuild changed a dataset, so its history gets a new apply time.
     expect(view.get('history', HISTORY)?.applied).toBeGreaterThan(applied as number);
     const { entries, records } = await onDisk(second.store);
     expect(stripped(reduceEntries(entries))).toEqual(records);

@@ -45,7 +45,7 @@ it('deletes every row of the log, and drops the entries when a peer sends them a
   expect((await holder.log.view(ACCOUNT)).get('history', HISTORY)).toBeUndefined();
 });
 
-it('does not wait for an erased account that an older version folded', async () => {
+it('does not wait for an erased account that an older version stored', async () => {
   const { log, store } = await openTestLog({ isErased: () => true });
   const value = JSON.stringify({ reducer: 1, clock: hex(0), applied: 0 });
   await store.commit([{ ns: 'log.account', key: ACCOUNT, value }]);
@@ -90,6 +90,9 @@ it.each([
   [false, 59_000, undefined, { because: 'grace' }],
   [false, 2000, 1000, { because: 'work' }],
   [false, 1000, 2000, { may: 'go' }],
-])('judges an erased file: needed %s, stored at %i, a job runs since %s', (isNeeded, keptAt, busySince, verdict) => {
-  expect(decideErasedBlobDeletion({ isNeeded, keptAt }, { now: 60_000, busySince })).toMatchObject(verdict);
-});
+])(
+  'decides whether to delete an erased file: referenced %s, stored at %i, job running since %s',
+  (isNeeded, keptAt, busySince, decision) => {
+    expect(decideErasedBlobDeletion({ isNeeded, keptAt }, { now: 60_000, busySince })).toMatchObject(decision);
+  },
+);

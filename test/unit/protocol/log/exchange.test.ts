@@ -30,7 +30,7 @@ afterEach(removeTestLogs);
 
 const STORE_ID = 'ab'.repeat(16);
 const OTHER_ACCOUNT = '00000000000000a2';
-const limit = () => AbortSignal.timeout(HANG_MS);
+const timeout = () => AbortSignal.timeout(HANG_MS);
 
 async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log: AccountLog) => AccountLog } = {}) {
   const network = new MemoryNetwork();
@@ -55,7 +55,7 @@ async function write(test: TestLog, count: number, account = ACCOUNT): Promise<v
   }
 }
 
-/** The whole journal of a writer as one push. */
+/** Builds one push that contains the writer's whole journal. */
 async function wholePush(test: TestLog, through?: number) {
   const { writer } = test.log;
   const [mine] = await test.log.writers();
@@ -69,78 +69,78 @@ async function wholePush(test: TestLog, through?: number) {
 }
 
 describe('many entries of one account', () => {
-  it('are folded in short runs when they are pushed, offered, or read from their writer or from a holder', async () => {
-    for (const way of ['push', 'offer', 'writer', 'holder']) {
+  it('are applied in small batches, whether pushed, offered, or pulled from the writer or a holder', async () => {
+    for (const mode of ['push', 'offer', 'writer', 'holder']) {
       const { here, there, exchange } = await pair();
-      const [from, to] = way === 'push' || way === 'offer' ? [here, there] : [there, here];
-      const writer = way === 'holder' ? await openTestLog({ node: 'third' }) : from;
+      const [from, to] = mode === 'push' || mode === 'offer' ? [here, there] : [there, here];
+      const writer = mode === 'holder' ? await openTestLog({ node: 'third' }) : from;
       const names = Array.from({ length: 400 }, (_, index) => historyRenamed(`name ${index}`));
       await writer.log.append(ACCOUNT, () => [historyCreated(), ...names]);
       const push = await wholePush(writer);
-      if (way === 'holder')
+      if (mode === 'holder')
         for (const run of await splitEntryBatches(writer.log, push.runs)) await from.log.receive(run);
       const sizes: number[] = [];
       to.log.onApplied(({ entries }) => sizes.push(entries.length));
-      if (way === 'push') await exchange.push('there', push, limit());
-      else if (way === 'offer') await exchange.offerAccount('there', ACCOUNT, limit());
-      else await exchange.pull('there', ACCOUNT, limit());
+      if (mode === 'push') await exchange.push('there', push, timeout());
+      else if (mode === 'offer') await exchange.offerAccount('there', ACCOUNT, timeout());
+      else await exchange.pull('there', ACCOUNT, timeout());
       expect(await to.log.vector(ACCOUNT)).toEqual(await writer.log.vector(ACCOUNT));
-      expect([way, Math.max(...sizes)]).toEqual([way, 128]);
+      expect([mode, Math.max(...sizes)]).toEqual([mode, 128]);
     }
   });
 });
 
 describe('a push', () => {
-  it('is confirmed with a position when its entries are on the disk, and may be repeated', async () => {
+  it('is confirmed with a position once its entries are on disk, and is idempotent', async () => {
     const { here, there, exchange } = await pair();
     await write(here, 3);
     await write(here, 2, OTHER_ACCOUNT);
     const { writer } = here.log;
-    expect(await exchange.position('there', writer, limit())).toEqual({ position: 0, storeId: STORE_ID });
+    expect(await exchange.position('there', writer, timeout())).toEqual({ position: 0, storeId: STORE_ID });
     const push = await wholePush(here);
     for (let i = 0; i < 2; i++) {
-      expect(await exchange.push('there', push, limit())).toEqual({ position: 5, storeId: STORE_ID });
+      expect(await exchange.push('there', push, timeout())).toEqual({ position: 5, storeId: STORE_ID });
     }
-    expect(await exchange.position('there', writer, limit())).toEqual({ position: 5, storeId: STORE_ID });
+    expect(await exchange.position('there', writer, timeout())).toEqual({ position: 5, storeId: STORE_ID });
     expect(await there.log.vector(ACCOUNT)).toEqual(await here.log.vector(ACCOUNT));
     expect(await there.log.vector(OTHER_ACCOUNT)).toEqual(await here.log.vector(OTHER_ACCOUNT));
   });
 
-  it('behind a gap stores nothing and is answered with where the holder stands', async () => {
+  it("that would leave a gap stores nothing and returns the holder's position", async () => {
     const { here, there, exchange } = await pair();
     await write(here, 3);
     const push = { ...(await wholePush(here)), after: 2 };
-    expect((await exchange.push('there', push, limit())).position).toBe(0);
+    expect((await exchange.push('there', push, timeout())).position).toBe(0);
     expect(await there.log.vector(ACCOUNT)).toEqual({});
   });
 
-  it('is not believed to hold what it does not: fewer entries than positions, another writer’s, or none', async () => {
+  it('is rejected when it has fewer entries than it claims, none, or another writer’s', async () => {
     const { here, there, exchange } = await pair();
     await write(here, 3);
     const push = await wholePush(here);
     const refused = { code: 'exchange/incomplete' };
-    await expect(exchange.push('there', { ...push, through: 4 }, limit())).rejects.toMatchObject(refused);
-    await expect(exchange.push('there', { ...push, runs: [] }, limit())).rejects.toMatchObject(refused);
-    await expect(exchange.push('there', { ...push, writer: hex(7) }, limit())).rejects.toMatchObject(refused);
-    expect((await exchange.position('there', here.log.writer, limit())).position).toBe(0);
+    await expect(exchange.push('there', { ...push, through: 4 }, timeout())).rejects.toMatchObject(refused);
+    await expect(exchange.push('there', { ...push, runs: [] }, timeout())).rejects.toMatchObject(refused);
+    await expect(exchange.push('there', { ...push, writer: hex(7) }, timeout())).rejects.toMatchObject(refused);
+    expect((await exchange.position('there', here.log.writer, timeout())).position).toBe(0);
     expect(await there.log.vector(ACCOUNT)).toEqual({});
   });
 
-  it('that an impatient sender repeats with more never takes the position back', async () => {
+  it('never moves the position back when a retry with more entries overtakes it', async () => {
     const { here, exchange } = await pair();
     await write(here, 2);
     const first = await wholePush(here);
     await here.log.append(ACCOUNT, () => [historyRenamed('more')]);
     const second = await wholePush(here);
     const positions = await Promise.all([
-      exchange.push('there', second, limit()),
-      exchange.push('there', first, limit()),
+      exchange.push('there', second, timeout()),
+      exchange.push('there', first, timeout()),
     ]);
     expect(positions.map(({ position }) => position)).toEqual([3, 3]);
-    expect((await exchange.position('there', here.log.writer, limit())).position).toBe(3);
+    expect((await exchange.position('there', here.log.writer, timeout())).position).toBe(3);
   });
 
-  it('with one bad run is not confirmed, and what was good of it stays', async () => {
+  it('with one invalid batch is not confirmed, but its valid batches are stored', async () => {
     const { here, there, exchange } = await pair();
     await write(here, 2);
     await write(here, 2, OTHER_ACCOUNT);
@@ -148,46 +148,46 @@ describe('a push', () => {
     const bad = push.runs.map((run) =>
       run.key.account === ACCOUNT ? { ...run, entries: run.entries.map((bytes) => Uint8Array.of(...bytes, 1)) } : run,
     );
-    await expect(exchange.push('there', { ...push, runs: bad }, limit())).rejects.toMatchObject({
+    await expect(exchange.push('there', { ...push, runs: bad }, timeout())).rejects.toMatchObject({
       code: 'log/untrusted',
     });
-    expect((await exchange.position('there', here.log.writer, limit())).position).toBe(0);
+    expect((await exchange.position('there', here.log.writer, timeout())).position).toBe(0);
     expect(Object.keys(await there.log.vector(OTHER_ACCOUNT))).toHaveLength(1);
   });
 
-  it('is refused to whom the policy refuses, with the reason', async () => {
+  it('is rejected with the reason when the policy forbids it', async () => {
     const { here, exchange } = await pair({ policy: { mayPush: () => 'this node holds nothing of yours' } });
     await write(here, 1);
-    await expect(exchange.push('there', await wholePush(here), limit())).rejects.toMatchObject({
+    await expect(exchange.push('there', await wholePush(here), timeout())).rejects.toMatchObject({
       code: 'exchange/not-allowed',
       data: { reason: 'this node holds nothing of yours' },
     });
   });
 
-  it('of 512 accounts is taken in one message', async () => {
+  it('of 512 accounts is accepted in one message', async () => {
     const { here, there, exchange } = await pair();
     const accounts = Array.from({ length: 512 }, (_, index) => hex(0x10_000 + index));
     await Promise.all(accounts.map((account) => here.log.append(account, () => [historyCreated()])));
-    expect((await exchange.push('there', await wholePush(here), limit())).position).toBe(512);
+    expect((await exchange.push('there', await wholePush(here), timeout())).position).toBe(512);
     expect(Object.keys(await there.log.vector(accounts[511] as string))).toHaveLength(1);
   });
 });
 
-describe('bringing an account', () => {
-  it('takes what is missing of every segment, in several messages where one is not enough', async () => {
+describe('pulling an account', () => {
+  it('fetches the missing entries of every segment, in several messages if necessary', async () => {
     const { here, there, exchange } = await pair();
     await there.log.append(ACCOUNT, () => [historyCreated()]);
     for (let i = 0; i < 40; i++) await there.log.append(ACCOUNT, () => [bigDataset(i)]);
-    expect(await exchange.pull('there', ACCOUNT, limit())).toBe(41);
+    expect(await exchange.pull('there', ACCOUNT, timeout())).toBe(41);
     expect(await here.log.vector(ACCOUNT)).toEqual(await there.log.vector(ACCOUNT));
-    expect(await exchange.pull('there', ACCOUNT, limit())).toBe(0);
+    expect(await exchange.pull('there', ACCOUNT, timeout())).toBe(0);
   });
 
-  it('takes the other segments when one cannot be taken, and says which in the end', async () => {
+  it('fetches the other segments when one is invalid, and then reports the error', async () => {
     const forked = new Set<string>();
     const { here, there, exchange } = await pair({
       serve: (log) => ({
-        ...bound(log),
+        ...asPlainObject(log),
         async read(key, from, maxBytes) {
           const run = await log.read(key, from, maxBytes);
           if (!run || !forked.has(key.writer)) return run;
@@ -200,15 +200,15 @@ describe('bringing an account', () => {
     for (const run of await runsFor(other.log, there.log, ACCOUNT)) await there.log.receive(run);
     await there.log.append(ACCOUNT, () => [historyRenamed('there')]);
     forked.add([other.log.writer, there.log.writer].sort()[0] as string);
-    await expect(exchange.pull('there', ACCOUNT, limit())).rejects.toMatchObject({ code: 'log/untrusted' });
+    await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'log/untrusted' });
     expect(Object.keys(await here.log.vector(ACCOUNT))).toHaveLength(1);
   });
 
-  it('does not follow a holder that answers for another account or another segment', async () => {
+  it('rejects a response for another account or segment', async () => {
     const lie = { vector: false, run: false };
     const { here, there, exchange } = await pair({
       serve: (log) => ({
-        ...bound(log),
+        ...asPlainObject(log),
         vector: (account) => log.vector(lie.vector ? OTHER_ACCOUNT : account),
         read: (key, from, maxBytes) => log.read(lie.run ? { ...key, account: OTHER_ACCOUNT } : key, from, maxBytes),
       }),
@@ -216,17 +216,17 @@ describe('bringing an account', () => {
     await write(there, 2);
     await write(there, 2, OTHER_ACCOUNT);
     lie.vector = true;
-    await expect(exchange.pull('there', ACCOUNT, limit())).rejects.toMatchObject({ code: 'exchange/wrong-answer' });
+    await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'exchange/wrong-answer' });
     lie.vector = false;
     lie.run = true;
-    await expect(exchange.pull('there', ACCOUNT, limit())).rejects.toMatchObject({ code: 'exchange/wrong-answer' });
+    await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'exchange/wrong-answer' });
     expect(await here.log.vector(OTHER_ACCOUNT)).toEqual({});
   });
 
-  it('ends with a holder that promises more than it gives', async () => {
+  it('fails when the holder advertises more entries than it sends', async () => {
     const { there, exchange } = await pair({
       serve: (log) => ({
-        ...bound(log),
+        ...asPlainObject(log),
         async vector(account) {
           const vector = await log.vector(account);
           return Object.fromEntries(Object.entries(vector).map(([name, at]) => [name, { ...at, seq: at.seq + 5 }]));
@@ -234,74 +234,76 @@ describe('bringing an account', () => {
       }),
     });
     await write(there, 2);
-    await expect(exchange.pull('there', ACCOUNT, limit())).rejects.toMatchObject({ code: 'exchange/not-held' });
+    await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'exchange/not-held' });
   });
 
-  it('is refused to whom the policy refuses', async () => {
+  it('is rejected when the policy forbids it', async () => {
     const { exchange } = await pair({ policy: { mayRead: () => 'you are nobody' } });
-    await expect(exchange.pull('there', ACCOUNT, limit())).rejects.toMatchObject({ code: 'exchange/not-allowed' });
+    await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'exchange/not-allowed' });
   });
 });
 
-describe('giving an account', () => {
-  it('needs no right to read it: who may compare learns how far it is, and no entry', async () => {
+describe('offering an account', () => {
+  it('needs only permission to compare version vectors, which does not allow reading entries', async () => {
     const mayRead = () => 'you do not follow it';
     const { here, there, exchange } = await pair({ policy: { mayRead, mayCompare: () => undefined } });
     await write(here, 3);
-    expect(await exchange.offerAccount('there', ACCOUNT, limit())).toEqual({ storeId: STORE_ID, entries: 3 });
-    expect(await exchange.offerAccount('there', ACCOUNT, limit())).toEqual({ storeId: STORE_ID, entries: 0 });
+    expect(await exchange.offerAccount('there', ACCOUNT, timeout())).toEqual({ storeId: STORE_ID, entries: 3 });
+    expect(await exchange.offerAccount('there', ACCOUNT, timeout())).toEqual({ storeId: STORE_ID, entries: 0 });
     await there.log.append('00000000000000d9', () => [historyCreated()]);
-    await expect(exchange.pull('there', '00000000000000d9', limit())).rejects.toMatchObject({
+    await expect(exchange.pull('there', '00000000000000d9', timeout())).rejects.toMatchObject({
       code: 'exchange/not-allowed',
     });
     const refused = await pair({ policy: { mayRead, mayCompare: () => 'nor are you leaving' } });
-    await expect(refused.exchange.offerAccount('there', ACCOUNT, limit())).rejects.toMatchObject({
+    await expect(refused.exchange.offerAccount('there', ACCOUNT, timeout())).rejects.toMatchObject({
       code: 'exchange/not-allowed',
     });
   });
 
-  it('sends what the holder lacks, also what others wrote, and says in which store it is', async () => {
+  it("sends the entries that the holder lacks, including other writers' entries, and returns its store id", async () => {
     const { here, there, exchange } = await pair();
     const other = await openTestLog({ node: 'third' });
     await other.log.append(ACCOUNT, () => [historyCreated()]);
     for (const run of await runsFor(other.log, here.log, ACCOUNT)) await here.log.receive(run);
     for (let i = 0; i < 40; i++) await here.log.append(ACCOUNT, () => [bigDataset(i)]);
-    expect(await exchange.offerAccount('there', ACCOUNT, limit())).toEqual({ storeId: STORE_ID, entries: 41 });
+    expect(await exchange.offerAccount('there', ACCOUNT, timeout())).toEqual({ storeId: STORE_ID, entries: 41 });
     expect(await there.log.vector(ACCOUNT)).toEqual(await here.log.vector(ACCOUNT));
-    expect(await exchange.offerAccount('there', ACCOUNT, limit())).toEqual({ storeId: STORE_ID, entries: 0 });
+    expect(await exchange.offerAccount('there', ACCOUNT, timeout())).toEqual({ storeId: STORE_ID, entries: 0 });
   });
 
   it('stops with a clear error when the holder refuses', async () => {
     const { here, exchange } = await pair({ policy: { mayPush: () => 'it is full' } });
     await write(here, 1);
-    await expect(exchange.offerAccount('there', ACCOUNT, limit())).rejects.toMatchObject({
+    await expect(exchange.offerAccount('there', ACCOUNT, timeout())).rejects.toMatchObject({
       code: 'exchange/not-allowed',
     });
   });
 });
 
-describe('the wire', () => {
-  it('refuses malformed questions before anything is looked up', async () => {
+describe('the log protocol server', () => {
+  it('rejects malformed requests before any lookup', async () => {
     const { host } = await pair();
-    const ask = (def: (typeof accountLogRpcCalls)[keyof typeof accountLogRpcCalls], body: object) =>
-      callPeer(host, 'there', { ...def, request: z.unknown() } as never, body as never, limit());
-    await expect(ask(accountLogRpcCalls.position, { writer: '../x' })).rejects.toMatchObject({
+    const request = (def: (typeof accountLogRpcCalls)[keyof typeof accountLogRpcCalls], body: object) =>
+      callPeer(host, 'there', { ...def, request: z.unknown() } as never, body as never, timeout());
+    await expect(request(accountLogRpcCalls.position, { writer: '../x' })).rejects.toMatchObject({
       code: 'wire/malformed',
     });
-    await expect(ask(accountLogRpcCalls.vector, { account: 'x' })).rejects.toMatchObject({ code: 'wire/malformed' });
+    await expect(request(accountLogRpcCalls.vector, { account: 'x' })).rejects.toMatchObject({
+      code: 'wire/malformed',
+    });
     const key = { account: ACCOUNT, epoch: -1, writer: hex(1) };
-    await expect(ask(accountLogRpcCalls.read, { key, from: 1 })).rejects.toMatchObject({ code: 'wire/malformed' });
+    await expect(request(accountLogRpcCalls.read, { key, from: 1 })).rejects.toMatchObject({ code: 'wire/malformed' });
     await expect(
-      ask(accountLogRpcCalls.push, { writer: hex(1), after: 0, through: 1.5, runs: [] }),
+      request(accountLogRpcCalls.push, { writer: hex(1), after: 0, through: 1.5, runs: [] }),
     ).rejects.toMatchObject({
       code: 'wire/malformed',
     });
   });
 
-  it('names a segment that is not here', async () => {
+  it('reports that it does not hold a requested segment', async () => {
     const { host } = await pair();
     const key = { account: ACCOUNT, epoch: 1, writer: hex(1) };
-    await expect(callPeer(host, 'there', accountLogRpcCalls.read, { key, from: 1 }, limit())).rejects.toMatchObject({
+    await expect(callPeer(host, 'there', accountLogRpcCalls.read, { key, from: 1 }, timeout())).rejects.toMatchObject({
       code: 'exchange/not-held',
     });
   });
@@ -311,8 +313,8 @@ function bigDataset(index: number) {
   return datasetCreated(hex(0xc000 + index), index + 1, { name: 'x'.repeat(200), annotation: 'y'.repeat(60_000) });
 }
 
-/** A log as an object whose methods can be replaced one by one. */
-function bound(log: AccountLog): AccountLog {
+/** Wraps a log in a plain object, so that tests can override individual methods. */
+function asPlainObject(log: AccountLog): AccountLog {
   return {
     writer: log.writer,
     needs: log.needs,

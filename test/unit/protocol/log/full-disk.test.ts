@@ -1,4 +1,4 @@
-/** A disk that takes no more bytes: everything can be read, nothing is built on what is in doubt, and it goes on by itself. */
+/** Tests the account log on a full disk: reads work, no entry builds on a failed write, and recovery is automatic. */
 import { afterEach, expect, it } from 'vitest';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import type { Store, StoreOp } from '../../../../protocol/runtime/store/store.js';
@@ -14,15 +14,15 @@ import {
 
 afterEach(removeTestLogs);
 
-/** Fails like a store on a full disk: everybody in the batch, and whoever listens. */
+/** Simulates a store on a full disk: commits are rejected and failure listeners are notified. */
 class FullDisk {
   isFull = false;
   private readonly listeners = new Set<() => void>();
 
   wrap = (store: Store): Store => ({
-    get: (...asked) => store.get(...asked),
-    getSync: (...asked) => store.getSync(...asked),
-    iterate: (...asked) => store.iterate(...asked),
+    get: (...args) => store.get(...args),
+    getSync: (...args) => store.getSync(...args),
+    iterate: (...args) => store.iterate(...args),
     commit: async (ops: readonly StoreOp[]) => {
       if (!this.isFull || ops.length === 0) return store.commit(ops);
       for (const listener of this.listeners) listener();
@@ -36,7 +36,7 @@ class FullDisk {
   });
 }
 
-async function filled() {
+async function openOnFullDisk() {
   const disk = new FullDisk();
   const test = await openTestLog({ wrap: disk.wrap });
   const { log } = test;
@@ -47,21 +47,21 @@ async function filled() {
   return { ...test, disk, name };
 }
 
-it('shows what is saved, and not what was refused', async () => {
-  const { log, name } = await filled();
+it('shows saved changes but not rejected ones', async () => {
+  const { log, name } = await openOnFullDisk();
   expect(await name()).toBe('a history');
   await expect(log.append(ACCOUNT, () => [historyRenamed('again')])).rejects.toMatchObject({ code: 'store/full' });
   expect(await name()).toBe('a history');
 });
 
-it('refuses a change, and not the question whether one is needed', async () => {
-  const { log } = await filled();
+it('accepts an append that produces no entries', async () => {
+  const { log } = await openOnFullDisk();
   const { entries, view } = await log.append(ACCOUNT, () => []);
   expect([entries, view.get('history', HISTORY)?.name]).toEqual([[], 'a history']);
 });
 
-it('goes on in a new segment when there is room', async () => {
-  const { log, disk, name } = await filled();
+it('continues in a new segment once there is space', async () => {
+  const { log, disk, name } = await openOnFullDisk();
   const before = log.writer;
   await name();
   disk.isFull = false;
@@ -70,8 +70,8 @@ it('goes on in a new segment when there is room', async () => {
   expect(Object.keys(await log.vector(ACCOUNT))).toHaveLength(2);
 });
 
-it('folds anew in memory what an earlier version had folded, and saves it when there is room', async () => {
-  const { store, disk, folder, close } = await filled();
+it("rebuilds an earlier version's records in memory, and saves them once there is space", async () => {
+  const { store, disk, folder, close } = await openOnFullDisk();
   disk.isFull = false;
   const row = JSON.parse(Buffer.from((await store.get(LOG_NAMESPACE.account, ACCOUNT)) as Uint8Array).toString());
   await store.commit([

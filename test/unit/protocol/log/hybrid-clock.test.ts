@@ -11,7 +11,7 @@ const wall = fc.integer({ min: 0, max: 2 ** 43 });
 const time = fc.tuple(fc.oneof(wall, fc.integer({ min: 0, max: HYBRID_CLOCK_MS_MAX - 10 })), fc.nat(0xffff));
 
 describe('the hybrid clock', () => {
-  it('rises strictly with each tick and above all it saw, whatever the wall clock does', () => {
+  it('increases with each tick and exceeds every observed timestamp, regardless of the wall clock', () => {
     const step = fc.oneof(fc.record({ wall }), fc.record({ seen: time })) as fc.Arbitrary<{
       wall?: number;
       seen?: [number, number];
@@ -37,7 +37,7 @@ describe('the hybrid clock', () => {
     );
   });
 
-  it('goes on where an earlier one ended', () => {
+  it('continues after the last timestamp of an earlier clock', () => {
     fc.assert(
       fc.property(time, wall, (last, now) => {
         const text = formatHybridTime(...last);
@@ -46,13 +46,13 @@ describe('the hybrid clock', () => {
     );
   });
 
-  it('carries a full counter into the milliseconds', () => {
+  it('carries a counter overflow into the milliseconds', () => {
     const clock = new HybridClock({ clock: { now: () => 5 } }, formatHybridTime(7, 0xffff));
     expect(clock.tick()).toBe(formatHybridTime(8, 0));
     expect(clock.tick()).toBe(formatHybridTime(8, 1));
   });
 
-  it('sorts as text as it does as a number', () => {
+  it('has timestamps that sort the same as text and as numbers', () => {
     fc.assert(
       fc.property(time, time, (a, b) => {
         const order = a[0] - b[0] || a[1] - b[1];
@@ -63,7 +63,7 @@ describe('the hybrid clock', () => {
     );
   });
 
-  it('takes nothing that leaves no room to rise', () => {
+  it('rejects timestamps that are malformed or too close to the maximum', () => {
     expect(parseHybridTime(formatHybridTime(HYBRID_CLOCK_MS_MAX, 0xffff))).toBeDefined();
     for (const text of [
       formatHybridTime(HYBRID_CLOCK_MS_MAX + 1, 0),
@@ -74,6 +74,6 @@ describe('the hybrid clock', () => {
     ]) {
       expect(parseHybridTime(text)).toBeUndefined();
     }
-    expect(() => new HybridClock({ clock: { now: () => 0 } }, 'xyz')).toThrow('not a hybrid time');
+    expect(() => new HybridClock({ clock: { now: () => 0 } }, 'xyz')).toThrow('invalid hybrid timestamp');
   });
 });

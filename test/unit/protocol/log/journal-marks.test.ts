@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { JournalTimeIndex } from '../../../../protocol/log/journal-marks.js';
 
-it('tells by which position all was written that was applied by a time', () => {
+it('returns the journal position that covers all entries applied up to a given time', () => {
   const marks = new JournalTimeIndex();
   expect(marks.through(5)).toBe(0);
   marks.add(10, 2);
@@ -10,7 +10,7 @@ it('tells by which position all was written that was applied by a time', () => {
   expect([9, 10, 11, 12, Number.POSITIVE_INFINITY].map((time) => marks.through(time))).toEqual([0, 2, 2, 3, 3]);
 });
 
-it('never names too early a position, however few marks are kept, and knows what is older than the journal', () => {
+it('never returns too early a position when marks are dropped, and returns 0 for times before the journal', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 200 }), (sizes) => {
       const marks = new JournalTimeIndex({ marksMax: 8 });

@@ -9,9 +9,9 @@ import {
 import { anyJsonSchema } from '../../../../protocol/account/kind.js';
 import { payloads } from '../account/arbitraries.js';
 
-describe('a field of an entry that takes any JSON', () => {
+describe('an entry field that accepts any JSON', () => {
   it.each([undefined, Number.NaN, Number.POSITIVE_INFINITY, 1n, new Date(0), new Map(), () => 1, new Array(1)])(
-    'refuses %s, at any depth',
+    'rejects %s at any depth',
     (value) => {
       expect([value, [value], { a: { b: value } }].map((one) => anyJsonSchema.safeParse(one).success)).toEqual([
         false,
@@ -21,20 +21,20 @@ describe('a field of an entry that takes any JSON', () => {
     },
   );
 
-  it('folds a copy without the field that an assignment would obey', () => {
+  it('is applied as a copy without `__proto__`', () => {
     const metadata = JSON.parse('{"a":[{"__proto__":{"x":1},"constructor":null}],"b":-1.5}');
     const [patch] = entryToPatches('dataset.updated', { id: '0'.repeat(16), metadata });
     expect(JSON.stringify(patch?.keys)).toBe('{"metadata":{"a":[{"constructor":null}],"b":-1.5}}');
     expect(patch?.keys?.metadata?.a).not.toBe(metadata.a);
   });
 
-  it('does not look into that field, as nodes of version 0.1.0 do not', () => {
+  it('does not validate the value of `__proto__`, like version 0.1.0', () => {
     expect(anyJsonSchema.parse(JSON.parse('{"a":{"__proto__":1e999}}'))).toEqual({ a: {} });
   });
 });
 
 describe('a compiled schema', () => {
-  it('reads what the plain one reads, also with one field spoilt: other versions fold by that one', () => {
+  it('parses valid and invalid payloads exactly like the plain schema that other versions use', () => {
     for (const type of Object.keys(payloads) as EntryType[]) {
       const asked = fc.tuple(payloads[type] as fc.Arbitrary<object>, fc.nat(), fc.jsonValue({ maxDepth: 2 }));
       for (const [payload, at, other] of fc.sample(asked, { numRuns: 8, seed: 13 })) {

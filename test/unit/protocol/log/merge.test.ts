@@ -9,12 +9,12 @@ const value = fc.oneof(fc.constantFrom<JsonValue>(1, 2, 'x', null, true), fc.con
 const values = fc.dictionary(field, value, { maxKeys: 3 }) as fc.Arbitrary<JsonObject>;
 const ranks = fc.tuple(fc.nat(2), fc.nat(2));
 
-/** As in an outcome, the variant follows from the value, and several values share one. */
+/** Generates ranked values. As with job outcomes, the variant is derived from the value, and values can share one. */
 const ranked = fc
   .record({ rank: ranks, value })
   .map((one) => ({ ...one, variant: one.value === true ? undefined : typeof one.value }));
 
-/** Stamps from a pool so small that different patches share one: a broken writer must not part the nodes. */
+/** Generates patches whose timestamps often collide, because a faulty writer must not make nodes diverge. */
 const patch: fc.Arbitrary<[RecordPatch, string]> = fc.tuple(
   fc.record(
     {
@@ -35,7 +35,7 @@ const mergeAll = (patches: [RecordPatch, string][]) =>
   patches.reduce<StoredRecord | undefined>((record, [next, stamp]) => mergePatch(record, next, stamp), undefined);
 
 describe('merging patches', () => {
-  it('gives the same for any order and repetition, also when stamps are equal', () => {
+  it('gives the same record for any order and repetition, even with equal timestamps', () => {
     fc.assert(
       fc.property(
         fc
@@ -54,7 +54,7 @@ describe('merging patches', () => {
     );
   });
 
-  it('gives the record itself back when a patch brings nothing new, and never changes one', () => {
+  it('returns the same object when a patch changes nothing, and never mutates the record', () => {
     fc.assert(
       fc.property(fc.array(patch, { minLength: 1, maxLength: 6 }), (patches) => {
         const record = mergeAll(patches) as StoredRecord;
@@ -65,7 +65,7 @@ describe('merging patches', () => {
     );
   });
 
-  it('obeys no field name', () => {
+  it('is not vulnerable to prototype pollution', () => {
     const hostile = JSON.parse('{"__proto__": {"polluted": true}}') as JsonObject;
     const merged = mergePatch(
       undefined,

@@ -32,9 +32,9 @@ import {
   type TestLog,
 } from '../../../fixtures/protocol/log/fixture.js';
 
-interface Forged {
+interface ForgedEntry {
   type?: string;
-  /** A text is taken as it is. */
+  /** The entry's payload. A string is used verbatim instead of being encoded as JSON. */
   payload?: object | string;
   time?: string;
   seq?: number;
@@ -43,9 +43,9 @@ interface Forged {
 
 const KEY: SegmentKey = { account: ACCOUNT, epoch: 1, writer: 'eeeeeeeeeeeeeeee' };
 
-/** A run as a foreign writer would make it, whatever it holds. */
+/** Builds a correctly chained and signed batch from another writer, with arbitrary entries. */
 function forge(
-  entries: Forged[],
+  entries: ForgedEntry[],
   options: { key?: SegmentKey; node?: string; base?: SegmentEntryBatch['base'] } = {},
 ): SegmentEntryBatch {
   const key = options.key ?? KEY;
@@ -90,18 +90,18 @@ async function read(test: TestLog, key: SegmentKey, from = 1, maxBytes = 1_000_0
   return run;
 }
 
-describe('taking entries from a peer', () => {
+describe('receiving entries from a peer', () => {
   afterEach(removeTestLogs);
 
-  it('gives the same view, says whose they were, and keeps them over a restart', async () => {
+  it('gives the same view, reports the entries as remote, and persists them across a restart', async () => {
     const { from, to, key } = await pair();
-    const told: [number, boolean][] = [];
-    to.log.onApplied(({ entries, own }) => told.push([entries.length, own]));
+    const reported: [number, boolean][] = [];
+    to.log.onApplied(({ entries, own }) => reported.push([entries.length, own]));
     const run = await read(from, key);
     expect(await to.log.receive(run)).toEqual(Object.values(await from.log.vector(ACCOUNT))[0]);
-    expect(told).toEqual([[3, false]]);
+    expect(reported).toEqual([[3, false]]);
     expect(viewToCanonicalJson(await to.log.view(ACCOUNT))).toBe(viewToCanonicalJson(await from.log.view(ACCOUNT)));
-    // What others wrote is not in this process's journal.
+    // Entries from other writers are not added to this process's journal.
     expect(await to.log.writers()).toEqual([]);
     await to.close();
     const again = await openTestLog({ node: 'node-b', folder: to.folder });
@@ -109,7 +109,7 @@ describe('taking entries from a peer', () => {
     expect(await again.log.vector(ACCOUNT)).toEqual(await from.log.vector(ACCOUNT));
   });
 
-  it('is idempotent, in pieces that overlap, and when the same run comes many times at once', async () => {
+  it('is idempotent for overlapping batches and for concurrent duplicates', async () => {
     const { from, to, key } = await pair();
     const first = await read(from, key, 1, 1);
     expect(first.entries).toHaveLength(1);
@@ -126,7 +126,7 @@ describe('taking entries from a peer', () => {
     expect(await to.log.receive(await read(from, key, 99))).toEqual(positions[0]);
   });
 
-  it('stores entries of a type it does not know, hands them on, and skips them', async () => {
+  it('stores and forwards entries of an unknown type without applying them', async () => {
     const { to } = await pair();
     const run = forge([{ type: 'rocket.launched', payload: { id: hex(7), to: 'the moon' } }, {}]);
     await to.log.receive(run);
@@ -138,13 +138,13 @@ describe('taking entries from a peer', () => {
     expect(await third.log.vector(ACCOUNT)).toEqual(await to.log.vector(ACCOUNT));
   });
 
-  it('stores an entry whose payload its schema refuses, and skips it', async () => {
+  it('stores an entry with an invalid payload without applying it', async () => {
     const { to } = await pair();
     await to.log.receive(forge([{ payload: { id: hex(1), name: 5, createdAt: 'yesterday' } }, {}]));
     expect([...(await to.log.view(ACCOUNT)).list('history')].map(({ id }) => id)).toEqual([hex(2)]);
   });
 
-  it('shows an update that came before its creation only with the creation', async () => {
+  it('hides an update until the creation of its record arrives', async () => {
     const { from, to, key } = await pair();
     await to.log.receive(
       forge([
@@ -171,7 +171,7 @@ describe('taking entries from a peer', () => {
     expect(view.nextHid(HISTORY)).toBe(9);
   });
 
-  it('lets a change made after seeing a foreign entry win over it, however far ahead its clock was', async () => {
+  it('lets a later local change win over a remote entry, however far ahead the remote clock was', async () => {
     const warnings: object[] = [];
     const logger: Logger = { ...silentLogger, warn: (data) => warnings.push(data) };
     const to = await openTestLog({ node: 'node-b', logger });
@@ -182,11 +182,11 @@ describe('taking entries from a peer', () => {
     const { entries, view } = await to.log.append(ACCOUNT, () => [historyRenamed('y')]);
     expect(entries[0]?.time).toBe(formatHybridTime(4e12, 6));
     expect(view.get('history', HISTORY)?.name).toBe('y');
-    // The apply time is shown to people: it stays near this clock.
+    // The apply time is shown to users, so it must stay near the local clock.
     expect(view.changedAt(HISTORY)).toBeLessThan(to.clock.ms + 1000);
   });
 
-  it('warns once an hour of each node whose entries are dated in the future', async () => {
+  it('warns once an hour about each node whose entries are dated in the future', async () => {
     const warnings: object[] = [];
     const to = await openTestLog({ node: 'node-b', logger: { ...silentLogger, warn: (data) => warnings.push(data) } });
     let writer = 0;
@@ -199,7 +199,7 @@ describe('taking entries from a peer', () => {
     expect(warnings).toHaveLength(3);
   });
 
-  it('bumps history and item, and everything a job’s outcome decides', async () => {
+  it('updates the change times of a job’s outputs, their collections and their history', async () => {
     const { from, to, key } = await pair();
     const job = hex(0x70b);
     const drafts: DraftEntry[] = [
@@ -256,8 +256,13 @@ describe('taking entries from a peer', () => {
     expect(reloaded.changedAt(HISTORY)).toBe(after[4]);
   });
 
-  describe('refuses and stores nothing of', () => {
-    async function refused(to: TestLog, run: SegmentEntryBatch, code: string, message: RegExp): Promise<unknown> {
+  describe('rejects, without storing anything,', () => {
+    async function expectRejected(
+      to: TestLog,
+      run: SegmentEntryBatch,
+      code: string,
+      message: RegExp,
+    ): Promise<unknown> {
       const rows = async () => {
         const all: string[] = [];
         for (const ns of Object.values(LOG_NAMESPACE)) {
@@ -272,7 +277,7 @@ describe('taking entries from a peer', () => {
       return error;
     }
 
-    it('an entry with one bit flipped, wherever it is', async () => {
+    it('an entry with a flipped bit at any position', async () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
       for (const index of [0, 1, 2]) {
@@ -281,18 +286,23 @@ describe('taking entries from a peer', () => {
           const flipped = Buffer.from(original);
           flipped[at] = (flipped[at] as number) ^ 4;
           const entries = run.entries.with(index, flipped);
-          await refused(to, { ...run, entries }, 'log/untrusted', /entry \d|hash/);
+          await expectRejected(to, { ...run, entries }, 'log/untrusted', /entry \d|hash/);
         }
       }
     });
 
-    it('a lease for another account, another epoch, or that is none', async () => {
+    it('a lease that is malformed or for another account or epoch', async () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
       for (const lease of [leaseToken(hex(5), 1, 'node-a'), leaseToken(ACCOUNT, 2, 'node-a'), 'nonsense']) {
-        await refused(to, { ...run, lease }, 'log/untrusted', /its lease does not hold/);
+        await expectRejected(to, { ...run, lease }, 'log/untrusted', /the lease is invalid/);
       }
-      await refused(to, { ...run, lease: leaseToken(ACCOUNT, 1, 'node-x') }, 'log/untrusted', /not signed by the node/);
+      await expectRejected(
+        to,
+        { ...run, lease: leaseToken(ACCOUNT, 1, 'node-x') },
+        'log/untrusted',
+        /not signed by the lease holder/,
+      );
     });
 
     it('a head that is unreadable, of another segment, of another length, or signs another hash', async () => {
@@ -300,78 +310,93 @@ describe('taking entries from a peer', () => {
       const run = await read(from, key);
       const position = { seq: 3, hash: 'ab'.repeat(32) };
       const sign = (head: SegmentHead) => fakeTrust('node-a').signHead(head);
-      await refused(to, { ...run, head: 'nonsense' }, 'log/untrusted', /its head does not hold/);
-      await refused(to, { ...run, head: sign({ ...KEY, ...position }) }, 'log/untrusted', /of another segment/);
-      await refused(
+      await expectRejected(to, { ...run, head: 'nonsense' }, 'log/untrusted', /the signed head is invalid/);
+      await expectRejected(
+        to,
+        { ...run, head: sign({ ...KEY, ...position }) },
+        'log/untrusted',
+        /belongs to another segment/,
+      );
+      await expectRejected(
         to,
         { ...run, head: sign({ ...key, ...position, seq: 4 }) },
         'log/untrusted',
-        /covers entry 4, the run ends at 3/,
+        /covers entry 4, but the batch ends at 3/,
       );
-      await refused(to, { ...run, head: sign({ ...key, ...position }) }, 'log/untrusted', /do not lead to the hash/);
+      await expectRejected(
+        to,
+        { ...run, head: sign({ ...key, ...position }) },
+        'log/untrusted',
+        /do not match the hash/,
+      );
     });
 
-    it('a run that would leave a gap, saying what is here', async () => {
+    it('a batch that would leave a gap, and reports the local position', async () => {
       const { from, to, key } = await pair();
-      await refused(to, await read(from, key, 2), 'log/gap', /begins at entry 2, and entries are here up to 0/);
+      await expectRejected(to, await read(from, key, 2), 'log/gap', /start at 2, but the local copy ends at 0/);
       await to.log.receive(await read(from, key, 1, 1));
-      const error = await refused(to, await read(from, key, 3), 'log/gap', /up to 1/);
+      const error = await expectRejected(to, await read(from, key, 3), 'log/gap', /ends at 1/);
       expect(error).toMatchObject({ data: { has: 1, from: 3 } });
     });
 
-    it('a second version of a segment, at every place where the two may part', async () => {
+    it('a forked segment, wherever it diverges', async () => {
       const alarms: object[] = [];
       const logger: Logger = { ...silentLogger, error: (data) => alarms.push(data) };
       const to = await openTestLog({ node: 'node-b', logger });
-      const entry = (name: string, seq: number): Forged => ({ payload: { id: hex(seq), name, createdAt: 1 } });
+      const entry = (name: string, seq: number): ForgedEntry => ({ payload: { id: hex(seq), name, createdAt: 1 } });
       await to.log.receive(forge([entry('a', 1), entry('b', 2), entry('c', 3)]));
       const forks = [
         [entry('a', 1), entry('b', 2), entry('other', 3)],
         [entry('other', 1)],
         [entry('a', 1), entry('other', 2), entry('c', 3), entry('d', 4)],
       ];
-      for (const fork of forks) await refused(to, forge(fork), 'log/chain-broken', /two versions/);
+      for (const fork of forks) await expectRejected(to, forge(fork), 'log/chain-broken', /two versions/);
       const otherBase = { [`${ACCOUNT}/0000000000000001/dddddddddddddddd`]: { seq: 1, hash: 'ab'.repeat(32) } };
-      await refused(to, forge([entry('a', 1)], { base: otherBase }), 'log/chain-broken', /two versions/);
+      await expectRejected(to, forge([entry('a', 1)], { base: otherBase }), 'log/chain-broken', /two versions/);
       expect(alarms).toHaveLength(4);
     });
 
-    it('more of its own segment than it wrote itself', async () => {
+    it('entries in its own segment that it did not write', async () => {
       const { from, key } = await pair();
       const cloned = forge([{}, {}, {}, {}], { key, node: 'node-a' });
-      await refused(from, cloned, 'log/chain-broken', /two versions/);
+      await expectRejected(from, cloned, 'log/chain-broken', /two versions/);
       expect(await from.log.receive(await read(from, key))).toMatchObject({ seq: 3 });
     });
 
-    it('entries that are unreadable, misnumbered, not later than the one before, or past all time', async () => {
+    it('entries that are unreadable, misnumbered, out of time order, or dated beyond the maximum', async () => {
       const { to } = await pair();
       const time = formatHybridTime(1_760_000_000_000, 0);
-      const cases: [Forged[], RegExp][] = [
+      const cases: [ForgedEntry[], RegExp][] = [
         [[{ bytes: Buffer.from('nonsense') }], /entry 1 cannot be read/],
-        [[{ payload: [] as object }], /payload is no object/],
+        [[{ payload: [] as object }], /payload is not an object/],
         [[{ payload: `{"deep":${'['.repeat(30_000)}${']'.repeat(30_000)}}` }], /nested/],
         [[{ bytes: Buffer.alloc(100_000, 1) }], /100000 bytes/],
         [[{ type: 'x'.repeat(200) }], /type/],
         [[{ seq: 2 }], /numbered 2/],
         [[{ time }, { time }], /not later/],
-        [[{ time: 'ffffffffffff0000' }], /hybrid time/],
+        [[{ time: 'ffffffffffff0000' }], /timestamp is invalid/],
       ];
-      for (const [entries, reason] of cases) await refused(to, forge(entries), 'log/untrusted', reason);
+      for (const [entries, reason] of cases) await expectRejected(to, forge(entries), 'log/untrusted', reason);
     });
 
-    it('what does not have the shape of a run, or is larger than one may be', async () => {
+    it('a malformed or oversized batch', async () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
-      await refused(to, { ...run, from: 0 }, 'log/untrusted', /from/);
-      await refused(to, { ...run, key: { ...key, account: '../..' } }, 'log/untrusted', /account/);
-      await refused(to, { ...run, key: { ...key, epoch: 2 ** 60 } }, 'log/untrusted', /epoch/);
-      await refused(to, { ...run, base: { nonsense: { seq: 1, hash: 'ab'.repeat(32) } } }, 'log/untrusted', /base/);
+      await expectRejected(to, { ...run, from: 0 }, 'log/untrusted', /from/);
+      await expectRejected(to, { ...run, key: { ...key, account: '../..' } }, 'log/untrusted', /account/);
+      await expectRejected(to, { ...run, key: { ...key, epoch: 2 ** 60 } }, 'log/untrusted', /epoch/);
+      await expectRejected(
+        to,
+        { ...run, base: { nonsense: { seq: 1, hash: 'ab'.repeat(32) } } },
+        'log/untrusted',
+        /base/,
+      );
       const large = Array.from({ length: 80 }, () => Buffer.alloc(60_000));
-      await refused(to, { ...run, entries: large }, 'log/untrusted', /bytes/);
+      await expectRejected(to, { ...run, entries: large }, 'log/untrusted', /bytes/);
     });
   });
 
-  it('serves a foreign segment in steps that end where its writer signed, with few heads kept', async () => {
+  it("serves another writer's segment in batches that end at signed heads, and stores few heads", async () => {
     const from = await openTestLog({ node: 'node-a' });
     const relay = await openTestLog({ node: 'node-b' });
     const to = await openTestLog({ node: 'node-c' });
@@ -395,7 +420,7 @@ describe('taking entries from a peer', () => {
     }
     expect(steps).toBe(heads.length);
     expect(await to.log.vector(ACCOUNT)).toEqual(await from.log.vector(ACCOUNT));
-    // Asked in the middle of a step, or with a large appetite, it serves as well.
+    // Reads also work from the middle of a batch, and with a very large byte limit.
     expect((await read(relay, key, 7, 1000)).from).toBe(7);
     expect((await read(relay, key, 1, 1e9)).entries).toHaveLength(60);
     expect((await read(relay, key, 500)).entries).toEqual([]);
@@ -403,7 +428,7 @@ describe('taking entries from a peer', () => {
   });
 });
 
-describe('two logs that exchange runs', () => {
+describe('two logs that exchange batches', () => {
   let logs: [TestLog, TestLog];
 
   beforeAll(async () => {
@@ -432,7 +457,7 @@ describe('two logs that exchange runs', () => {
   );
   let accounts = 0;
 
-  it('converge to one view, in whatever order and however often the runs come', async () => {
+  it('converge to the same view regardless of the order and repetition of batches', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 25 }), async (actions) => {
         const account = hex(0xacc0000 + accounts++);

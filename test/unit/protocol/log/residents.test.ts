@@ -1,19 +1,22 @@
-/** Who stays in memory when not all accounts fit. */
+/** Tests which accounts stay in memory when they do not all fit. */
 import { expect, it } from 'vitest';
 import type { AccountState } from '../../../../protocol/log/account-state.js';
 import { AccountEvictionPolicy } from '../../../../protocol/log/residents.js';
 import { manualClock } from '../../../fixtures/protocol/log/fixture.js';
 
-const BOUND = 1000;
+const RECORDS_MAX = 1000;
 
-/** An account weighs 8, and 1 for each record that was read and for each 16 that it has. The usual one weighs 25. */
-function memory() {
+/**
+ * Sets up an eviction policy with fake accounts. An account weighs 8, plus 1 per loaded record and 1 per 16 records in
+ * total. The default account weighs 25.
+ */
+function setUp() {
   const clock = manualClock();
   const loads: string[] = [];
   const read = new Map<string, number>();
   const residents = new AccountEvictionPolicy(
     { clock, onEvicted: ({ account }) => read.delete(account) },
-    { viewRecordsMax: BOUND },
+    { viewRecordsMax: RECORDS_MAX },
   );
   const load = (account: string, size: number) => {
     const view = {
@@ -28,7 +31,7 @@ function memory() {
     residents.add(state);
     return state;
   };
-  /** As a request does: its records are read after the log has let the account go. */
+  /** Accesses an account as a request does, loading records after the log has released the account. */
   const ask = (account: string, { size = 272, records = 0, inPassing = false } = {}) => {
     const state = residents.get(account) ?? load(account, size);
     if (!inPassing) residents.used(state);
@@ -43,8 +46,8 @@ function memory() {
 
 const named = (prefix: string, length: number) => Array.from({ length }, (_, index) => `${prefix}${index}`);
 
-it('lets the least recently used go, and never one that is being worked on', () => {
-  const { ask, residents } = memory();
+it('evicts the least recently used account, but never one that is in use', () => {
+  const { ask, residents } = setUp();
   ask('busy').users = 1;
   for (const account of named('a', 39)) ask(account);
   ask('a0');
@@ -52,14 +55,14 @@ it('lets the least recently used go, and never one that is being worked on', () 
   expect(['busy', 'a0', 'a1', 'a2'].filter((account) => residents.get(account))).toEqual(['busy', 'a0', 'a2']);
 });
 
-it('counts the records that are read after a view was handed out', () => {
-  const { ask, residents } = memory();
+it('counts records that are loaded after a view was returned', () => {
+  const { ask, residents } = setUp();
   for (const account of named('a', 30)) ask(account, { records: 75 });
   expect(named('a', 30).filter((account) => residents.get(account))).toHaveLength(10);
 });
 
-it('keeps those at work during a pass over all, and what fits of the pass for the next one', () => {
-  const { ask, takeLoads } = memory();
+it('retains active accounts during a scan, and as many scanned accounts as fit', () => {
+  const { ask, takeLoads } = setUp();
   const pass = () => {
     for (const account of named('other', 25)) ask(account, { inPassing: true });
   };
@@ -71,19 +74,19 @@ it('keeps those at work during a pass over all, and what fits of the pass for th
   expect(takeLoads()).toEqual(named('other', 25).slice(20));
 });
 
-it('loads an account that is larger than the bound once, and the others beside it once', () => {
-  const { ask, takeLoads, read } = memory();
+it('does not thrash when one account is larger than the limit', () => {
+  const { ask, takeLoads, read } = setUp();
   for (let round = 0; round < 3; round++) {
-    ask('huge', { size: 32 * BOUND, records: 400 });
+    ask('huge', { size: 32 * RECORDS_MAX, records: 400 });
     for (const account of named('a', 20)) ask(account);
   }
   expect(takeLoads()).toEqual(['huge', ...named('a', 20)]);
   expect(read.get('huge')).toBe(0);
 });
 
-it('lets such an account go when nobody has asked for it for a minute', () => {
-  const { ask, clock, residents } = memory();
-  ask('huge', { size: 32 * BOUND });
+it('evicts an oversized account after a minute without access', () => {
+  const { ask, clock, residents } = setUp();
+  ask('huge', { size: 32 * RECORDS_MAX });
   clock.ms += 60_000;
   ask('a');
   expect([residents.get('huge'), residents.get('a')?.account]).toEqual([undefined, 'a']);

@@ -17,7 +17,7 @@ import { issueLease } from '../../../../protocol/trust/lease.js';
 import { ACCOUNT, hex, historyCreated, historyRenamed, manualClock } from '../../../fixtures/protocol/log/fixture.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
-describe('the log on real keys', () => {
+describe('the account log with real signatures', () => {
   let folder: string;
   let coordinator: NodeKey;
   let nodes: [NodeKey, NodeKey];
@@ -42,7 +42,7 @@ describe('the log on real keys', () => {
     return { store, log: await openAccountLog(deps, { folder: path }) };
   }
 
-  it('carries entries from one node to another', async () => {
+  it('transfers entries between nodes', async () => {
     const [a, b] = nodes;
     const from = await open(a, {
       current: (account) => ({ account, epoch: 3, token: lease(coordinator, a, 3, account) }),
@@ -60,36 +60,36 @@ describe('the log on real keys', () => {
     await to.store.close();
   });
 
-  it('takes a lease of epoch 0 from the node itself, and any other from the coordinator alone', () => {
+  it('accepts a self-signed lease for epoch 0, and other leases only from the coordinator', () => {
     const [a, b] = nodes;
     const trust = trustOf(b);
     const key = (epoch: number) => ({ account: ACCOUNT, epoch, writer: hex(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
     expect(trust.checkLease(lease(coordinator, a, 5), key(5))).toEqual({ node: a.peerId });
-    expect(() => trust.checkLease(lease(a, a, 5), key(5))).toThrow(/may not issue/);
-    expect(() => trust.checkLease(lease(coordinator, a, 5), key(6))).toThrow(/not for account/);
-    expect(() => trust.checkLease(lease(coordinator, a, 5, hex(9)), key(5))).toThrow(/not for account/);
+    expect(() => trust.checkLease(lease(a, a, 5), key(5))).toThrow(/not authorised to issue/);
+    expect(() => trust.checkLease(lease(coordinator, a, 5), key(6))).toThrow(/does not match account/);
+    expect(() => trust.checkLease(lease(coordinator, a, 5, hex(9)), key(5))).toThrow(/does not match account/);
   });
 
-  it('takes epoch 0 from nobody but the node that made the account, once that is known', async () => {
+  it('accepts epoch 0 only from the node that created the account, once that node is known', async () => {
     const [a, b] = nodes;
     const origin = (account: string) => (account === ACCOUNT ? a.peerId : undefined);
     const trust = createSegmentAuthenticator({ signer: b, coordinator: () => coordinator.peerId, origin });
     const key = (epoch: number, account = ACCOUNT) => ({ account, epoch, writer: hex(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
-    expect(() => trust.checkLease(lease(b, b, 0), key(0))).toThrow(/another node than made/);
+    expect(() => trust.checkLease(lease(b, b, 0), key(0))).toThrow(/not from the node that created/);
     expect(trust.checkLease(lease(b, b, 0, hex(9)), key(0, hex(9)))).toEqual({ node: b.peerId });
     expect(trust.checkLease(lease(coordinator, b, 5), key(5))).toEqual({ node: b.peerId });
   });
 
-  it('asks before anything of epoch 0 is stored, and stores nothing that is refused', async () => {
+  it("checks the account's origin before storing pushed epoch 0 entries", async () => {
     const [a, b] = nodes;
     const from = await open(a, { current: (account) => ({ account, epoch: 0, token: lease(a, a, 0, account) }) });
     const to = await open(b, { current: () => undefined });
     const network = new MemoryNetwork();
     const asked: unknown[] = [];
     let origin = b.peerId;
-    let isAway = false;
+    let isDirectoryDown = false;
     await serveAccountLogProtocol({
       host: network.host('to'),
       log: to.log,
@@ -102,7 +102,7 @@ describe('the log on real keys', () => {
         mayPush: () => undefined,
         mayStore: async (peer, { account, node }) => {
           asked.push([peer, account]);
-          if (isAway) throw directoryErrors('away');
+          if (isDirectoryDown) throw directoryErrors('away');
           return findAccountOriginProblem({ node, pusher: peer }, { origin });
         },
       },
@@ -124,8 +124,8 @@ describe('the log on real keys', () => {
     await from.log.append(ACCOUNT, () => [historyRenamed('again')]);
     expect((await push()).position).toBe(2);
     expect(asked).toEqual(Array(3).fill(['from', ACCOUNT]));
-    // What is here goes on while nobody can be asked; what is not waits.
-    isAway = true;
+    // While the directory is unreachable, a known segment may continue but a new one is rejected.
+    isDirectoryDown = true;
     await from.log.append(ACCOUNT, () => [historyRenamed('away')]);
     expect((await push()).position).toBe(3);
     const other = hex(77);
@@ -133,8 +133,8 @@ describe('the log on real keys', () => {
     const begun = await from.log.read({ account: other, epoch: 0, writer: from.log.writer }, 1, 10_000);
     const offer = { writer: from.log.writer, after: 3, through: 4, runs: begun === undefined ? [] : [begun] };
     await expect(exchange.push('to', offer, signal)).rejects.toMatchObject({ code: 'directory/away' });
-    // Claimed by its maker since: the stranger's segment does not go on.
-    isAway = false;
+    // Once the real creator has claimed the account, the other node's segment may not continue.
+    isDirectoryDown = false;
     origin = b.peerId;
     await from.log.append(ACCOUNT, () => [historyRenamed('forged')]);
     await expect(push()).rejects.toMatchObject({ code: 'log/untrusted' });
@@ -143,10 +143,10 @@ describe('the log on real keys', () => {
     await to.store.close();
   });
 
-  it('asks as well before it takes what a holder gives, and stores nothing of what another node made up', async () => {
+  it("checks the account's origin before storing pulled entries, and rejects forged ones", async () => {
     const [a, b] = nodes;
     const forger = await open(a, { current: (account) => ({ account, epoch: 0, token: lease(a, a, 0, account) }) });
-    const taker = await open(b, { current: () => undefined });
+    const receiver = await open(b, { current: () => undefined });
     await forger.log.append(ACCOUNT, () => [historyCreated()]);
     const network = new MemoryNetwork();
     await serveAccountLogProtocol({
@@ -161,24 +161,24 @@ describe('the log on real keys', () => {
     let origin = b.peerId;
     const exchange = new LogExchangeClient({
       host: network.host('taker'),
-      log: taker.log,
+      log: receiver.log,
       mayStore: async ({ node }) => findAccountOriginProblem({ node, pusher: b.peerId }, { origin }),
     });
     const { signal } = new AbortController();
     await expect(exchange.pull('holder', ACCOUNT, signal)).rejects.toMatchObject({ code: 'log/untrusted' });
-    expect(await taker.log.vector(ACCOUNT)).toEqual({});
+    expect(await receiver.log.vector(ACCOUNT)).toEqual({});
     origin = a.peerId;
     expect(await exchange.pull('holder', ACCOUNT, signal)).toBe(1);
     await forger.store.close();
-    await taker.store.close();
+    await receiver.store.close();
   });
 
-  it('counts what a node pushes of its own while nobody has claimed the account', () => {
+  it("accepts a node's own entries while the account is unclaimed", () => {
     const why = (node: string, origin?: { origin?: string }) => findAccountOriginProblem({ node, pusher: 'a' }, origin);
     expect([why('a'), why('a', { origin: 'a' }), why('b', { origin: 'b' }), why('b', {})]).toEqual(
       Array(4).fill(undefined),
     );
     expect(why('b')).toContain('not in the directory');
-    expect(why('a', { origin: 'b' })).toContain('another node than made the account');
+    expect(why('a', { origin: 'b' })).toContain('a node that did not create the account');
   });
 });

@@ -1,4 +1,4 @@
-/** A view with more records than it may keep in memory forgets those that are on the disk, and only those. */
+/** Tests that a view over its memory limit evicts only records that are already on disk. */
 import { describe, expect, it } from 'vitest';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
 import { RecordIndex } from '../../../../protocol/log/record-index.js';
@@ -8,7 +8,7 @@ import { ACCOUNT, hex } from '../../../fixtures/protocol/log/fixture.js';
 const RECORDS_MAX = 3;
 const OLD = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
 
-/** A view of ten saved histories, over a disk that takes a batch when the test says so. */
+/** Returns a view of ten saved histories over a fake disk whose commits the test completes. */
 function smallView() {
   const disk = new Map<string, StoredRecord>();
   const read = (_kind: string, id: string) => disk.get(id) ?? expect.unreachable(`${id} is not on the disk`);
@@ -38,14 +38,14 @@ function smallView() {
   return { view, rename, beginCommit, names };
 }
 
-describe('a view that is full', () => {
-  it('keeps what the batch in the making has changed', () => {
+describe('a view at its memory limit', () => {
+  it('retains records that an uncommitted batch changed', () => {
     const { rename, names } = smallView();
     for (const number of [11, ...OLD]) rename(number, 'new');
     expect(names()).toEqual(Array(11).fill('new'));
   });
 
-  it('keeps what a later batch has changed when an earlier one is saved', () => {
+  it('retains records that a later batch changed when an earlier batch is saved', () => {
     const { rename, beginCommit, names } = smallView();
     for (const number of OLD) rename(number, 'first');
     const endFirst = beginCommit();
@@ -55,7 +55,7 @@ describe('a view that is full', () => {
     expect(names()).toEqual(Array(10).fill('second'));
   });
 
-  it('stays small although some batch is always on its way', () => {
+  it('stays within the limit even if a commit is always in progress', () => {
     const { view, rename, beginCommit } = smallView();
     let endLast = beginCommit();
     for (const number of OLD) {

@@ -5,7 +5,7 @@ import {
   type GossipContactCandidate,
 } from '../../../../protocol/membership/contacts.js';
 
-/** Names as random as PeerIds are. */
+/** Generates members with pseudo-random names that resemble peer ids. */
 function members(
   count: number,
   change: (index: number) => Partial<GossipContactCandidate> = () => ({}),
@@ -26,8 +26,8 @@ function members(
 const chosenBy = (all: readonly GossipContactCandidate[]) =>
   new Map(all.map((member) => [member.peer, new Set(chooseGossipContacts(member, all))]));
 
-describe('contacts', () => {
-  it('are everybody in a network of up to fifty others, well or not', () => {
+describe('gossip contacts', () => {
+  it('are all other members, healthy or not, when there are at most fifty', () => {
     const all = members(GOSSIP_CONTACT_COUNT + 1, (index) => ({ isWell: index % 2 === 0 }));
     for (const [peer, contacts] of chosenBy(all)) {
       expect(contacts.size).toBe(GOSSIP_CONTACT_COUNT);
@@ -35,7 +35,7 @@ describe('contacts', () => {
     }
   });
 
-  it('are fifty in a thousand, mostly mutual, nobody is taken by a crowd, and news reaches all in three steps', () => {
+  it('in a network of a thousand number fifty, are mostly mutual and balanced, and reach all members in three hops', () => {
     const all = members(1000);
     const chosen = chosenBy(all);
     const takenBy = new Map(all.map(({ peer }) => [peer, 0]));
@@ -57,7 +57,7 @@ describe('contacts', () => {
     expect(reached.size).toBe(1000);
   });
 
-  it('stay where they are when somebody comes or goes', () => {
+  it('change by at most one when a member joins or leaves', () => {
     const all = members(400);
     for (const self of all.slice(0, 50)) {
       const after = new Set(chooseGossipContacts(self, all));
@@ -66,7 +66,7 @@ describe('contacts', () => {
     }
   });
 
-  it('that are not well are still tried, and others stand in for them', () => {
+  it('that are unhealthy are retained, and substitutes are added', () => {
     const all = members(400);
     const self = all[0] as GossipContactCandidate;
     const before = chooseGossipContacts(self, all);
@@ -77,7 +77,7 @@ describe('contacts', () => {
     );
     expect(after.slice(0, GOSSIP_CONTACT_COUNT)).toEqual(before);
     expect(after).toHaveLength(GOSSIP_CONTACT_COUNT + 1);
-    // Of a network in ruins not everybody is dialled all the time.
+    // Even when all members are unhealthy, the number of contacts is limited.
     const ruins = all.map((member) => ({ ...member, isWell: false }));
     expect(chooseGossipContacts(self, ruins)).toHaveLength(2 * GOSSIP_CONTACT_COUNT);
   });

@@ -40,7 +40,7 @@ const digest = (change: Partial<GossipHeartbeat> = {}): GossipHeartbeat => ({
 });
 
 describe('a heartbeat’s digest', () => {
-  it('comes out as it went in, within 2 KiB even at its largest', () => {
+  it('round-trips, and fits in 2 KiB at its largest', () => {
     expect(decodeHeartbeat(encodeHeartbeat(digest()))).toEqual(digest());
     const large = digest({
       publicUrl: `https://${'a'.repeat(60)}.org/${'b'.repeat(200)}`,
@@ -52,7 +52,7 @@ describe('a heartbeat’s digest', () => {
     expect(decodeHeartbeat(encodeHeartbeat(large))).toEqual(large);
   });
 
-  it('that is cut, changed or made up gets an error and nothing else', () => {
+  it('is rejected with a typed error when it is truncated, invalid or random', () => {
     const good = encodeHeartbeat(digest());
     for (let length = 0; length < good.byteLength; length++) {
       expect(() => decodeHeartbeat(good.subarray(0, length))).toThrow(
@@ -85,12 +85,12 @@ describe('a heartbeat’s digest', () => {
     expect(isNewerHeartbeat({ boot: 1, sequence: 9 }, { boot: 2, sequence: 1 })).toBe(false);
   });
 
-  it('is gossiped each 2 s up to 50 members, and more seldom beyond', () => {
+  it('is gossiped every 2 s with up to 50 members, and less often with more', () => {
     expect([1, 50, 100, 1000].map(gossipIntervalMs)).toEqual([2000, 2000, 4000, 40_000]);
     expect(heartbeatTopic('nordic')).toBe('/galaxy/nordic/heartbeat/1');
   });
 
-  it('is accepted from a member who speaks for itself, and else ignored or rejected with a reason', () => {
+  it('is accepted from the member that it describes, and otherwise ignored or rejected with a reason', () => {
     const known = { admits: (who: string) => who === peer, last: () => undefined, now: NOW };
     const bytes = encodeHeartbeat(digest());
     expect(validateHeartbeat(peer, bytes, known)).toEqual({ verdict: 'accept', digest: digest() });

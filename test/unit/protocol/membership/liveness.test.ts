@@ -14,7 +14,7 @@ import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { HandClock } from '../../../fixtures/protocol/wire/fixture.js';
 
 const TICK = 500;
-const well = createObserverHealth(0);
+const healthy = createObserverHealth(0);
 let peers: string[];
 
 beforeAll(async () => {
@@ -40,9 +40,9 @@ const digest = (peerId: string, sequence: number, change: Partial<GossipHeartbea
 });
 
 describe('the failure detector', () => {
-  it('goes from alive to suspect to dead with silence alone, and says how long', () => {
+  it('moves a silent peer from alive to suspect to dead, and reports the duration', () => {
     const parameters = { timeoutMs: 8000, suspicionMs: 8000 };
-    const at = (ms: number) => assessLiveness(0, ms, parameters, well);
+    const at = (ms: number) => assessLiveness(0, ms, parameters, healthy);
     expect(at(7999).liveness).toBe('alive');
     expect(at(8000)).toEqual({ liveness: 'suspect', silentMs: 8000, reason: 'silent for 8.0 s, past 8.0 s' });
     expect(at(15_999).liveness).toBe('suspect');
@@ -53,7 +53,7 @@ describe('the failure detector', () => {
     expect([2, 50, 100].map((n) => getLivenessTimeouts(n).timeoutMs)).toEqual([8000, 8000, 16_000]);
   });
 
-  it('never grows more hopeful with more silence, nor less with more of its own lateness', () => {
+  it('is never more lenient after a longer silence, and never stricter when it lags more itself', () => {
     const order: Liveness[] = ['alive', 'suspect', 'dead'];
     const times = fc.nat({ max: 200_000 });
     fc.assert(
@@ -68,7 +68,7 @@ describe('the failure detector', () => {
     );
   });
 
-  it('looks at its own timers first: late ones widen its patience, punctual ones restore it', () => {
+  it('extends its timeouts when its own timers are late, and restores them when they are on time', () => {
     let observer = createObserverHealth(0);
     observer = updateObserverHealth(observer, 500, TICK);
     expect(observer.score).toBe(0);
@@ -79,11 +79,11 @@ describe('the failure detector', () => {
     expect(updateObserverHealth(createObserverHealth(0), 10 ** 7, TICK).score).toBe(8);
   });
 
-  it('of a process that slept for an hour accuses nobody', () => {
+  it('suspects no peer after its own process was suspended for an hour', () => {
     const observer = updateObserverHealth(createObserverHealth(0), 3_600_000, TICK);
     expect(assessLiveness(0, 3_600_000, getLivenessTimeouts(3), observer)).toMatchObject({
       liveness: 'alive',
-      reason: expect.stringContaining('late itself'),
+      reason: expect.stringContaining('itself lagging'),
     });
   });
 });
@@ -100,7 +100,7 @@ describe('the peer table', () => {
 
   const brief = (changes: PeerChange[]) => changes.map(({ peer, from, to }) => [peers.indexOf(peer), from, to]);
 
-  it('tells who was drained and left from who died', () => {
+  it('distinguishes a drained peer from a dead one', () => {
     const { clock, peerTable, changes } = table();
     const [left, died] = peers as [string, string];
     peerTable.hear({ ...digest(left, 1), state: 'drained' }, clock.monotonic());
@@ -113,7 +113,7 @@ describe('the peer table', () => {
     expect(peerTable.isAlive(left)).toBe(true);
   });
 
-  it('sees one die among three and come back, in virtual time', () => {
+  it('detects that one of three nodes dies and returns, in virtual time', () => {
     const { clock, peerTable, changes } = table();
     let sequence = 0;
     const beat = (...who: number[]) => {
@@ -142,7 +142,7 @@ describe('the peer table', () => {
     expect(brief(changes).at(-1)).toEqual([1, 'dead', 'alive']);
   });
 
-  it('refutes suspicion by anything newer, and by nothing older', () => {
+  it('clears a suspicion only on a newer heartbeat', () => {
     const { clock, peerTable } = table();
     const peer = peers[0] as string;
     expect(peerTable.hear(digest(peer, 5), 0)).toBe('new');
@@ -157,10 +157,10 @@ describe('the peer table', () => {
     expect(peerTable.last(peer)).toMatchObject({ boot: 2, sequence: 0 });
   });
 
-  it('accuses nobody after its own process was stuck, until it has listened for long enough', () => {
+  it('suspects no peer after its own process stalled, until it has listened for long enough', () => {
     const { clock, peerTable, changes, cancel } = table();
     for (const peer of peers) peerTable.hear(digest(peer, 0), 0);
-    // Stuck for a minute: no timer runs, then one does, late.
+    // Simulate a stall of one minute: no timer fires, and then one fires late.
     cancel();
     clock.pass(60_000);
     peerTable.tick(clock.monotonic());
@@ -172,7 +172,7 @@ describe('the peer table', () => {
     expect(peerTable.counts()).toEqual({ known: 6, silent: 6 });
   });
 
-  it('keeps to its bound by forgetting whom it heard least recently', () => {
+  it('stays within its size limit by evicting the least recently seen peer', () => {
     const { peerTable, changes } = table({ peersMax: 3 });
     for (const [i, peer] of peers.entries()) peerTable.hear(digest(peer, 0), i);
     expect(peerTable.size).toBe(3);
@@ -180,7 +180,7 @@ describe('the peer table', () => {
     expect(changes.filter((change) => change.to === undefined).map((change) => change.peer)).toEqual(peers.slice(0, 3));
   });
 
-  it('forgets a peer on demand, and counts one that has left in order not as silent', () => {
+  it('removes a peer on demand, and does not count a drained peer as silent', () => {
     const { clock, peerTable, changes } = table();
     peerTable.hear(digest(peers[0] as string, 0, { state: 'drained' }), 0);
     peerTable.hear(digest(peers[1] as string, 0), 0);

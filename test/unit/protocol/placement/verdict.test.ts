@@ -39,18 +39,18 @@ it.each<[string, Partial<PlacementOwnerInfo>, Partial<PlacementNodeInfo>, boolea
     false,
   ],
   [
-    'an account at a sibling whose lists are empty',
+    'an account at a node of the same institution whose lists are empty',
     { maySendTo: [] },
     { institution: 'Uppsala', mayHoldFrom: [], hosts: [] },
     true,
   ],
 ])('decides on %s', (_case, ofOwner, ofNode, isAllowed) => {
-  for (const whyNot of [findStorageRuleViolation, findHostingRuleViolation]) {
-    expect(whyNot({ ...owner, ...ofOwner }, { ...node, ...ofNode }) === undefined).toBe(isAllowed);
+  for (const findViolation of [findStorageRuleViolation, findHostingRuleViolation]) {
+    expect(findViolation({ ...owner, ...ofOwner }, { ...node, ...ofNode }) === undefined).toBe(isAllowed);
   }
 });
 
-it('allows what all nodes of an institution allow', () => {
+it("intersects the allow-lists of an institution's nodes", () => {
   expect(intersectAllowLists([['Lyon', 'Delft'], null, ['Delft', 'Porto']])).toEqual(['Delft']);
   expect(intersectAllowLists([null])).toBeNull();
 });

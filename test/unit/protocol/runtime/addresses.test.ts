@@ -56,11 +56,11 @@ describe('addresses and ranges', () => {
     '1:2:3',
     '::1::2/3',
     '01.2.3.4',
-  ])('refuses the range "%s"', (text) => {
+  ])('rejects the range "%s"', (text) => {
     expect(() => parseCidr(text)).toThrow(expect.objectContaining({ code: 'address/bad-range' }));
   });
 
-  it('finds every address in every range that begins with it', () => {
+  it('finds an address in every range derived from it', () => {
     fc.assert(
       fc.property(fc.oneof(ipv4, ipv6), fc.nat(32), (address, prefix) => {
         const parsed = parseAddress(address);
@@ -70,7 +70,7 @@ describe('addresses and ranges', () => {
     );
   });
 
-  it('never fails on what somebody sends for an address', () => {
+  it('never throws when parsing arbitrary text as an address', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 100 }), (text) => {
         expect(() => parseAddress(text)).not.toThrow();
@@ -80,17 +80,17 @@ describe('addresses and ranges', () => {
 
   it.each([
     ['no proxy is trusted', '198.51.100.1', '10.0.0.1', [], '198.51.100.1'],
-    ['the caller is no proxy', '198.51.100.1', '10.0.0.1', ['127.0.0.0/8'], '198.51.100.1'],
+    ['the caller is not a proxy', '198.51.100.1', '10.0.0.1', ['127.0.0.0/8'], '198.51.100.1'],
     ['one proxy', '127.0.0.1', '198.51.100.7', ['127.0.0.0/8'], '198.51.100.7'],
     ['what the client claimed is ignored', '127.0.0.1', '10.9.9.9, 198.51.100.7', ['127.0.0.0/8'], '198.51.100.7'],
     ['two proxies', '127.0.0.1', '198.51.100.7, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '198.51.100.7'],
     ['all are proxies', '127.0.0.1', '192.0.2.2, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '192.0.2.2'],
-    ['rubbish ends the list', '127.0.0.1', 'unknown, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '192.0.2.1'],
-  ])('believes X-Forwarded-For only as far as the proxies: %s', (_name, remote, header, trusted, expected) => {
+    ['an invalid entry ends the list', '127.0.0.1', 'unknown, 192.0.2.1', ['127.0.0.0/8', '192.0.2.0/24'], '192.0.2.1'],
+  ])('trusts X-Forwarded-For only through trusted proxies: %s', (_name, remote, header, trusted, expected) => {
     expect(resolveClientAddress(remote, header, trusted.map(parseCidr))).toBe(expected);
   });
 
-  it('knows loopback by name and by number', () => {
+  it('recognises loopback names and addresses', () => {
     for (const host of ['localhost', '127.0.0.1', '127.9.9.9', '::1', '[::1]', 'a.localhost']) {
       expect(isLoopbackHost(host), host).toBe(true);
     }

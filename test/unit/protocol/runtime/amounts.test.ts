@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { formatBytes, formatDuration, pluralise } from '../../../../protocol/runtime/text/amounts.js';
 
-it('sizes have at most three digits before the point, and the unit that fits', () => {
+it('formats sizes in a unit that leaves at most three digits before the decimal point', () => {
   expect([0, 1, 999, 1000, 1500, 999_949, 999_951, 48_507_640, 2e12, 5e15, 5e18].map(formatBytes)).toEqual([
     '0 B',
     '1 B',
@@ -17,7 +17,7 @@ it('sizes have at most three digits before the point, and the unit that fits', (
   ]);
 });
 
-it('lengths of time are never nothing', () => {
+it('never formats a duration as zero', () => {
   expect([0, 400, 89_000, 120_000, 5_399_000, 5_400_000].map(formatDuration)).toEqual([
     '1 s',
     '1 s',
@@ -28,7 +28,7 @@ it('lengths of time are never nothing', () => {
   ]);
 });
 
-it('one of a thing is one thing', () => {
+it('uses the singular only for a count of one', () => {
   expect([0, 1, 2].map((n) => pluralise(n, 'dataset'))).toEqual(['0 datasets', '1 dataset', '2 datasets']);
   expect([1, 3].map((n) => pluralise(n, 'copy', 'copies'))).toEqual(['1 copy', '3 copies']);
 });

@@ -12,33 +12,33 @@ function setUp() {
   const time = { elapsed: 0, wrongBy: 0 };
   const wall = { ...systemClock, now: () => START + time.elapsed + time.wrongBy, monotonic: () => time.elapsed };
   const clock = new JumpResistantClock(wall);
-  const verdict = (endedAt: number) => {
+  const decision = (endedAt: number) => {
     const circumstances = { now: clock.now(), graceMs: 7 * DAY_MS, busySince: undefined, reports: [] };
     return decideBlobDeletion(
       clampFutureTimestamps({ isNeeded: false, endedAt, keptAt: endedAt }, clock),
       circumstances,
     ).may;
   };
-  return { time, clock, verdict };
+  return { time, clock, decision };
 }
 
-it('a step forward ends no grace period until it has lasted an hour', () => {
-  const { time, verdict } = setUp();
+it('a forward clock jump does not end a grace period until it has persisted for an hour', () => {
+  const { time, decision } = setUp();
   time.wrongBy = YEAR_MS;
-  expect(verdict(START)).toBe('stay');
+  expect(decision(START)).toBe('stay');
   time.elapsed += 3_600_000;
-  expect(verdict(START)).toBe('go');
+  expect(decision(START)).toBe('go');
   time.wrongBy = 0;
-  expect(verdict(START)).toBe('stay');
+  expect(decision(START)).toBe('stay');
 });
 
 it('a purge that is dated next year gets one grace period from when it is first seen', () => {
-  const { time, verdict } = setUp();
-  const verdicts = [10, 16, 17].map((day) => {
+  const { time, decision } = setUp();
+  const decisions = [10, 16, 17].map((day) => {
     time.elapsed = day * DAY_MS;
-    return verdict(START + YEAR_MS);
+    return decision(START + YEAR_MS);
   });
-  expect(verdicts).toEqual(['stay', 'stay', 'go']);
+  expect(decisions).toEqual(['stay', 'stay', 'go']);
 });
 
 it('the later of two concurrent changes wins in an account whose entries are dated next year', () => {
@@ -51,7 +51,7 @@ it('the later of two concurrent changes wins in an account whose entries are dat
   expect(open().tick() > busy.last).toBe(true);
 });
 
-it('a change from a fast clock still needs its whole journal to be called safe', () => {
+it('a change dated by a fast clock is safe only once the journal is replicated up to it', () => {
   const marks = new JournalTimeIndex();
   marks.add(START, 1);
   marks.add(START + YEAR_MS, 2);

@@ -32,30 +32,30 @@ function hash(text: string): number {
 }
 
 describe('configuration', () => {
-  it('takes the default, then the file, then the environment, then the flags', () => {
+  it('applies defaults, the file, the environment and flags in increasing precedence', () => {
     expect(load(undefined)['jobs.slots']).toBe(2);
     expect(load('jobs.slots: 3')['jobs.slots']).toBe(3);
     expect(load('jobs: {slots: 3}', { T_JOBS_SLOTS: '4' })['jobs.slots']).toBe(4);
     expect(load('jobs:\n  slots: 3\n', { T_JOBS_SLOTS: '4' }, { 'jobs.slots': 5 })['jobs.slots']).toBe(5);
   });
 
-  it('refuses an unknown option by name and proposes the nearest one', () => {
+  it('rejects an unknown option by name and suggests the closest one', () => {
     expect(() => load('jobs.slot: 3')).toThrow(/"jobs\.slot".*Did you mean "jobs\.slots"/);
     expect(() => load(undefined, { T_JOBS_SLOTZ: '1' })).toThrow(/T_JOBS_SLOTZ/);
     expect(() => load(undefined, {}, { nonsense: 1 })).toThrow(/"nonsense" in the command line/);
   });
 
-  it('takes no name that every object has for an option', () => {
+  it('does not mistake inherited object properties for options', () => {
     for (const name of ['constructor', '__proto__', 'toString']) {
       expect(() => load(`"${name}": 1`), name).toThrow(/Unknown option/);
     }
   });
 
-  it('refuses an option that stands there twice, nested and dotted', () => {
-    expect(() => load('jobs: {slots: 3}\njobs.slots: 4')).toThrow(/"jobs\.slots" stands twice/);
+  it('rejects an option that is set twice, nested and dotted', () => {
+    expect(() => load('jobs: {slots: 3}\njobs.slots: 4')).toThrow(/"jobs\.slots" appears twice/);
   });
 
-  it('does not take half of a broken text from the environment', () => {
+  it('does not partly parse a malformed environment value', () => {
     const list = defineOption(z.array(z.string()), [], 'Names.');
     expect(parseOptionText(list, '[a, b]')).toEqual(['a', 'b']);
     expect(list.schema.safeParse(parseOptionText(list, '[a, b')).success).toBe(false);
@@ -66,7 +66,7 @@ describe('configuration', () => {
     expect(() => load(undefined, { T_JOBS_SLOTS: '0' })).toThrow(/T_JOBS_SLOTS/);
   });
 
-  it('refuses a file that is not YAML, not a mapping, or not there', () => {
+  it('rejects a file that is missing, not YAML or not a mapping', () => {
     expect(() => load('a: [1,')).toThrow(/not valid YAML/);
     expect(() => load('- 1')).toThrow(/option: value/);
     expect(() =>
@@ -74,20 +74,20 @@ describe('configuration', () => {
     ).toThrow(/cannot be read/);
   });
 
-  it('reads texts from the environment as the option wants them', () => {
+  it("converts environment strings to the option's type", () => {
     expect(parseOptionText(specs['jobs.slots'], '7')).toBe(7);
     expect(parseOptionText(specs.name, '7')).toBe('7');
     expect(toEnvironmentVariableName('GALAXY_NODE_', 'masterApiKey')).toBe('GALAXY_NODE_MASTER_API_KEY');
   });
 
-  it('writes every option with its documentation, never a secret', () => {
+  it('renders every option with its description, but never a secret value', () => {
     const text = renderConfig(specs, load(undefined, { T_SECRET_WORD: 'open sesame' }));
     for (const name of Object.keys(specs)) expect(text).toContain(name);
     expect(text).toContain('# Slots.');
     expect(text).not.toContain('open sesame');
   });
 
-  it('every option of the node has a documentation and a default that its own schema accepts', () => {
+  it('every node option has a description and a default that its schema accepts', () => {
     for (const [name, spec] of Object.entries(NODE_OPTIONS)) {
       expect(spec.doc.length, name).toBeGreaterThan(10);
       expect(spec.schema.safeParse(spec.default).success, name).toBe(true);

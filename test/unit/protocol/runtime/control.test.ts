@@ -15,13 +15,13 @@ const testErrors = defineErrors('control-test', {
 const scratch = scratchFolder();
 const running: ControlServer[] = [];
 const fakes: Server[] = [];
-const undo: (() => void)[] = [];
+const cleanups: (() => void)[] = [];
 let count = 0;
 
 afterEach(async () => {
   for (const server of running.splice(0)) await server.stop();
   for (const fake of fakes.splice(0)) fake.close();
-  for (const one of undo.splice(0)) one();
+  for (const one of cleanups.splice(0)) one();
 });
 afterAll(() => scratch.remove());
 
@@ -40,8 +40,8 @@ async function serve(handlers: Record<string, ControlHandler>, folder = makeFold
   return { server, folder, path };
 }
 
-/** What a program that is not ours says, and everything it hears. */
-async function raw(path: string, ...texts: (string | Buffer)[]): Promise<string> {
+/** Writes raw data to the control socket and returns the whole response. */
+async function sendRaw(path: string, ...texts: (string | Buffer)[]): Promise<string> {
   const socket = createConnection(path);
   const chunks: Buffer[] = [];
   socket.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -71,26 +71,26 @@ describe('the control socket', () => {
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
-  it('is not reached through a copy of the folder, and the copy is called one', async () => {
-    const heard: string[] = [];
-    const { folder } = await serve({ stop: async () => void heard.push('stop') });
+  it('is not reachable through a copy of the data folder, and the error says that it is a copy', async () => {
+    const received: string[] = [];
+    const { folder } = await serve({ stop: async () => void received.push('stop') });
     const copy = join(scratch.path, `copy${count++}`);
     mkdirSync(copy);
     for (const name of ['folder.json', 'process.lock']) copyFileSync(join(folder.path, name), join(copy, name));
     const refused = callControl(copy, 'stop', {});
     await expect(refused).rejects.toMatchObject({ code: 'control/not-running' });
     await expect(refused).rejects.toThrow(
-      `No process runs on ${copy}, which is a copy: process ${process.pid} runs on another folder.`,
+      `No process is running on ${copy}, which is a copy of the folder that process ${process.pid} is using.`,
     );
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
   });
 
-  it('gives a result of nothing as null', async () => {
+  it('returns an undefined result as null', async () => {
     const { folder } = await serve({ quiet: async () => undefined });
     expect(await callControl(folder.path, 'quiet', {})).toBeNull();
   });
 
-  it('reports errors by code with their data, and an unforeseen one as internal', async () => {
+  it('reports domain errors with their code and data, and unexpected errors as internal', async () => {
     const { folder } = await serve({
       refuse: () => Promise.reject(testErrors('refused', { why: 'busy' })),
       break: () => Promise.reject(new Error('a fault')),
@@ -104,29 +104,31 @@ describe('the control socket', () => {
     await expect(callControl(folder.path, 'toString', {})).rejects.toMatchObject({ code: 'control/unknown-command' });
   });
 
-  it('answers what is not JSON, or not a request, with one clear error', async () => {
+  it('responds to invalid JSON or an invalid request with one clear error', async () => {
     const { path } = await serve({});
-    expect(await raw(path, 'no json\n')).toContain('"control/malformed"');
-    expect(await raw(path, '{"command": 7}\n')).toContain('"control/malformed"');
-    expect(await raw(path, '\n')).toContain('"control/malformed"');
+    expect(await sendRaw(path, 'no json\n')).toContain('"control/malformed"');
+    expect(await sendRaw(path, '{"command": 7}\n')).toContain('"control/malformed"');
+    expect(await sendRaw(path, '\n')).toContain('"control/malformed"');
   });
 
-  it('refuses a request that is too long and says so', async () => {
+  it('rejects an oversized request and names the limit', async () => {
     const { path } = await serve({ greet: async () => 'never' });
-    expect(await raw(path, 'x'.repeat(70_000))).toContain('more than 65536 bytes');
+    expect(await sendRaw(path, 'x'.repeat(70_000))).toContain('more than 65536 bytes');
   });
 
-  it('reads a request that comes in pieces, also through the middle of a letter', async () => {
+  it('reads a request that is split in the middle of a multi-byte character', async () => {
     const { path } = await serve({ greet: async ({ name }) => name });
     const bytes = Buffer.from('{"command":"greet","args":{"name":"Åsa"}}\n{"ignored": true}\n');
     const middle = bytes.indexOf(Buffer.from('Å')) + 1;
-    expect(JSON.parse(await raw(path, bytes.subarray(0, middle), bytes.subarray(middle)))).toEqual({ result: 'Åsa' });
+    expect(JSON.parse(await sendRaw(path, bytes.subarray(0, middle), bytes.subarray(middle)))).toEqual({
+      result: 'Åsa',
+    });
   });
 
-  it('tells a handler that its caller has gone', async () => {
-    let told: () => void = () => {};
+  it('aborts a handler when its caller disconnects', async () => {
+    let onAborted: () => void = () => {};
     const gone = new Promise<void>((resolve) => {
-      told = resolve;
+      onAborted = resolve;
     });
     let begun: () => void = () => {};
     const began = new Promise<void>((resolve) => {
@@ -136,7 +138,7 @@ describe('the control socket', () => {
       wait: async (_args, _progress, signal) => {
         begun();
         await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
-        told();
+        onAborted();
       },
     });
     const socket = createConnection(path);
@@ -146,7 +148,7 @@ describe('the control socket', () => {
     await gone;
   });
 
-  it('ends its commands when it stops: the caller hears that the process ended, and nothing is left', async () => {
+  it('aborts running commands, notifies callers and removes the socket on stop', async () => {
     let ended = false;
     let begun: () => void = () => {};
     const began = new Promise<void>((resolve) => {
@@ -170,17 +172,17 @@ describe('the control socket', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('takes the place of a socket that a killed process left', async () => {
+  it('replaces a stale socket left by a killed process', async () => {
     const folder = makeFolder();
     writeFileSync(folder.file('control.sock'), '');
     await serve({ greet: async () => 'here' }, folder);
     expect(await callControl(folder.path, 'greet', {})).toBe('here');
   });
 
-  it('stands in a private folder elsewhere when the path is too long, and refuses one that is not private', async () => {
+  it('falls back to a private temporary folder when the path is too long, and rejects one that is not private', async () => {
     const before = process.env.TMPDIR;
     process.env.TMPDIR = scratch.path;
-    undo.push(() => {
+    cleanups.push(() => {
       if (before === undefined) delete process.env.TMPDIR;
       else process.env.TMPDIR = before;
     });
@@ -197,7 +199,7 @@ describe('the control socket', () => {
     await expect(second.start()).rejects.toMatchObject({ code: 'control/cannot-listen' });
   });
 
-  it('says why it cannot listen', async () => {
+  it('reports when it cannot listen', async () => {
     const folder = makeFolder();
     mkdirSync(join(folder.path, 'control.sock'));
     const server = new ControlServer({ folder, log: silentLogger }, {});
@@ -205,18 +207,18 @@ describe('the control socket', () => {
   });
 });
 
-describe('a command', () => {
-  it('says that no process runs', async () => {
+describe('a control client', () => {
+  it('reports that no process is running', async () => {
     await expect(callControl(join(scratch.path, 'none'), 'x', {})).rejects.toMatchObject({
       code: 'control/not-running',
     });
     const folder = makeFolder();
     folder.announceControl(folder.file('control.sock'));
-    // The process is there, its socket is not.
+    // The process is running, but its socket does not exist.
     await expect(callControl(folder.path, 'x', {})).rejects.toMatchObject({ code: 'control/not-running' });
   });
 
-  it('is not brought down by an answer that is no JSON, no answer, or has no end', async () => {
+  it('fails cleanly on a malformed, missing or endless response', async () => {
     const folder = makeFolder();
     const path = join(scratch.path, `f${count++}`);
     folder.announceControl(path);

@@ -35,7 +35,7 @@ afterEach(() => {
 });
 
 describe('the data folder', () => {
-  it('counts the starts and remembers whose it is', () => {
+  it('counts boots and stores its peer id', () => {
     const path = fresh();
     DataFolder.create(path, identity);
     const first = DataFolder.open(path, 'node');
@@ -45,26 +45,26 @@ describe('the data folder', () => {
     expect(DataFolder.open(path, 'node').lock('t').countStart().boot).toBe(2);
   });
 
-  it('begins anew with another store and a boot number that the lost one cannot have had', () => {
+  it('resets to a new store id and a boot number above any that the lost store could have used', () => {
     const path = fresh();
     DataFolder.create(path, identity);
     const before = DataFolder.open(path, 'node').countStart();
     const after = DataFolder.open(path, 'node').beginAnew('cd'.repeat(16), Date.UTC(2025, 0, 1));
     expect(after).toEqual({ ...before, storeId: 'cd'.repeat(16), boot: 366 * 24 * 3600 });
     expect(DataFolder.open(path, 'node').countStart().boot).toBe(after.boot + 1);
-    // A clock that is wrong gives no smaller number.
+    // The boot number never decreases, even when the clock is wrong.
     expect(DataFolder.open(path, 'node').beginAnew('ef'.repeat(16), 0).boot).toBe(after.boot + 2);
   });
 
-  it('is not made twice, and not opened as another kind', () => {
+  it('cannot be created twice or opened as another kind', () => {
     const path = fresh();
     DataFolder.create(path, identity);
-    expect(() => DataFolder.create(path, identity)).toThrow(/already holds a node/);
+    expect(() => DataFolder.create(path, identity)).toThrow(/already contains a node/);
     expect(() => DataFolder.open(path, 'coordinator')).toThrow(/belongs to a node/);
     expect(() => DataFolder.open(fresh(), 'node')).toThrow(/no node in/);
   });
 
-  it('refuses a newer format and a damaged identity without changing them', () => {
+  it('rejects a newer format or a damaged identity file without modifying it', () => {
     const path = fresh();
     mkdirSync(path);
     writeFileSync(join(path, 'folder.json'), JSON.stringify({ format: 99, other: true }));
@@ -75,7 +75,7 @@ describe('the data folder', () => {
     expect(readFileSync(join(path, 'folder.json'), 'utf8')).toBe('{"kind": "no');
   });
 
-  it('names the process that uses it, and takes over from one that has ended', async () => {
+  it('names the process that holds the lock, and takes over the lock once that process has exited', async () => {
     const path = fresh();
     const folder = DataFolder.create(path, identity);
     const other = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
@@ -92,14 +92,14 @@ describe('the data folder', () => {
     expect(DataFolder.running(path)?.pid).toBe(process.pid);
   });
 
-  it('does not take a reused pid for the process that wrote the lock', () => {
+  it('does not mistake a reused pid for the process that wrote the lock', () => {
     const path = fresh();
     DataFolder.create(path, identity);
     writeFileSync(join(path, 'process.lock'), JSON.stringify({ pid: process.pid, started: '1' }));
     expect(DataFolder.running(path)).toBeUndefined();
   });
 
-  it('is not the one whose lock a copy brought along, and stays it under another name', () => {
+  it('ignores a copied lock, but stays locked when renamed or reached through a link', () => {
     const path = fresh();
     const folder = DataFolder.create(path, identity);
     folder.lock('t').announceControl(join(path, 'control.sock'));
@@ -111,7 +111,7 @@ describe('the data folder', () => {
     const link = fresh();
     symlinkSync(path, link);
     expect(DataFolder.running(link)?.pid).toBe(process.pid);
-    // In the place of the original, which was moved away and is still in use.
+    // Move the original away while it is in use, and put the copy at its path.
     const moved = fresh();
     renameSync(path, moved);
     renameSync(copy, path);
@@ -122,7 +122,7 @@ describe('the data folder', () => {
   it.each<[string, (folder: string) => string]>([
     ['in the folder', (folder) => join(folder, 'control.sock')],
     ['elsewhere', (folder) => join('/tmp', 'galaxy-0', getFallbackSocketName(folder))],
-  ])('is known by its socket %s when an earlier version wrote the lock', (_case, socket) => {
+  ])('is identified by its socket %s when an earlier version wrote the lock', (_case, socket) => {
     const path = fresh();
     DataFolder.create(path, identity).lock('t').announceControl(socket(path));
     const { folder: _, ...lock } = DataFolder.running(path) as LockInfo;
@@ -133,7 +133,7 @@ describe('the data folder', () => {
     expect(DataFolder.running(copy)).toBeUndefined();
   });
 
-  it('does not remove the lock of another process that was faster', () => {
+  it('does not remove a lock that another process has taken', () => {
     const path = fresh();
     const folder = DataFolder.create(path, identity);
     folder.lock('t');
@@ -142,7 +142,7 @@ describe('the data folder', () => {
     expect(existsSync(join(path, 'process.lock'))).toBe(true);
   });
 
-  it('never counts a start twice, also when a command used the folder in between', () => {
+  it('never reuses a boot number, even when a command used the folder in between', () => {
     const path = fresh();
     const first = DataFolder.create(path, identity);
     const second = DataFolder.open(path, 'node');
@@ -154,7 +154,7 @@ describe('the data folder', () => {
     first.unlock();
   });
 
-  it('keeps its start time beside the control socket', () => {
+  it('preserves the rest of the lock when it announces the control socket', () => {
     const path = fresh();
     const folder = DataFolder.create(path, identity);
     folder.lock('t');
@@ -166,18 +166,18 @@ describe('the data folder', () => {
 });
 
 describe('a durable write', () => {
-  it('leaves the old file whole and nothing beside it when it fails', () => {
+  it('leaves existing files intact and no temporary file when it fails', () => {
     const path = fresh();
     mkdirSync(path);
     writeDurably(path, 'a.json', 'old');
-    // A folder in the file's place: the rename fails after everything was written.
+    // A folder at the target path makes the final rename fail.
     mkdirSync(join(path, 'b.json', 'inside'), { recursive: true });
-    expect(() => writeDurably(path, 'b.json', 'new')).toThrow(/cannot be written/);
+    expect(() => writeDurably(path, 'b.json', 'new')).toThrow(/Cannot write to/);
     expect(readdirSync(path).sort()).toEqual(['a.json', 'b.json']);
     expect(readFileSync(join(path, 'a.json'), 'utf8')).toBe('old');
   });
 
-  it('leaves the file to its owner, also when root writes it', () => {
+  it("preserves the file's owner, even when root writes it", () => {
     const path = fresh();
     mkdirSync(path);
     const file = join(path, 'options');
@@ -188,7 +188,7 @@ describe('a durable write', () => {
     expect(statSync(file)).toMatchObject({ uid, gid });
   });
 
-  it('gives the file its own permissions, whatever an interrupted one left', () => {
+  it('does not inherit the permissions of a leftover temporary file', () => {
     const path = fresh();
     mkdirSync(path);
     writeFileSync(join(path, 'key.tmp'), 'half', { mode: 0o644 });
@@ -198,17 +198,17 @@ describe('a durable write', () => {
   });
 });
 
-describe('a folder that is to become a data folder', () => {
+describe('a folder that is initialised as a data folder', () => {
   const config = { name: 'galaxy-node.yml', text: '# nothing' };
   const init = (path: string) => initFolder('node', path, config, new Date(0));
 
-  it('is refused when it holds other files: some are named, another folder too, and nothing is written', async () => {
+  it('is rejected unchanged when it contains other files, naming some and suggesting a subfolder', async () => {
     const path = fresh();
     mkdirSync(path);
     for (const name of ['thesis.tex', 'photos', '.profile', 'budget.ods']) writeFileSync(join(path, name), 'mine');
     await expect(init(path)).rejects.toMatchObject({
       code: 'folder/not-empty',
-      message: `${path} holds other files (.profile, budget.ods, photos and 1 more); nothing was written there.`,
+      message: `${path} is not empty (it contains .profile, budget.ods, photos and 1 more), so nothing was written to it.`,
       mend: expect.stringContaining(join(path, 'galaxy-node-data')),
     });
     expect(readdirSync(path)).toHaveLength(4);

@@ -3,17 +3,17 @@ import { BackgroundTasks, Lifecycle, type LifecycleService } from '../../../../p
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 function recorder() {
-  const said: string[] = [];
+  const events: string[] = [];
   const part = (name: string, extra: Partial<LifecycleService> = {}): LifecycleService => ({
     start: async () => {
-      said.push(`start ${name}`);
+      events.push(`start ${name}`);
     },
     stop: async () => {
-      said.push(`stop ${name}`);
+      events.push(`stop ${name}`);
     },
     ...extra,
   });
-  return { said, part };
+  return { events, part };
 }
 
 function deferred() {
@@ -25,8 +25,8 @@ function deferred() {
 }
 
 describe('a lifecycle', () => {
-  it('starts in order and stops in reverse, each once however often it is asked', async () => {
-    const { said, part } = recorder();
+  it('starts services in order and stops them in reverse, each exactly once', async () => {
+    const { events, part } = recorder();
     const lifecycle = new Lifecycle({ log: silentLogger });
     lifecycle.add('a', part('a'));
     lifecycle.add('b', part('b'));
@@ -35,23 +35,23 @@ describe('a lifecycle', () => {
     await lifecycle.start();
     await Promise.all([lifecycle.stop(), lifecycle.stop()]);
     await lifecycle.stop();
-    expect(said).toEqual(['start a', 'start b', 'start c', 'stop c', 'stop b', 'stop a']);
+    expect(events).toEqual(['start a', 'start b', 'start c', 'stop c', 'stop b', 'stop a']);
   });
 
-  it('undoes a start that fails, starts nothing after it, and gives the reason', async () => {
-    const { said, part } = recorder();
+  it('rolls back a failed start, starts no further services, and rethrows the error', async () => {
+    const { events, part } = recorder();
     const lifecycle = new Lifecycle({ log: silentLogger });
     lifecycle.add('a', part('a'));
     lifecycle.add('b', part('b', { start: () => Promise.reject(new Error('no port')) }));
     lifecycle.add('c', part('c'));
     await expect(lifecycle.start()).rejects.toThrow('no port');
     await lifecycle.stop();
-    expect(said).toEqual(['start a', 'stop a']);
-    await expect(lifecycle.start()).rejects.toThrow(/does not start again/);
+    expect(events).toEqual(['start a', 'stop a']);
+    await expect(lifecycle.start()).rejects.toThrow(/cannot start after stop/);
   });
 
-  it('leaves nothing running when it is stopped in the middle of its start', async () => {
-    const { said, part } = recorder();
+  it('leaves nothing running when it is stopped during start-up', async () => {
+    const { events, part } = recorder();
     const slow = deferred();
     const begun = deferred();
     const lifecycle = new Lifecycle({ log: silentLogger });
@@ -67,13 +67,13 @@ describe('a lifecycle', () => {
     await begun.promise;
     const stopped = lifecycle.stop();
     slow.resolve();
-    await expect(started).rejects.toThrow(/does not start again/);
+    await expect(started).rejects.toThrow(/cannot start after stop/);
     await stopped;
-    expect(said).toEqual(['start a', 'stop slow', 'stop a']);
+    expect(events).toEqual(['start a', 'stop slow', 'stop a']);
   });
 
-  it('stops the others when one part fails to stop', async () => {
-    const { said, part } = recorder();
+  it('stops the other services when one fails to stop', async () => {
+    const { events, part } = recorder();
     const failures: string[] = [];
     const log: Logger = { ...silentLogger, error: (data) => failures.push((data as { part: string }).part) };
     const lifecycle = new Lifecycle({ log });
@@ -81,30 +81,30 @@ describe('a lifecycle', () => {
     lifecycle.add('b', part('b', { stop: () => Promise.reject(new Error('stuck')) }));
     await lifecycle.start();
     await lifecycle.stop();
-    expect(said).toEqual(['start a', 'start b', 'stop a']);
+    expect(events).toEqual(['start a', 'start b', 'stop a']);
     expect(failures).toEqual(['b']);
   });
 });
 
 describe('background work', () => {
-  it('is told to end, and awaited, also what it begins meanwhile', async () => {
+  it('is aborted and awaited on stop, and no new work starts afterwards', async () => {
     const background = new BackgroundTasks({ log: silentLogger });
-    const said: string[] = [];
+    const events: string[] = [];
     background.run('outer', async (signal) => {
       await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
       await Promise.resolve();
-      said.push('outer ended');
+      events.push('outer ended');
     });
     await background.stop();
-    expect(said).toEqual(['outer ended']);
+    expect(events).toEqual(['outer ended']);
     background.run('late', async () => {
-      said.push('late');
+      events.push('late');
     });
     await background.stop();
-    expect(said).toEqual(['outer ended']);
+    expect(events).toEqual(['outer ended']);
   });
 
-  it('logs what fails, with its name, also when it fails before its first wait', async () => {
+  it('logs failures with the task name, including synchronous ones', async () => {
     const failures: string[] = [];
     const log: Logger = { ...silentLogger, error: (data) => failures.push((data as { work: string }).work) };
     const background = new BackgroundTasks({ log });

@@ -6,7 +6,7 @@ import { MemoryStore } from '../../../support/memory-store.js';
 const op = (key: string) => [{ ns: 'work', key, value: 'x' }];
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-/** What a backup of the store would hold. */
+/** Returns a copy of the store, as a backup would contain it. */
 async function copyOf(store: MemoryStore): Promise<MemoryStore> {
   const copy = new MemoryStore();
   for (const ns of ['work', 'lineage']) {
@@ -16,7 +16,7 @@ async function copyOf(store: MemoryStore): Promise<MemoryStore> {
 }
 
 describe('the lineage of a data folder', () => {
-  it('shows that a start goes on from the last one, also from one that nobody heard of in between', async () => {
+  it('recognises that a start continues an earlier one, even with an unannounced start in between', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const first = await DataFolderLineage.open(disk, clock, 'first');
     await first.announce();
@@ -25,15 +25,15 @@ describe('the lineage of a data folder', () => {
       clock.advance(6000);
       await turn();
     }
-    const heard = first.now;
-    expect(heard.mark).toBeGreaterThan(2);
-    const unheard = await DataFolderLineage.open(disk, clock, 'unheard');
-    await unheard.store.commit(op('d'));
+    const announced = first.now;
+    expect(announced.mark).toBeGreaterThan(2);
+    const unannounced = await DataFolderLineage.open(disk, clock, 'unheard');
+    await unannounced.store.commit(op('d'));
     const next = await DataFolderLineage.open(disk, clock, 'next');
-    expect(continuesFromStart(heard, next.starts)).toBe(true);
+    expect(continuesFromStart(announced, next.starts)).toBe(true);
   });
 
-  it('gives away a backup of a stopped process, of a running one, and a copy that runs beside it', async () => {
+  it('detects a restored hot or cold backup, and a copy that runs alongside the original', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const running = await DataFolderLineage.open(disk, clock, 'running');
     await running.announce();
@@ -51,11 +51,11 @@ describe('the lineage of a data folder', () => {
     await copy.announce();
     expect(continuesFromStart(original.now, copy.starts)).toBe(false);
     expect(continuesFromStart(copy.now, original.starts)).toBe(false);
-    // However often it is started again.
+    // The copy is still detected after another restart.
     expect(continuesFromStart(original.now, (await DataFolderLineage.open(cold, clock, 'again')).starts)).toBe(false);
   });
 
-  it('marks also the last writes of a burst, and writes nothing at rest', async () => {
+  it('advances the write mark after the end of a burst, and writes nothing while idle', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const lineage = await DataFolderLineage.open(disk, clock, 'n');
     for (const key of ['a', 'b', 'c']) await lineage.store.commit(op(key));
@@ -71,7 +71,7 @@ describe('the lineage of a data folder', () => {
     expect((await DataFolderLineage.open(disk, clock, 'm')).noted('heard')).toBe('something');
   });
 
-  it('never forgets the start that others go by, however many come after it', async () => {
+  it('always retains the start that peers last accepted, however many follow', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const first = await DataFolderLineage.open(disk, clock, 'first');
     await first.announce();
@@ -84,7 +84,7 @@ describe('the lineage of a data folder', () => {
     const now = await DataFolderLineage.open(disk, clock, 'now');
     expect(now.starts.length).toBeLessThanOrEqual(1001);
     expect(continuesFromStart(welcome.now, now.starts)).toBe(true);
-    // In a message there is room for few: the newest, that one, and one that was asked for.
+    // A message has space for only a few starts: the newest ones, the retained one, and the requested one.
     const few = now.earlierStarts(4, 'refused 900').map(({ nonce }) => nonce);
     expect(few).toEqual(['welcome', 'refused 900', 'refused 1003', 'refused 1004']);
     expect(now.earlierStarts(3, 'unknown').map(({ nonce }) => nonce)).toEqual([
@@ -94,7 +94,7 @@ describe('the lineage of a data folder', () => {
     ]);
   });
 
-  it('marks at once what others must soon know of, and never what is noted of their marks', async () => {
+  it("advances the mark immediately for important writes, and never for recording peers' marks", async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const lineage = await DataFolderLineage.open(disk, clock, 'n', ({ key }) => key === 'number');
     await lineage.store.commit(op('a'));
@@ -111,7 +111,7 @@ describe('the lineage of a data folder', () => {
     expect([lineage.now.mark, lineage.weightyMark]).toEqual([mark, 2]);
   });
 
-  it('tells nobody of a mark that is not on the disk', async () => {
+  it('does not report a mark before it is on disk', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
     const lineage = await DataFolderLineage.open(disk, clock, 'n');
     disk.failure = new Error('full');

@@ -47,25 +47,25 @@ function running(yaml: string, environment = {}, flags = {}) {
 }
 
 describe('setting an option', () => {
-  it('writes the file, changes the value and the settings that follow it, and tells who listens', async () => {
+  it('writes the file, updates the value and derived settings, and notifies listeners', async () => {
     const { live, values, file, lines } = running('# mine\nname: Ada\n');
     const settings = live.follow(() => ({ double: values.slots * 2 }));
-    const told: number[] = [];
-    live.onChange(['slots'], () => told.push(settings.double));
-    live.onChange(['rules'], () => told.push(0));
+    const notified: number[] = [];
+    live.onChange(['slots'], () => notified.push(settings.double));
+    live.onChange(['rules'], () => notified.push(0));
     expect(await live.set('slots', 5, 'ada')).toEqual({ option: 'slots', value: 5, file, taken: true });
     expect(readFileSync(file, 'utf8')).toBe('# mine\nname: Ada\nslots: 5\n');
-    expect(told).toEqual([10]);
+    expect(notified).toEqual([10]);
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({ option: 'slots', from: 2, to: 5, by: 'ada' });
   });
 
-  it('only writes one that is not live', async () => {
+  it('only writes the file when the option needs a restart', async () => {
     const { live, values, file } = running('');
     expect(await live.set('name', 'Grace')).toMatchObject({ taken: false });
     expect([values.name, readFileSync(file, 'utf8')]).toEqual(['nobody', 'name: Grace\n']);
   });
 
-  it('changes nothing when the value, a part or the file refuses', async () => {
+  it('changes nothing when the value or file is invalid, or a service rejects the change', async () => {
     const { live, values, file } = running('slots: 3\n');
     live.prepare(['rules'], () => Promise.reject(new Error('no such rules')));
     await expect(live.set('slots', 0)).rejects.toThrow(/"slots".*at least 1/);
@@ -77,7 +77,7 @@ describe('setting an option', () => {
     expect([values.slots, values.rules, readFileSync(file, 'utf8')]).toEqual([3, null, 'slots: [']);
   });
 
-  it('gives up on a file that is never read, and goes on with the next change', async () => {
+  it('times out when reading a file hangs, and accepts the next change', async () => {
     const { live, clock } = running('');
     const asked = new Promise<void>((resolve) => live.prepare(['rules'], () => new Promise(() => resolve())));
     const refused = expect(live.set('rules', 'x')).rejects.toThrow(/could not be read within 30 s/);
@@ -89,7 +89,7 @@ describe('setting an option', () => {
     await expect(live.set('slots', 5)).rejects.toThrow(/stopping/);
   });
 
-  it('holds against a flag until the next reload, and says so', async () => {
+  it('overrides a flag until the next reload, and reports the conflict', async () => {
     const { live, values } = running('', {}, { slots: 7 });
     expect(await live.set('slots', 4)).toMatchObject({ taken: true, overruledBy: 'flag' });
     expect(values.slots).toBe(4);
@@ -97,7 +97,7 @@ describe('setting an option', () => {
     expect(values.slots).toBe(7);
   });
 
-  it('keeps a link and the permissions of the file', () => {
+  it("preserves a symbolic link and the file's permissions", () => {
     const [file, link] = [fileWith('name: Ada\n'), join(scratch.path, 'link.yml')];
     chmodSync(file, 0o640);
     symlinkSync(file, link);
@@ -108,37 +108,37 @@ describe('setting an option', () => {
 });
 
 describe('a reload', () => {
-  it('takes what is live with the precedence of the start, and names what waits', async () => {
+  it('applies live options with the usual precedence, and lists those that need a restart', async () => {
     const { live, values, file, lines } = running('slots: 3\n', { T_RULES: 'of the environment' });
     writeFileSync(file, 'name: Ada\nrules: of the file\nword: open sesame\n');
     expect(await live.reload()).toEqual({ changed: ['slots', 'word'], needRestart: ['name'], overruled: ['rules'] });
     expect(values).toEqual({ name: 'nobody', slots: 2, rules: 'of the environment', word: 'open sesame' });
-    expect(lines.join('')).toMatch(/"options":\["name"\].*wait for a restart/);
+    expect(lines.join('')).toMatch(/"options":\["name"\].*take effect after a restart/);
     expect(lines.join('')).not.toContain('sesame');
   });
 
   it.each(['slots: 4\nname: 7', 'slots: 4\nnom: x', 'slots: 4\nword: |sesame', 'slots: 4\nword: *sesame', undefined])(
-    'of %j changes nothing and gets one line, which quotes no secret',
+    'of %j changes nothing and logs one line without secrets',
     async (yaml) => {
       const { live, values, file, lines } = running('slots: 3\n');
       if (yaml === undefined) rmSync(file);
       else writeFileSync(file, yaml);
       await expect(live.reload()).rejects.toThrow(file);
       expect(values.slots).toBe(3);
-      expect(lines).toEqual([expect.stringContaining('nothing has changed')]);
+      expect(lines).toEqual([expect.stringContaining('nothing was changed')]);
       expect(lines[0]).not.toContain('sesame');
     },
   );
 });
 
-it('config show has the values in force, their origins and what differs, as YAML and without secrets', () => {
+it('config show prints effective values, their sources and pending changes as YAML, without secrets', () => {
   const { live, file } = running('slots: 3\nword: open sesame\n', { T_RULES: 'https://ada:sesame@example.org' });
   writeFileSync(file, 'slots: 4\nname: Ada\nword: other sesame\n');
   const view = { specs, prefix: 'T_', kind: 'node', isRunning: true, state: live.inForce() };
   const yaml = formatConfigAsYaml(view, false);
   expect(parse(yaml)).toEqual({ name: 'nobody', slots: 3 });
-  expect(yaml).toContain('# DIFFERS: after a reload it is 4\nslots: 3  # from the file');
-  expect(yaml).toContain('# DIFFERS: after a restart it is "Ada"\nname: "nobody"  # default');
+  expect(yaml).toContain('# DIFFERS: after a reload the value will be 4\nslots: 3  # from the file');
+  expect(yaml).toContain('# DIFFERS: after a restart the value will be "Ada"\nname: "nobody"  # default');
   expect(yaml).toContain('# from T_RULES');
   expect(formatConfigAsJson(view, false)).toEqual({
     name: 'nobody',
@@ -148,18 +148,18 @@ it('config show has the values in force, their origins and what differs, as YAML
   expect(yaml + JSON.stringify(formatConfigAsJson(view, true))).not.toContain('sesame');
 });
 
-describe('a file from another editor', () => {
+describe('a configuration file', () => {
   const text = '# Größe\r\nname: Università “Süd”\r\n';
   const little = Buffer.from(`\ufeff${text}`, 'utf16le');
   const windows = Buffer.from(text.replace('“', '\x93').replace('”', '\x94'), 'latin1');
 
   it.each([
     ['UTF-16', little],
-    ['UTF-16, big end first', Buffer.from(little).swap16()],
-    ['UTF-16 without a mark', little.subarray(2)],
-    ['UTF-8 with a mark', Buffer.from(`\ufeff${text}`)],
+    ['UTF-16, big-endian', Buffer.from(little).swap16()],
+    ['UTF-16 without a BOM', little.subarray(2)],
+    ['UTF-8 with a BOM', Buffer.from(`\ufeff${text}`)],
     ['Windows-1252', windows],
-    ['both', Buffer.concat([Buffer.from('# Größe\n', 'latin1'), Buffer.from('name: Università “Süd”\n')])],
+    ['mixed encodings', Buffer.concat([Buffer.from('# Größe\n', 'latin1'), Buffer.from('name: Università “Süd”\n')])],
   ])('in %s is read, and survives config set', (_encoding, bytes) => {
     const file = fileWith(bytes);
     expect(loadConfig(specs, sourcesOf(file)).name).toBe('Università “Süd”');
@@ -168,17 +168,17 @@ describe('a file from another editor', () => {
     expect(readFileSync(file, 'utf8')).toContain('# Größe');
   });
 
-  it('that is no text is refused, and left as it is', () => {
+  it('that is not text is rejected and left unchanged', () => {
     const bytes = Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]);
     const file = fileWith(bytes);
-    expect(() => writeToConfig(specs, file, 'slots', 3)).toThrow(/is no text in UTF-8/);
+    expect(() => writeToConfig(specs, file, 'slots', 3)).toThrow(/is not UTF-8/);
     expect(readFileSync(file)).toEqual(bytes);
   });
 });
 
-it('sessionHours: 24 is told the bound and its reason, and every bound of a number is documented', () => {
+it('explains the limit for sessionHours: 24, and documents the limits of numeric options', () => {
   expect(() => loadConfig(NODE_OPTIONS, sourcesOf(fileWith('sessionHours: 24')))).toThrow(
-    /at most 12: no node accepts/,
+    /at most 12, because no node accepts/,
   );
   expect(describeOption(NODE_OPTIONS.sessionHours).at(-1)).toBe('More than 0. At most 12.');
   expect(describeOption(NODE_OPTIONS['jobs.memoryMb']).at(-1)).toBe('At least 16.');

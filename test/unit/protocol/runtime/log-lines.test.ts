@@ -12,65 +12,71 @@ function logger(level: LogLevel = 'info') {
 }
 
 const blobOf = (index: number) => `bafk${String(index).padStart(55, 'a')}`;
-const unfetched = (index: number, why = 'nobody has it') => ({
+const fetchFailure = (index: number, why = 'nobody has it') => ({
   blob: blobOf(index),
   reason: `The blob ${blobOf(index)} did not come within ${index} ms: ${why}.`,
   failures: index,
 });
 
-describe('repeated lines', () => {
-  function folding() {
+describe('repeated log lines', () => {
+  function setUp() {
     const clock = new ManualClock();
     const lines: Record<string, unknown>[] = [];
-    return { clock, lines, folds: new LogDeduplicator({ clock, write: (_level, fields) => lines.push(fields) }) };
+    return {
+      clock,
+      lines,
+      deduplicator: new LogDeduplicator({ clock, write: (_level, fields) => lines.push(fields) }),
+    };
   }
 
-  it('are counted after the first few, and the count is told once a minute', () => {
-    const { clock, lines, folds } = folding();
-    for (let index = 0; index < 500; index++) folds.take('warn', unfetched(index), 'a blob could not be fetched');
+  it('are suppressed after the first few, and their count is logged once a minute', () => {
+    const { clock, lines, deduplicator } = setUp();
+    for (let index = 0; index < 500; index++)
+      deduplicator.take('warn', fetchFailure(index), 'a blob could not be fetched');
     expect(lines).toHaveLength(3);
     clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
     const some = Array.from({ length: LOG_DEDUPLICATION_LIMITS.idsMax }, (_, index) => blobOf(index + 3));
-    expect(lines.slice(3)).toEqual([{ ...unfetched(499), repeated: { times: 497, withinMs: 60_000, blob: some } }]);
+    expect(lines.slice(3)).toEqual([{ ...fetchFailure(499), repeated: { times: 497, withinMs: 60_000, blob: some } }]);
     clock.advance(LOG_DEDUPLICATION_LIMITS.windowMs);
-    folds.take('warn', unfetched(1), 'a blob could not be fetched');
-    expect(lines.slice(4)).toEqual([unfetched(1)]);
+    deduplicator.take('warn', fetchFailure(1), 'a blob could not be fetched');
+    expect(lines.slice(4)).toEqual([fetchFailure(1)]);
   });
 
-  it('never hide another reason or peer, an error about another thing, or what was done', () => {
-    const { lines, folds } = folding();
+  it('never hide a different reason or peer, an error about another object, or an info line', () => {
+    const { lines, deduplicator } = setUp();
     for (let index = 0; index < 10; index++) {
-      folds.take('warn', unfetched(index, `status ${400 + index}`), 'a blob could not be fetched');
-      folds.take('warn', { peer: blobOf(index) }, 'a join was refused');
-      folds.take('error', { blob: blobOf(index) }, 'a damaged blob was moved aside');
-      folds.take('info', { account: 'the same' }, 'password changed');
+      deduplicator.take('warn', fetchFailure(index, `status ${400 + index}`), 'a blob could not be fetched');
+      deduplicator.take('warn', { peer: blobOf(index) }, 'a join was refused');
+      deduplicator.take('error', { blob: blobOf(index) }, 'a damaged blob was moved aside');
+      deduplicator.take('info', { account: 'the same' }, 'password changed');
     }
     expect(lines).toHaveLength(40);
   });
 
-  it('are written when there are too many kinds to remember', () => {
-    const { lines, folds } = folding();
-    for (let index = 0; index < LOG_DEDUPLICATION_LIMITS.kindsMax; index++) folds.take('warn', {}, `kind ${index}`);
-    for (let index = 0; index < 10; index++) folds.take('warn', {}, 'one more');
+  it('are all written when there are too many kinds to track', () => {
+    const { lines, deduplicator } = setUp();
+    for (let index = 0; index < LOG_DEDUPLICATION_LIMITS.kindsMax; index++)
+      deduplicator.take('warn', {}, `kind ${index}`);
+    for (let index = 0; index < 10; index++) deduplicator.take('warn', {}, 'one more');
     expect(lines).toHaveLength(LOG_DEDUPLICATION_LIMITS.kindsMax + 10);
   });
 
-  it('are told at the end, and not folded at the level debug, which a child follows', () => {
+  it('are summarised on flush, and are not suppressed at debug level, which child loggers inherit', () => {
     const { log, lines } = logger();
     const child = log.child({ part: 'one' });
-    for (let index = 0; index < 10; index++) child.warn(unfetched(index), 'a blob could not be fetched');
+    for (let index = 0; index < 10; index++) child.warn(fetchFailure(index), 'a blob could not be fetched');
     child.debug({}, 'not yet');
     log.flush?.();
     expect(lines.map((line) => JSON.parse(line).repeated?.times)).toEqual([undefined, undefined, undefined, 7]);
     log.setLevel?.('debug');
-    for (let index = 0; index < 10; index++) child.warn(unfetched(index), 'a blob could not be fetched');
+    for (let index = 0; index < 10; index++) child.warn(fetchFailure(index), 'a blob could not be fetched');
     child.debug({}, 'from here on');
     expect(lines).toHaveLength(15);
   });
 });
 
-describe('a line', () => {
-  it('has no key twice', () => {
+describe('a log line', () => {
+  it('has no duplicate keys', () => {
     const { log, lines } = logger();
     log.child({ peer: 'a' }).info({ peer: 'b', name: 'Uppsala', time: 1, level: 'x', msg: 'y', pid: 2 }, 'joined');
     const keys = [...(lines[0] ?? '').matchAll(/"(\w+)":/g)].map(([, key]) => key);
@@ -78,7 +84,7 @@ describe('a line', () => {
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({ name: 'test', itsName: 'Uppsala', peer: 'b', msg: 'joined' });
   });
 
-  it('says what an error is under whatever key, and carries none of its secrets', () => {
+  it('serialises an error under any key and redacts its secrets', () => {
     const { log, lines } = logger('debug');
     const error = Object.assign(new Error('https://ada:sesame@example.org/x?X-Amz-Signature=sesame&limit=5 failed'), {
       rawPacket: Buffer.from('cookie: sesame'),
@@ -92,7 +98,7 @@ describe('a line', () => {
     expect(lines[0]).not.toMatch(/sesame|115,101,115/);
   });
 
-  it('stays short when the parts of a value refer to each other, and writes a thing as its toJSON says', () => {
+  it('stays short for circular values, and respects toJSON', () => {
     const { log, lines } = logger();
     const socket: Record<string, unknown> = {};
     for (let index = 0; index < 8; index++) socket[index] = socket;
@@ -102,16 +108,16 @@ describe('a line', () => {
   });
 });
 
-it('whatever is thrown becomes a reason in words', async () => {
+it('describes any thrown value in readable text', async () => {
   const controller = new AbortController();
   const aborted = new Promise((resolve) => controller.signal.addEventListener('abort', resolve));
   controller.abort(new Error('no answer within 5 s'));
   const reasons = new Map<unknown, string>([
     [await aborted, 'no answer within 5 s'],
-    [new Event('abort'), 'it was broken off'],
+    [new Event('abort'), 'the operation was aborted'],
     [
       new AggregateError([new Error('refused'), new Error('refused'), new Event('close')]),
-      'refused; it ended with "close"',
+      'refused; the operation ended with the event "close"',
     ],
     [{ code: 'ECONNRESET' }, 'ECONNRESET'],
     [{}, 'no reason was given'],
@@ -130,6 +136,6 @@ it("a caller's request id is kept only when it is well formed", () => {
   }
 });
 
-it('redactUrl keeps the parameters that are no secrets', () => {
+it('redactUrl preserves parameters that are not secret', () => {
   expect(redactUrl('/api/histories?q=name&key=sesame')).toBe('/api/histories?q=name&key=[redacted]');
 });

@@ -9,7 +9,7 @@ const errors = defineErrors('logger-test', {
 describe('an error in the log', () => {
   const refused = errors('refused', {}, { cause: new Error('the stream was closed') });
 
-  it('is a sentence with what to do, and its cause, when the world failed', () => {
+  it('has its message, hint and cause but no stack when it is a domain error', () => {
     const line = errorForLog(refused, 'info');
     expect(line).toEqual({
       code: 'logger-test/refused',
@@ -19,7 +19,7 @@ describe('an error in the log', () => {
     expect(JSON.stringify(line)).not.toMatch(/stack|\.ts:\d/);
   });
 
-  it('has its stack at the level debug, and in any case when it is our own', () => {
+  it('has its stack at debug level, and always when it is unexpected', () => {
     expect(errorForLog(refused, 'debug')).toMatchObject({ stack: expect.stringContaining('logger.test.ts') });
     expect(errorForLog(new Error('a bug'), 'info')).toMatchObject({ stack: expect.stringContaining('logger.test.ts') });
     expect(errorForLog('a word', 'info')).toBe('a word');

@@ -1,10 +1,12 @@
-/** A node that nobody uses has nothing to say: its ids go on with the time, and that makes no mark which others would write down. */
+/**
+ * Tests that an idle node does not advance its write mark, which peers would have to record, when it only reserves ids.
+ */
 import { afterAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterAll(closeTestApis);
 
-it('makes a mark when something is written, and none for its ids', async () => {
+it('advances the write mark for user data, but not for id reservations', async () => {
   const api = await openTestApi();
   const { lineage } = api.core;
   expect(lineage.now.mark).toBe(0);

@@ -10,12 +10,12 @@ import {
 } from '../../../../protocol/runtime/http/rest-of-body.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-/** Counts what it still has to do. */
+/** A manual clock that counts its active interval timers. */
 class WatchedClock extends ManualClock {
   pending = 0;
   private waiting: (() => void)[] = [];
 
-  /** Until nothing is left to do. */
+  /** Resolves when all interval timers have been cancelled. */
   async quiet(): Promise<void> {
     while (this.pending > 0) await new Promise<void>((resolve) => this.waiting.push(resolve));
   }
@@ -38,11 +38,11 @@ afterEach(() => {
   for (const one of open.splice(0)) one.close();
 });
 
-async function serve(answer: (request: IncomingMessage, response: ServerResponse) => void) {
+async function serve(handler: (request: IncomingMessage, response: ServerResponse) => void) {
   const clock = new WatchedClock();
   const server = http.createServer((request, response) => {
     discardBodyAfterResponse(request, response, clock);
-    answer(request, response);
+    handler(request, response);
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -57,7 +57,7 @@ async function serve(answer: (request: IncomingMessage, response: ServerResponse
   return { clock, socket };
 }
 
-/** Until the text has come. */
+/** Resolves once the socket has received the given text. */
 async function received(socket: Socket, text: string): Promise<void> {
   let got = '';
   for (;;) {
@@ -66,7 +66,7 @@ async function received(socket: Socket, text: string): Promise<void> {
   }
 }
 
-/** Also when it is reset. */
+/** Resolves when the socket closes, including by a connection reset. */
 function closing(socket: Socket): Promise<void> {
   socket.on('error', () => {});
   return new Promise((resolve) => socket.once('close', () => resolve()));
@@ -74,7 +74,7 @@ function closing(socket: Socket): Promise<void> {
 
 const head = (bytes: number) => `POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${bytes}\r\n\r\n`;
 
-it('the rest is read, and the connection is good for the next request', async () => {
+it('discards an unread request body, so that the connection can be reused', async () => {
   const { socket, clock } = await serve((_request, response) => response.writeHead(413).end('no'));
   const body = Buffer.alloc(2 ** 20, 65);
   socket.write(head(body.length));
@@ -85,7 +85,7 @@ it('the rest is read, and the connection is good for the next request', async ()
   await clock.quiet();
 });
 
-it('even when somebody held it back', async () => {
+it('discards the body even when the handler paused the request', async () => {
   const { socket } = await serve((request, response) => {
     if (request.headers['content-length'] === '0') return response.end();
     request.once('data', () => {
@@ -101,7 +101,7 @@ it('even when somebody held it back', async () => {
   await received(socket, 'HTTP/1.1 200');
 });
 
-it('even when a web stream around it holds it back at every chunk', async () => {
+it('discards the body even when a web stream pauses it after every chunk', async () => {
   const { socket } = await serve((request, response) => {
     if (request.headers['content-length'] === '0') return response.end();
     const reader = Readable.toWeb(request).getReader();
@@ -115,7 +115,7 @@ it('even when a web stream around it holds it back at every chunk', async () => 
   await received(socket, 'HTTP/1.1 200');
 });
 
-it('who does not send it is waited for a while only', async () => {
+it('disconnects after a timeout when the client never sends the body', async () => {
   const { socket, clock } = await serve((_request, response) => response.end('no'));
   socket.write(head(1000));
   await received(socket, 'no');
@@ -125,7 +125,7 @@ it('who does not send it is waited for a while only', async () => {
   expect(clock.pending).toBe(0);
 });
 
-it('who sends without end is cut off, long before that while is over', async () => {
+it('disconnects before the timeout when the body exceeds the discard limit', async () => {
   const { socket, clock } = await serve((_request, response) => response.end('no'));
   const began = clock.monotonic();
   socket.write(head(BODY_DISCARD_BYTES_MAX * 4));

@@ -4,12 +4,12 @@ import { z } from 'zod';
 import { formatSchemaProblem, validateWithSchema } from '../../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../../protocol/runtime/text/text.js';
 
-const said = (schema: z.ZodType, value: unknown) => {
+const describeProblem = (schema: z.ZodType, value: unknown) => {
   const { problem } = validateWithSchema(schema, value);
   return problem === undefined ? undefined : formatSchemaProblem(problem);
 };
 
-describe('what a schema refuses, in plain words', () => {
+describe('schema validation messages', () => {
   it.each<[z.ZodType, unknown, string]>([
     [z.object({ history_id: z.string() }), { history_id: 5 }, 'history_id must be text, got a number'],
     [z.object({ history_id: z.string() }), {}, 'history_id is missing'],
@@ -33,11 +33,11 @@ describe('what a schema refuses, in plain words', () => {
     [z.enum(['hda', 'ldda']), 4, 'it must be one of "hda", "ldda", got a number'],
     [z.literal('hda'), undefined, 'it is missing'],
     [z.url(), 'x', 'it must be a web address'],
-    [z.string().regex(/^a/), 'b', 'it does not have the expected form'],
+    [z.string().regex(/^a/), 'b', 'it does not have the expected format'],
     [z.string().regex(/^a/, 'must begin with a.'), 'b', 'it must begin with a'],
     [z.strictObject({}), { b: 1, c: 2 }, 'it has the unknown fields "b", "c"'],
     [z.union([z.string(), z.array(z.string())]), 4, 'it must be text or a list, got a number'],
-    [z.union([z.object({ a: z.string() }), z.literal(4)]), 'long', 'it has none of the forms that are possible here'],
+    [z.union([z.object({ a: z.string() }), z.literal(4)]), 'long', 'it does not match any of the accepted formats'],
     [
       z.union([z.string(), z.object({ a: z.object({ b: z.number() }) })]),
       { a: { b: 'x' } },
@@ -46,15 +46,15 @@ describe('what a schema refuses, in plain words', () => {
     [z.union([z.string(), z.number()], 'must be a name'), null, 'it must be a name'],
     [z.discriminatedUnion('kind', [z.object({ kind: z.literal('a') })]), { kind: 'b' }, 'kind must be one of "a"'],
     [z.record(z.string().max(2), z.string()), { long: 'x' }, 'long is not allowed as a name'],
-  ])('%#: %j', (schema, value, words) => {
-    expect(said(schema, value)).toBe(words);
+  ])('%#: %j', (schema, value, message) => {
+    expect(describeProblem(schema, value)).toBe(message);
   });
 
-  it('what fits is given as the schema has it', () => {
+  it('are absent for valid input, which is returned parsed', () => {
     expect(validateWithSchema(z.object({ a: z.coerce.number().default(3) }), {})).toEqual({ data: { a: 3 } });
   });
 
-  it('is one line without control characters, and never zod’s own words, whatever is sent', () => {
+  it('are one line without control characters or zod’s own wording, for any input', () => {
     const schema = z.object({
       id: z.string().regex(/^[0-9a-f]{16}$/),
       limit: z.coerce.number().int().min(0).max(10),
@@ -64,10 +64,10 @@ describe('what a schema refuses, in plain words', () => {
     });
     fc.assert(
       fc.property(fc.object({ key: fc.constantFrom('id', 'limit', 'tags', 'view', 'q') }), (value) => {
-        // Without what was sent, which is quoted.
-        const words = (said(schema, value) ?? '').replace(/"[^"]*"/g, '');
-        expect(words).not.toMatch(/: expected|received|Invalid|Too (big|small)|undefined|NaN|>=|<=/);
-        expect(hasControlCharacters(words)).toBe(false);
+        // Strip the quoted input, so that only the message's own wording is checked.
+        const message = (describeProblem(schema, value) ?? '').replace(/"[^"]*"/g, '');
+        expect(message).not.toMatch(/: expected|received|Invalid|Too (big|small)|undefined|NaN|>=|<=/);
+        expect(hasControlCharacters(message)).toBe(false);
       }),
     );
   });

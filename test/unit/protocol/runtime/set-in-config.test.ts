@@ -16,7 +16,7 @@ describe('setting one option in a configuration file', () => {
     expect(changed).toContain('replication.paused: true');
   });
 
-  it('changes it where it stands, nested or dotted', () => {
+  it('changes the option in place, whether nested or dotted', () => {
     expect(setInConfig(specs, 'replication:\n  paused: true\n', 'replication.paused', false)).toBe(
       'replication:\n  paused: false\n',
     );
@@ -32,7 +32,7 @@ describe('setting one option in a configuration file', () => {
     expect(commented).toContain('# nothing set yet');
   });
 
-  it('refuses what the option does not take, and unknown options', () => {
+  it('rejects invalid values and unknown options', () => {
     expect(() => setInConfig(specs, '', 'replication.paused', 'perhaps')).toThrow(/replication\.paused/);
     expect(() => setInConfig(specs, '', 'replication.pause', true)).toThrow(/Did you mean/);
   });

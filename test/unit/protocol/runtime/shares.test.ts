@@ -33,12 +33,12 @@ async function settle(): Promise<void> {
   for (let turn = 0; turn < 10; turn++) await yieldToEventLoop();
 }
 
-it('does not slow down a caller who is alone', async () => {
+it('does not throttle the only active caller', async () => {
   await Promise.all([work('ada', 500), work('ada', 500), work('ada', 500)]);
   expect(done).toHaveLength(3);
 });
 
-it('leaves others as much time as a costly request took', async () => {
+it('gives other callers as much time as an expensive request took', async () => {
   const [first, second] = [work('ada', 500), work('ada', 500)];
   await first;
   await yieldToEventLoop();
@@ -51,14 +51,14 @@ it('leaves others as much time as a costly request took', async () => {
   await second;
 });
 
-it('lets the event loop turn between many cheap requests', async () => {
+it('yields to the event loop between many cheap requests', async () => {
   const all = Promise.all(Array.from({ length: 20 }, () => work('ada', 10)));
   await yieldToEventLoop();
   expect(done).toHaveLength(5);
   await all;
 });
 
-it('gives each caller her own slots, and skips a request that was abandoned', async () => {
+it('gives each caller separate slots, and skips an abandoned request', async () => {
   const [first, abandoned] = [shares.open('ada'), shares.open('ada')];
   await first.reserve('document');
   const skipped = expect(abandoned.reserve('document')).rejects.toThrow('connection closed');
@@ -87,7 +87,7 @@ it('limits how many requests wait, and for how long', async () => {
   expect(await waiting.at(-1)).toContain('waited for 10 minutes');
 });
 
-it('refuses only large requests while the heap is nearly full', async () => {
+it('rejects only large requests while the heap is nearly full', async () => {
   heapPercent = 90;
   await work('ada', 1);
   await expect(shares.open('ada').reserve('document')).rejects.toMatchObject({ code: 'input/low-memory' });

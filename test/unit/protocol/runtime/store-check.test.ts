@@ -15,7 +15,7 @@ const crashed = join(scratch.path, 'crashed');
 let log: Buffer;
 let lastRecordAt: number;
 
-/** A store as an orderly end leaves it, and the same as a crash would have left it a moment earlier. */
+/** Creates a cleanly closed store, and a copy taken just before closing to simulate a crash. */
 beforeAll(async () => {
   const store = await openStore(closed);
   const sizes: number[] = [];
@@ -40,8 +40,8 @@ function copyOf(folder: string): string {
   return copy;
 }
 
-describe('a store before it is opened', () => {
-  it('is found whole as it was closed, and as a crash left it', () => {
+describe('the integrity check before opening a store', () => {
+  it('passes after a clean close and after a crash', () => {
     expect(log.length).toBeGreaterThan(2 * 32 * 1024);
     expect(findStoreDamage(closed)).toBeUndefined();
     expect(findStoreDamage(crashed)).toBeUndefined();
@@ -49,7 +49,7 @@ describe('a store before it is opened', () => {
     expect(findStoreDamage(join(scratch.path, 'nothing'), { mustExist: true })).toBe('its files are missing');
   });
 
-  it('after a crash may end anywhere in a record', () => {
+  it('accepts a write-ahead log that a crash truncated at any point', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: log.length }), (end) => {
         expect(findLogCorruptionOffset(log.subarray(0, end))).toBeUndefined();
@@ -57,19 +57,19 @@ describe('a store before it is opened', () => {
     );
   });
 
-  it('after a crash may have nothing changed before its last record', () => {
+  it('detects any changed byte before the last record after a crash', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: lastRecordAt - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const changed = Buffer.from(log);
         changed[at] = (changed[at] as number) ^ mask;
-        // Zeros that fill the end of a block belong to no record.
+        // The zero padding at the end of a block is not part of any record.
         if (log.subarray(at - (at % 32_768), at + 1).length > 32_761 && log[at] === 0) return;
         expect(findLogCorruptionOffset(changed)).toBeLessThanOrEqual(at);
       }),
     );
   });
 
-  it('that was closed in order may not be shorter, other or incomplete, and says which file is', async () => {
+  it('names a truncated, modified or missing file after a clean close', async () => {
     const name = (path: string) => path.split('/').at(-1) as string;
     const shorter = copyOf(closed);
     truncateSync(onlyLog(shorter), lastRecordAt);
@@ -89,7 +89,7 @@ describe('a store before it is opened', () => {
     expect(findStoreDamage(incomplete)).toBe('its log file is missing');
   });
 
-  it('is written to only without a seal, and sealed anew', async () => {
+  it('uses a SEAL file that is removed on opening and rewritten on closing', async () => {
     const folder = copyOf(closed);
     const store = await openStore(folder);
     expect(readdirSync(folder)).not.toContain('SEAL');
@@ -108,13 +108,15 @@ describe('the tables of a store after a crash', () => {
   let name: string;
   let table: Buffer;
 
-  /** Each opening puts what the log holds into a table; the last one is left as a crash leaves it. */
+  /**
+   * Opening a store converts its write-ahead log into a table. Copy the store while it is open, to simulate a crash.
+   */
   beforeAll(async () => {
     const live = join(scratch.path, 'tables-live');
     for (let round = 0; round < 2; round++) {
       const store = await openStore(live);
       for (let index = 0; index < 400; index++) {
-        // Some compress well, some not at all.
+        // Mix compressible and incompressible values.
         const random = Buffer.from(sha512Chain(`${round}/${index}`));
         const value = index % 2 === 0 ? random : Buffer.alloc(300, index);
         await store.commit([{ ns: 'n', key: `${index}`, value }]);
@@ -134,7 +136,7 @@ describe('the tables of a store after a crash', () => {
       .sort();
   const manifestOf = (of: string) => readFileSync(join(of, readFileSync(join(of, 'CURRENT'), 'utf8').trim()));
 
-  it('are found whole, all of them, with what the manifest says of them', () => {
+  it('pass the check and match the manifest', () => {
     expect(findStoreDamage(folder)).toBeUndefined();
     expect(tables(folder).length).toBeGreaterThan(1);
     const numbers = [...(readLiveTables(manifestOf(folder)) ?? [])];
@@ -142,7 +144,7 @@ describe('the tables of a store after a crash', () => {
     expect(numbers.sort()).toEqual(found.sort());
   });
 
-  it('may have no byte changed, anywhere', () => {
+  it('fail the check when any byte is changed', () => {
     expect(table.length).toBeGreaterThan(100_000);
     fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
@@ -154,7 +156,7 @@ describe('the tables of a store after a crash', () => {
     );
   });
 
-  it('may have no bit of the footer changed, which tells where everything else is', () => {
+  it('fail the check when any bit of the footer is changed', () => {
     for (let at = table.length - 48; at < table.length; at++) {
       for (let bit = 0; bit < 8; bit++) {
         const changed = Buffer.from(table);
@@ -164,7 +166,7 @@ describe('the tables of a store after a crash', () => {
     }
   });
 
-  it('may not be cut, and what is no table at all is none', () => {
+  it('fail the check when truncated or replaced by random bytes', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: table.length - 1 }), (end) => {
         expect(findTableCorruptionOffset(table.subarray(0, end))).toBeDefined();
@@ -178,7 +180,7 @@ describe('the tables of a store after a crash', () => {
     );
   });
 
-  it('that are damaged, missing or cut are named, and the store is not opened', async () => {
+  it('are named when damaged, missing or truncated, and the store is not opened', async () => {
     const changed = copyOf(folder);
     const bytes = Buffer.from(table);
     bytes[5000] = (bytes[5000] as number) ^ 1;
@@ -196,18 +198,18 @@ describe('the tables of a store after a crash', () => {
     expect(findStoreDamage(cut)).toContain(`the file ${name} has ${table.length - 1} bytes`);
   });
 
-  it('that an interrupted compaction left do not matter', () => {
+  it('are ignored when left over from an interrupted compaction', () => {
     const copy = copyOf(folder);
     writeFileSync(join(copy, '000999.ldb'), table.subarray(0, 1000));
     expect(findStoreDamage(copy)).toBeUndefined();
   });
 
-  it('that become unreadable under a running store give an error that names the file, each time, and the rest is read', async () => {
+  it('are named in every read error when they become corrupt while open, and other data stays readable', async () => {
     const copy = copyOf(folder);
     const store = await openStore(copy);
     for (const file of tables(copy)) {
       const bytes = readFileSync(join(copy, file));
-      // Over the file itself, not in its place: the store has it open.
+      // Overwrite the file in place instead of replacing it, because the store has it open.
       bytes.fill(0xff, 1000, bytes.length - 2000);
       writeFileSync(join(copy, file), bytes);
     }
@@ -227,7 +229,7 @@ describe('the tables of a store after a crash', () => {
   });
 });
 
-/** Bytes that nothing compresses. */
+/** Returns deterministic, incompressible bytes for a seed. */
 function sha512Chain(seed: string): Uint8Array {
   const parts: Buffer[] = [];
   for (let count = 0; count < 10; count++) parts.push(createHash('sha512').update(`${seed}/${count}`).digest());

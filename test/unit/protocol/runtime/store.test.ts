@@ -32,7 +32,7 @@ const STORES: [name: string, open: (folder: string) => Promise<Store>][] = [
 ];
 
 describe.each(STORES)('%s', (_name, open) => {
-  it('keeps what it acknowledged across a reopening, each namespace for itself', async () => {
+  it('persists acknowledged writes across reopening, in separate namespaces', async () => {
     const folder = fresh();
     const store = await open(folder);
     await store.commit([
@@ -54,7 +54,7 @@ describe.each(STORES)('%s', (_name, open) => {
     expect(() => again.getSync('a', 'k')).toThrow(expect.objectContaining({ code: 'store/failed' }));
   });
 
-  it('commits a thousand concurrent writers and iterates in order, bounded and reversed', async () => {
+  it('commits a thousand concurrent writes, and iterates in order, by range and in reverse', async () => {
     const store = await open(fresh());
     const names = Array.from({ length: 1000 }, (_, index) => String(index).padStart(4, '0'));
     await Promise.all(names.map((key) => store.commit([{ ns: 'n', key, value: key }])));
@@ -69,13 +69,13 @@ describe.each(STORES)('%s', (_name, open) => {
     await store.close();
   });
 
-  it('refuses writes after it was closed', async () => {
+  it('rejects writes after it was closed', async () => {
     const store = await open(fresh());
     await store.close();
     await expect(store.commit([{ ns: 'a', key: 'k', value: 'v' }])).rejects.toMatchObject({ code: 'store/failed' });
   });
 
-  it('iterates a namespace to its last key, whatever characters that has, and no further', async () => {
+  it('iterates exactly one namespace, whatever characters its keys contain', async () => {
     const store = await open(fresh());
     const keys = ['a', 'z', '\u00ff', '\uffff', '\u{1f9ec}'];
     await store.commit(keys.map((key) => ({ ns: 'n', key, value: 'v' })));
@@ -85,15 +85,15 @@ describe.each(STORES)('%s', (_name, open) => {
   });
 });
 
-describe('the store on its disk', () => {
-  it('says that another process has it open', async () => {
+describe('the store on disk', () => {
+  it('reports that it is already open elsewhere', async () => {
     const folder = fresh();
     const store = await openStore(folder);
     await expect(openStore(folder)).rejects.toMatchObject({ code: 'store/locked' });
     await store.close();
   });
 
-  it('refuses to open a damaged store, names the folder, and does not make an empty one instead', async () => {
+  it('refuses to open a damaged store, names the folder, and does not create an empty one instead', async () => {
     const folder = fresh();
     const store = await openStore(folder);
     await store.commit([{ ns: 'a', key: 'k', value: 'one' }]);
@@ -110,7 +110,7 @@ describe('the store on its disk', () => {
     expect(readdirSync(other)).toContain(manifest);
   });
 
-  it('opens a folder whose making was interrupted before there was anything in it', async () => {
+  it('opens a folder whose creation was interrupted before any data was written', async () => {
     const folder = fresh();
     mkdirSync(folder);
     writeFileSync(join(folder, 'LOCK'), '');
@@ -126,7 +126,7 @@ async function all(store: Store, ns: string): Promise<string[]> {
   return keys;
 }
 
-/** A disk that can be filled: writes fail as LevelDB's do, and opening too while it is full. */
+/** Simulates a disk that can fill up. While it is full, writes and opening fail as they do in LevelDB. */
 class FullDisk implements StoreDeps {
   isFull = false;
   opened = 0;
@@ -140,7 +140,7 @@ class FullDisk implements StoreDeps {
     const write = db.batch.bind(db) as (...args: unknown[]) => Promise<void>;
     let isBroken = false;
     const batch = async (...args: unknown[]) => {
-      // After one failed write LevelDB refuses all, also when there is room again.
+      // After one failed write, LevelDB rejects all writes until it is reopened, even if space is available.
       isBroken ||= this.isFull;
       if (isBroken) throw new Error('IO error: No space left on device');
       await write(...args);
@@ -153,8 +153,8 @@ class FullDisk implements StoreDeps {
     if (this.isFull) throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
   };
 
-  /** The opening fails although the disk took bytes a moment before. */
-  lie(): void {
+  /** Makes the free-space probe succeed although the disk is full, so that reopening fails. */
+  passDiskProbe(): void {
     this.tryDisk = async () => {};
   }
 
@@ -164,7 +164,7 @@ class FullDisk implements StoreDeps {
 }
 
 describe('the store on a full disk', () => {
-  it('fails each change clearly, tells who keeps memory, can be read, and goes on when there is room', async () => {
+  it('rejects writes, notifies failure listeners, stays readable, and recovers once there is space', async () => {
     const disk = new FullDisk();
     const store = await openStore(fresh(), disk);
     await store.commit([{ ns: 'a', key: 'kept', value: 'one' }]);
@@ -185,9 +185,9 @@ describe('the store on a full disk', () => {
     await store.close();
   });
 
-  it('goes on also when it could not even be opened again for a while', async () => {
+  it('recovers even after reopening has failed for a while', async () => {
     const disk = new FullDisk();
-    disk.lie();
+    disk.passDiskProbe();
     const store = await openStore(fresh(), disk);
     await store.commit([{ ns: 'a', key: 'kept', value: 'one' }]);
     disk.isFull = true;
@@ -201,7 +201,7 @@ describe('the store on a full disk', () => {
     await store.close();
   });
 
-  it('lets a reader in the middle of a list read on while it is opened again', async () => {
+  it('lets an open iterator continue while the database is reopened', async () => {
     const disk = new FullDisk();
     const store = await openStore(fresh(), disk);
     const keys = Array.from({ length: 5000 }, (_, index) => String(index).padStart(5, '0'));
@@ -221,7 +221,7 @@ describe('the store on a full disk', () => {
     await store.close();
   });
 
-  it('does not hide that a listener failed, and answers everybody all the same', async () => {
+  it('rejects the commit with an AggregateError when a failure listener throws', async () => {
     const disk = new FullDisk();
     const store = await openStore(fresh(), disk);
     store.onFailure(() => {
@@ -234,7 +234,7 @@ describe('the store on a full disk', () => {
     await store.close();
   });
 
-  it('tries the real disk before it closes the database, and leaves nothing there', async () => {
+  it('probes the real disk before closing the database, and removes the probe file', async () => {
     const disk = new FullDisk();
     const folder = fresh();
     const store = await openStore(folder, { openDb: disk.openDb });
@@ -247,7 +247,7 @@ describe('the store on a full disk', () => {
   });
 });
 
-/** A disk whose next sync fails; what was written may have arrived all the same, and it may fail for longer. */
+/** Simulates a failed fsync, after which the write may or may not be on disk. With `isDead`, the disk keeps failing. */
 class FailingSync implements StoreDeps {
   next: 'works' | 'kept' | 'lost' = 'works';
   isDead = false;
@@ -273,10 +273,10 @@ class FailingSync implements StoreDeps {
   };
 }
 
-describe('the store after a sync that failed', () => {
+describe('the store after a failed sync', () => {
   const put = (key: string) => [{ ns: 'a', key, value: key }];
 
-  it('says that a batch is saved which is there when it was opened again, to those behind it too', async () => {
+  it('confirms a batch that is found after reopening, and the batches queued behind it', async () => {
     const disk = new FailingSync();
     const store = await openStore(fresh(), disk);
     let failures = 0;
@@ -288,7 +288,7 @@ describe('the store after a sync that failed', () => {
     await store.close();
   });
 
-  it('says that a batch can be repeated only when it is not there, and never will be', async () => {
+  it('reports a retryable failure only when the batch is definitely not stored', async () => {
     const disk = new FailingSync();
     const folder = fresh();
     const store = await openStore(folder, disk);
@@ -307,7 +307,7 @@ describe('the store after a sync that failed', () => {
     await again.close();
   });
 
-  it('says that nobody knows while it cannot be opened again, and what comes next was never written', async () => {
+  it('reports an unknown outcome while it cannot be reopened, and fails later batches without writing them', async () => {
     const disk = new FailingSync();
     const store = await openStore(fresh(), disk);
     let failures = 0;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 
-it('the system’s chance never gives the same bytes twice, nor changes those that it gave', () => {
+it('systemRandom never repeats bytes or shares memory between results', () => {
   const lengths = Array.from({ length: 2000 }, (_, turn) => 12 + (turn % 7));
   const drawn = lengths.map((length) => systemRandom.bytes(length));
   expect(drawn.map(({ buffer }) => buffer.byteLength)).toEqual(lengths);

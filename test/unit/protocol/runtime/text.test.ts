@@ -10,21 +10,21 @@ const CONTROLS = ['\0', '\t', '\n', '\r', '\x1b', '\x1f', '\x7f', '\x80', '\x85'
 const OTHERS = [' ', '~', '\xa0', 'é', '\u2027', '\u202a', '🧬', '"', '\\'];
 
 describe('control characters', () => {
-  it.each(CONTROLS)('%j is one', (text) => {
+  it.each(CONTROLS)('include %j', (text) => {
     expect(hasControlCharacters(`a${text}b`)).toBe(true);
     expect(withoutControlCharacters(`a${text}${text}b`)).toBe('a b');
   });
 
-  it.each(OTHERS)('%j is none', (text) => {
+  it.each(OTHERS)('do not include %j', (text) => {
     expect(hasControlCharacters(text)).toBe(false);
     expect(withoutControlCharacters(text)).toBe(text);
   });
 
-  it('are replaced one by one, except those that are kept', () => {
+  it('are replaced individually, except for the allowed ones', () => {
     expect(replaceControlCharacters('a\tb\0\x1bc\nd', '?', '\t\n')).toBe('a\tb??c\nd');
   });
 
-  it('are not there any more once they were removed, and nothing else is changed', () => {
+  it('are removed completely without changing other text', () => {
     const text = fc.array(fc.constantFrom(...CONTROLS, ...OTHERS, 'x')).map((parts) => parts.join(''));
     fc.assert(
       fc.property(text, (dirty) => {

@@ -34,7 +34,7 @@ beforeAll(async () => {
   [coordinator, node, stranger] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
 });
 
-const withAnotherEnd = (token: string) => token.slice(0, -2) + (token.endsWith('AA') ? 'BA' : 'AA');
+const corruptSignature = (token: string) => token.slice(0, -2) + (token.endsWith('AA') ? 'BA' : 'AA');
 const code = (expected: string) => expect.objectContaining({ code: expected });
 
 describe('a credential', () => {
@@ -46,13 +46,13 @@ describe('a credential', () => {
     location: { lat: 59.86, lon: 17.64 },
   });
 
-  it('says who the node is, for 90 days', () => {
+  it('identifies the node for 90 days', () => {
     const { token, credential } = issueCredential(coordinator, subject(), NOW);
     expect(checkCredential(token, { network: NETWORK, coordinator: coordinator.peerId })).toEqual(credential);
     expect(credential).toEqual({ ...subject(), issuedAt: NOW, expiresAt: NOW + 90 * DAY });
   });
 
-  it('counts only when this network’s coordinator signed it', () => {
+  it('is valid only when signed by this network’s coordinator', () => {
     const forged = issueCredential(stranger, subject(), NOW).token;
     const expected = { network: NETWORK, coordinator: coordinator.peerId };
     expect(() => checkCredential(forged, expected)).toThrow(code('trust/wrong-signer'));
@@ -60,7 +60,7 @@ describe('a credential', () => {
     expect(() => checkCredential(elsewhere, expected)).toThrow(code('trust/wrong-network'));
   });
 
-  it('is renewed from a third of its life, and over after it', () => {
+  it('is due for renewal after a third of its lifetime, and expires at the end', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
     const at = (ms: number, heard = NOW + ms) => getCredentialValidity(credential, NOW + ms, heard).state;
     expect(at(0)).toBe('fresh');
@@ -70,7 +70,7 @@ describe('a credential', () => {
     expect(at(CREDENTIAL_LIFETIME_MS)).toBe('expired');
   });
 
-  it('that expired is honoured 30 days more, by who has not heard the coordinator since', () => {
+  it('is honoured for 30 days after expiry by peers that have had no contact with the coordinator since', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
     const end = credential.expiresAt;
     expect(getCredentialValidity(credential, end + DAY, end - 1)).toMatchObject({ state: 'grace', honoured: true });
@@ -80,20 +80,20 @@ describe('a credential', () => {
     expect(getCredentialValidity(credential, end + CREDENTIAL_GRACE_MS, 0).honoured).toBe(false);
   });
 
-  it('from the future is not honoured, but for what clocks may differ', () => {
+  it('dated in the future is honoured only within the allowed clock skew', () => {
     const { credential } = issueCredential(coordinator, subject(), NOW);
     expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS, 0).honoured).toBe(true);
     expect(getCredentialValidity(credential, NOW - CLOCK_SKEW_MAX_MS - 1, 0).state).toBe('early');
   });
 
-  it('is not issued for a number that nodes outside draw from, or a place off the globe', () => {
+  it('is not issued for a node number in the standalone range, or for invalid coordinates', () => {
     expect(() => issueCredential(coordinator, { ...subject(), nodeNumber: 2 ** 17 }, NOW)).toThrow();
     expect(() => issueCredential(coordinator, { ...subject(), location: { lat: 91, lon: 0 } }, NOW)).toThrow();
   });
 });
 
 describe('a lease', () => {
-  it('of epoch 0 is signed by the node it names, and no other', () => {
+  it('of epoch 0 must be signed by the node that it names', () => {
     const own = issueLease(node, { account: ACCOUNT, epoch: 0, node: node.peerId }, NOW);
     expect(checkLease(own, { coordinator: undefined })).toMatchObject({
       account: ACCOUNT,
@@ -108,7 +108,7 @@ describe('a lease', () => {
     }
   });
 
-  it('of any other epoch is signed by the coordinator, and worth nothing without one', () => {
+  it('of any other epoch must be signed by the coordinator, and is invalid without one', () => {
     const granted = issueLease(coordinator, { account: ACCOUNT, epoch: composeEpoch(1, 5), node: node.peerId }, NOW);
     expect(checkLease(granted, { coordinator: coordinator.peerId }).epoch).toBe(2 ** 32 + 5);
     expect(() => checkLease(granted, { coordinator: undefined })).toThrow(code('trust/wrong-signer'));
@@ -119,7 +119,7 @@ describe('a lease', () => {
 });
 
 describe('an epoch', () => {
-  it('holds term and count, and a later term is above every count of an earlier one', () => {
+  it('encodes a term and a counter, and is ordered by term first', () => {
     fc.assert(
       fc.property(
         fc.nat({ max: TERM_MAX - 1 }),
@@ -148,7 +148,7 @@ describe('an invitation', () => {
     expiresAt: NOW + 7 * DAY,
   });
 
-  it('is one line that can be pasted, with what a terminal did to it', () => {
+  it('is one line that can be pasted despite added white space, quotes or line wrapping', () => {
     const line = issueInvitation(coordinator, invitation());
     expect(line).toMatch(/^galaxy-invite:\S+$/);
     const expected = { ...invitation(), coordinator: coordinator.peerId };
@@ -156,7 +156,7 @@ describe('an invitation', () => {
     for (const pasted of [line, `  ${line}\n`, `"${line}"`, wrapped]) expect(parseInvitation(pasted)).toEqual(expected);
   });
 
-  it('that is not one gets one clear message', async () => {
+  it('that is malformed or forged gets one clear error', async () => {
     const line = issueInvitation(coordinator, invitation());
     const other = signToken(coordinator, 'credential', {});
     const stolen = signToken(stranger, 'invitation', { ...invitation(), coordinator: coordinator.peerId });
@@ -181,19 +181,19 @@ describe('an invitation', () => {
     );
   });
 
-  it('ends with its time, and says for whom it was', () => {
+  it('expires, and the error names the invitee and the date', () => {
     expect(() => assertInvitationNotExpired(invitation(), NOW)).not.toThrow();
     expect(() => assertInvitationNotExpired(invitation(), NOW + 7 * DAY)).toThrow(/Uppsala University.*2026-03-08/);
   });
 
-  it('is kept by the hash of its secret alone', () => {
+  it('is stored only as the hash of its secret', () => {
     expect(hashInvitationSecret('ab'.repeat(16))).toMatch(/^[0-9a-f]{64}$/);
     expect(hashInvitationSecret('ab'.repeat(16))).not.toBe(hashInvitationSecret('ac'.repeat(16)));
   });
 });
 
 describe('a revocation', () => {
-  it('counts only when this network’s coordinator signed it', () => {
+  it('is valid only when signed by this network’s coordinator', () => {
     const content = {
       network: NETWORK,
       number: composeEpoch(0, 1),
@@ -228,21 +228,21 @@ describe('a ticket', () => {
     ...change,
   });
 
-  it('is good at its node, for its browser, and carries the last acknowledged vector', () => {
+  it('is valid for its node and browser, and carries the last acknowledged version vector', () => {
     const vector = { [`${ACCOUNT}/0/0123456789abcdef`]: 17 };
     expect(checkTicket(issue({ vector }), expected())).toMatchObject({ account: ACCOUNT, vector });
     expect(checkTicket(issue({ nonceHash: null }), expected({ nonce: undefined })).account).toBe(ACCOUNT);
   });
 
-  it('is refused elsewhere, for others, from strangers, too late, too early, and says why', () => {
+  it('is rejected with a reason for the wrong node, browser, issuer, time or signature', () => {
     const cases: [string, () => unknown][] = [
       ['another node', () => checkTicket(issue(), expected({ node: stranger.peerId }))],
       ['another browser', () => checkTicket(issue(), expected({ nonce: 'other' }))],
       ['another browser', () => checkTicket(issue(), expected({ nonce: undefined }))],
-      ['stranger', () => checkTicket(issue({}, stranger), expected())],
+      ['issuer is not trusted', () => checkTicket(issue({}, stranger), expected())],
       ['expired', () => checkTicket(issue(), expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + CLOCK_SKEW_MAX_MS }))],
       ['future', () => checkTicket(issue(), expected({ now: NOW - CLOCK_SKEW_MAX_MS - 1 }))],
-      ['changed', () => checkTicket(withAnotherEnd(issue()), expected())],
+      ['changed', () => checkTicket(corruptSignature(issue()), expected())],
     ];
     for (const [reason, check] of cases) {
       expect(check).toThrow(expect.objectContaining({ code: 'trust/ticket-refused' }));
@@ -259,7 +259,7 @@ describe('a ticket', () => {
     expect(() => checkTicket(lasting, expected())).toThrow(/too long/);
   });
 
-  it('works between machines whose clocks differ as much as they may', () => {
+  it('tolerates the maximum allowed clock skew', () => {
     for (const skew of [-CLOCK_SKEW_MAX_MS, CLOCK_SKEW_MAX_MS]) {
       expect(checkTicket(issue(), expected({ now: NOW + skew })).account).toBe(ACCOUNT);
     }

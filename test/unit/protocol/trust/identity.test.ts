@@ -24,28 +24,28 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
 describe('the key of a node', () => {
-  it('is made once, for its owner alone, and found again', async () => {
-    const made = await createNodeKey(file);
+  it('is created once, readable only by its owner, and can be loaded again', async () => {
+    const created = await createNodeKey(file);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect((await loadNodeKey(file)).peerId).toBe(made.peerId);
-    expect((await loadOrCreateNodeKey(file)).peerId).toBe(made.peerId);
+    expect((await loadNodeKey(file)).peerId).toBe(created.peerId);
+    expect((await loadOrCreateNodeKey(file)).peerId).toBe(created.peerId);
     expect(await readdir(folder)).toEqual(['node.key']);
   });
 
   it('is never overwritten', async () => {
-    const made = await createNodeKey(file);
+    const created = await createNodeKey(file);
     await expect(createNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-exists', data: { file } });
-    expect((await loadNodeKey(file)).peerId).toBe(made.peerId);
+    expect((await loadNodeKey(file)).peerId).toBe(created.peerId);
     expect(await readdir(folder)).toEqual(['node.key']);
   });
 
-  it('is made by one of two processes that start together', async () => {
+  it('is created by only one of two concurrent callers', async () => {
     const results = await Promise.allSettled([createNodeKey(file), createNodeKey(file)]);
     expect(results.filter((result) => result.status === 'fulfilled')).toHaveLength(1);
     expect(await readdir(folder)).toEqual(['node.key']);
   });
 
-  it('that others may read is refused, and the file named', async () => {
+  it('is rejected, naming the file, when other users can access it', async () => {
     await createNodeKey(file);
     for (const mode of [0o640, 0o604, 0o644, 0o620]) {
       await chmod(file, mode);
@@ -53,7 +53,7 @@ describe('the key of a node', () => {
     }
   });
 
-  it('that is cut, changed, empty, huge or of another kind is refused, and the file left as it is', async () => {
+  it('is rejected and left unchanged when truncated, modified, empty, huge or of another type', async () => {
     await createNodeKey(file);
     const good = await readFile(file);
     const halves = Buffer.from(good);
@@ -66,13 +66,13 @@ describe('the key of a node', () => {
     }
   });
 
-  it('that is missing, or whose folder is, is said plainly', async () => {
+  it('gives a specific error when the file or its folder is missing', async () => {
     await expect(loadNodeKey(file)).rejects.toMatchObject({ code: 'trust/key-missing', data: { file } });
     const nowhere = join(folder, 'missing', 'node.key');
     await expect(createNodeKey(nowhere)).rejects.toMatchObject({ code: 'trust/key-unreadable' });
   });
 
-  it('signs what its PeerId alone verifies', async () => {
+  it('produces signatures that can be verified with the peer id alone', async () => {
     const [key, other] = [await NodeKey.generate(), await NodeKey.generate()];
     const signature = key.sign(Buffer.from('text'));
     expect(verifySignature(key.peerId, Buffer.from('text'), signature)).toBe(true);
@@ -81,7 +81,7 @@ describe('the key of a node', () => {
     expect(verifySignature('nobody', Buffer.from('text'), signature)).toBe(false);
   });
 
-  it('is held in the PeerId, and only in one spelling', async () => {
+  it('has its public key embedded in the peer id, which has only one valid encoding', async () => {
     const key = await NodeKey.generate();
     expect(Buffer.from(getPublicKeyFromPeerId(key.peerId))).toEqual(Buffer.from(key.privateKey.publicKey.raw));
     for (const text of [

@@ -59,10 +59,10 @@ async function list(store: Store = new MemoryStore(), membersMax?: number): Prom
 const state = (members: MemberList) => ({ tokens: members.tokens(), version: members.version() });
 
 describe('the member list', () => {
-  it('admits members in good standing and the coordinator, and says why it does not admit others', async () => {
+  it('admits valid members and the coordinator, and gives the reason for rejecting others', async () => {
     const members = await list();
     await members.merge([credential(0), credential(1), revocation(1), credential(2, NOW + 3_600_000)]);
-    expect(members.admission(peer(0), NOW)).toEqual({ admitted: true, reason: 'in time' });
+    expect(members.admission(peer(0), NOW)).toEqual({ admitted: true, reason: 'valid' });
     expect(members.admission(peer(1), NOW)).toEqual({ admitted: false, reason: 'revoked' });
     expect(members.admission(peer(2), NOW)).toEqual({ admitted: false, reason: 'early' });
     expect(members.admission(peer(3), NOW)).toEqual({ admitted: false, reason: 'not a member' });
@@ -71,7 +71,7 @@ describe('the member list', () => {
     expect(members.revoked().map((one) => one.name)).toEqual(['node 1']);
   });
 
-  it('honours an expired member until the coordinator is heard again', async () => {
+  it('honours an expired credential until there is contact with the coordinator again', async () => {
     const members = await list();
     await members.merge([credential(0)]);
     const later = NOW + CREDENTIAL_LIFETIME_MS + 1;
@@ -82,7 +82,7 @@ describe('the member list', () => {
     expect(members.admits(peer(0), later)).toBe(true);
   });
 
-  it('ends the same whatever the order, the portions and the repetitions in which it came', async () => {
+  it('converges regardless of the order, batching and repetition of tokens', async () => {
     const pool = [
       ...[0, 1, 2, 3].map((i) => credential(i)),
       credential(0, NOW + 1),
@@ -107,7 +107,7 @@ describe('the member list', () => {
     expect(reference.revocationOf(peer(2))?.number).toBe(4);
   });
 
-  it('takes nothing that the coordinator did not sign, and the good beside the bad', async () => {
+  it('rejects tokens that the coordinator did not sign, and accepts the valid ones in the same batch', async () => {
     const members = await list();
     const foreign = issueCredential(
       coordinator,
@@ -131,7 +131,7 @@ describe('the member list', () => {
     expect(members.list().map((one) => one.peerId)).toEqual([peer(0)]);
   });
 
-  it('tells only what is new, and hands it on in pages', async () => {
+  it('notifies listeners only of new tokens, and serves the list in pages', async () => {
     const members = await list();
     const changes: string[][] = [];
     const off = members.onChange((change) => changes.push(change.peers));
@@ -156,7 +156,7 @@ describe('the member list', () => {
     expect(copy.version()).toEqual(members.version());
   });
 
-  it('is there again after a restart, and ignores what was damaged on disk', async () => {
+  it('survives a restart, and ignores entries that were damaged on disk', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-members-'));
     try {
       let store = await openStore(join(folder, 'db'));
@@ -175,7 +175,7 @@ describe('the member list', () => {
     }
   });
 
-  it('shows nothing that is not on disk', async () => {
+  it('does not apply a change that could not be saved', async () => {
     const store = new MemoryStore();
     const members = await list(store);
     store.failing = true;
@@ -186,7 +186,7 @@ describe('the member list', () => {
     expect(members.admits(peer(0), NOW)).toBe(true);
   });
 
-  it('has a bound, which never keeps a revocation out', async () => {
+  it('has a size limit that never blocks a revocation', async () => {
     const members = await list(new MemoryStore(), 2);
     const { refused } = await members.merge([credential(0), credential(1), credential(2)]);
     expect(refused.map((error) => error.code)).toEqual(['trust/members-full']);
@@ -196,8 +196,8 @@ describe('the member list', () => {
   });
 });
 
-describe('gates', () => {
-  it('follow the list at once, and cut off whoever is no longer admitted', async () => {
+describe('connection gates', () => {
+  it('follow the member list immediately, and disconnect peers that are no longer admitted', async () => {
     const members = await list();
     const clock = new HandClock(NOW);
     const gate = createMembersOnlyGate({ members, clock });
@@ -219,20 +219,20 @@ describe('gates', () => {
     off();
   });
 
-  it('look again when a connection stands, and each minute', () => {
+  it('are rechecked when a connection is established, and every minute', () => {
     const clock = new ManualClock(NOW);
     const shutOut = new Set(['late']);
     const connected = new Set<string>();
-    let told: ((event: { peer: string; connected: boolean }) => void) | undefined;
+    let peerListener: ((event: { peer: string; connected: boolean }) => void) | undefined;
     const host = {
       connectedPeers: () => [...connected],
       disconnect: async (gone: string) => {
         connected.delete(gone);
       },
-      onPeer: (listener: typeof told) => {
-        told = listener;
+      onPeer: (listener: typeof peerListener) => {
+        peerListener = listener;
         return () => {
-          told = undefined;
+          peerListener = undefined;
         };
       },
     };
@@ -246,7 +246,7 @@ describe('gates', () => {
     });
     for (const peer of ['late', 'good', 'expiring']) {
       connected.add(peer);
-      told?.({ peer, connected: true });
+      peerListener?.({ peer, connected: true });
     }
     expect([...connected]).toEqual(['good', 'expiring']);
     shutOut.add('expiring');
@@ -255,10 +255,10 @@ describe('gates', () => {
     off();
     shutOut.add('good');
     clock.advance(60_000);
-    expect([[...connected], told]).toEqual([['good'], undefined]);
+    expect([[...connected], peerListener]).toEqual([['good'], undefined]);
   });
 
-  it('of the lobby and of a joiner are open, and open to one', () => {
+  it('admit all peers for the lobby, and a single peer for a joining node', () => {
     expect(allowAllPeersGate.admits('anyone')).toBe(true);
     expect([createSinglePeerGate('a').admits('a'), createSinglePeerGate('a').admits('b')]).toEqual([true, false]);
   });

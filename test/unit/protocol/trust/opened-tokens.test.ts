@@ -14,21 +14,21 @@ async function setUp() {
   return { tokens, counts, sign: (n: number) => signToken(key, 'test', { n }) };
 }
 
-describe('a token that comes again', () => {
-  it('is opened once, and judged each time', async () => {
+describe('the token cache', () => {
+  it("verifies a token once, but runs the caller's check every time", async () => {
     const { tokens, counts, sign } = await setUp();
-    const verdicts = [true, true, false, true].map((holds) => tokens.open(sign(1), () => holds));
-    expect(verdicts).toEqual([{ n: 1 }, { n: 1 }, undefined, { n: 1 }]);
+    const results = [true, true, false, true].map((isValid) => tokens.open(sign(1), () => isValid));
+    expect(results).toEqual([{ n: 1 }, { n: 1 }, undefined, { n: 1 }]);
     expect(counts.opened).toBe(1);
   });
 
-  it('is not remembered when it was refused', async () => {
+  it('does not cache a rejected token', async () => {
     const { tokens, counts, sign } = await setUp();
     for (let time = 0; time < 3; time++) tokens.open(sign(1), () => false);
     expect(counts.opened).toBe(3);
   });
 
-  it('lends its signature to no other content', async () => {
+  it('rejects a cached signature on a different payload', async () => {
     const { tokens, sign } = await setUp();
     tokens.open(sign(1), () => true);
     const mixed = [...sign(2).split('.').slice(0, 2), sign(1).split('.')[2]].join('.');

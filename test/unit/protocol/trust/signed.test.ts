@@ -19,7 +19,7 @@ beforeAll(async () => {
 const base64url = (value: object | string) =>
   Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)).toString('base64url');
 
-/** A token with any header, properly signed. */
+/** Returns a correctly signed token with an arbitrary header and payload. */
 function signedWith(signer: NodeKey, header: object, payload: object | string): string {
   const signed = `${base64url(header)}.${base64url(payload)}`;
   return `${signed}.${Buffer.from(signer.sign(Buffer.from(signed))).toString('base64url')}`;
@@ -38,7 +38,7 @@ const josePublic = (peerId: string) =>
   });
 
 describe('signed tokens', () => {
-  it('open to what was signed, and name the signer', () => {
+  it('yield their payload and signer when verified', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
     expect(verifySignedToken(token, 'thing', schema)).toEqual({ payload: { account: 'a', n: 1 }, signer: key.peerId });
   });
@@ -57,7 +57,7 @@ describe('signed tokens', () => {
     expect(verifySignedToken(token, 'thing', schema)).toEqual({ payload: { account: 'b', n: 2 }, signer: key.peerId });
   });
 
-  it('are refused with any one character changed, removed or added', () => {
+  it('are rejected with any one character changed, removed or added', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
     const alphabet = 'ABgw09-_.=+/ ';
     for (let i = 0; i < token.length; i++) {
@@ -73,7 +73,7 @@ describe('signed tokens', () => {
     }
   });
 
-  it('are refused with any one byte of their decoded parts flipped', () => {
+  it('are rejected with any one byte of their decoded parts changed', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
     const parts = token.split('.').map((part) => Buffer.from(part, 'base64url'));
     for (const [p, part] of parts.entries()) {
@@ -88,21 +88,21 @@ describe('signed tokens', () => {
     }
   });
 
-  it('of one kind are worthless as another', () => {
+  it('of one kind are rejected as another kind', () => {
     const token = signToken(key, 'thing', { account: 'a', n: 1 });
     expect(() => verifySignedToken(token, 'other', schema)).toThrow(
       expect.objectContaining({ code: 'trust/wrong-kind' }),
     );
   });
 
-  it('that name a signer who did not sign are refused', () => {
+  it('are rejected when the named signer did not sign them', () => {
     const token = signedWith(other, { alg: 'EdDSA', typ: 'galaxy-thing', kid: key.peerId }, { account: 'a', n: 1 });
     expect(() => verifySignedToken(token, 'thing', schema)).toThrow(
       expect.objectContaining({ code: 'trust/bad-signature' }),
     );
   });
 
-  it('with a header that could mean something else are refused', () => {
+  it('with an unexpected or ambiguous header are rejected', () => {
     const kid = key.peerId;
     const typ = 'galaxy-thing';
     for (const header of [
@@ -113,7 +113,7 @@ describe('signed tokens', () => {
       { alg: 'EdDSA', typ },
       { alg: 'EdDSA', kid },
       { alg: 'EdDSA', typ, kid: 'me' },
-      // The same key in another spelling of PeerId would be another name for one signer.
+      // A second encoding of the peer id would give one signer two names.
       { alg: 'EdDSA', typ, kid: `f${Buffer.from(kid).toString('hex')}` },
     ]) {
       const token = signedWith(key, header, { account: 'a', n: 1 });
@@ -123,13 +123,13 @@ describe('signed tokens', () => {
     }
   });
 
-  it('with the right signature over the wrong content are refused, and the field is named', () => {
+  it('with a valid signature but an invalid payload are rejected, naming the field', () => {
     const header = { alg: 'EdDSA', typ: 'galaxy-thing', kid: key.peerId };
     expect(() => verifySignedToken(signedWith(key, header, { account: 'a', n: 1.5 }), 'thing', schema)).toThrow(/n: /);
     expect(() => verifySignedToken(signedWith(key, header, 'not json'), 'thing', schema)).toThrow();
   });
 
-  it('of any text give an error of trust and nothing else', () => {
+  it('made of arbitrary text fail only with a trust error', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.stringMatching(/^[\w-]*\.[\w-]*\.[\w-]*$/)), (text) => {
         expect(() => verifySignedToken(text, 'thing', schema)).toThrow(expect.objectContaining({ kind: 'untrusted' }));
@@ -137,8 +137,10 @@ describe('signed tokens', () => {
     );
   });
 
-  it('over the bound are neither read nor made', () => {
+  it('over the size limit can be neither verified nor created', () => {
     expect(() => verifySignedToken('a'.repeat(TOKEN_CHARS_MAX + 1), 'thing', schema)).toThrow(/characters/);
-    expect(() => signToken(key, 'thing', { account: 'a'.repeat(TOKEN_CHARS_MAX), n: 1 })).toThrow(/would be refused/);
+    expect(() => signToken(key, 'thing', { account: 'a'.repeat(TOKEN_CHARS_MAX), n: 1 })).toThrow(
+      /exceeds the token size limit/,
+    );
   });
 });

@@ -36,8 +36,8 @@ async function pair(): Promise<[Host, Host]> {
 
 const serving = (host: Host, log: Logger = silentLogger) => ({ host, clock: systemClock, log });
 
-describe('calls', () => {
-  it('bring the answer, and the server knows who asks', async () => {
+describe('RPCs', () => {
+  it('return the response, and identify the caller to the server', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
       defineRpcHandler(greet, async ({ name }, { peer }) => ({ text: `hello ${name} at ${peer}` })),
@@ -45,14 +45,14 @@ describe('calls', () => {
     expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: `hello Ada at ${a.peerId}` });
   });
 
-  it('use one stream one after another, and never more streams at once than allowed', async () => {
+  it('reuse one stream when sequential, and respect the stream limit when concurrent', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     let opened = 0;
     const counting: Pick<Host, 'openStream'> = {
-      openStream: (...given) => {
+      openStream: (...args) => {
         opened++;
-        return a.openStream(...given);
+        return a.openStream(...args);
       },
     };
     for (let i = 0; i < 20; i++) await callPeer(counting, b.peerId, greet, { name: `${i}` });
@@ -62,7 +62,7 @@ describe('calls', () => {
     expect(opened).toBeLessThanOrEqual(PROTOCOL_LIMITS.directory.outboundStreamsMax);
   });
 
-  it('bring the other side’s error by its code, with its data', async () => {
+  it('propagate the server’s error with its code and data', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
       defineRpcHandler(greet, async ({ name }) => {
@@ -77,7 +77,7 @@ describe('calls', () => {
     });
   });
 
-  it('keep a bug’s text on the side that has it', async () => {
+  it('do not leak the message of an internal error to the caller', async () => {
     const [a, b] = await pair();
     const logged: object[] = [];
     const log: Logger = { ...silentLogger, error: (data) => logged.push(data) };
@@ -92,7 +92,7 @@ describe('calls', () => {
     expect(logged).toHaveLength(1);
   });
 
-  it('that the server does not know, or that are not as agreed, are refused by name; the stream goes on', async () => {
+  it('that are unknown or invalid are rejected with a specific error, and the stream stays usable', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     await expect(callPeer(a, b.peerId, unheard, {})).rejects.toMatchObject({ code: 'wire/unknown-method' });
@@ -102,14 +102,14 @@ describe('calls', () => {
     expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
   });
 
-  it('whose answer is not as agreed are refused', async () => {
+  it('fail when the response does not match the schema', async () => {
     const [a, b] = await pair();
     const loose = defineCall({ ...greet, response: z.object({ other: z.number() }) });
     await serveCalls(serving(b), 'directory', [defineRpcHandler(loose, async () => ({ other: 1 }))]);
     await expect(callPeer(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'wire/malformed' });
   });
 
-  it('too large are refused before they are sent, by the server by their length, and as answers', async () => {
+  it('enforce the size limit on sent requests, received requests and responses', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [
       defineRpcHandler(greet, async ({ name }) => ({
@@ -126,7 +126,7 @@ describe('calls', () => {
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
   });
 
-  it('of bytes that are not JSON are refused', async () => {
+  it('that are not valid JSON requests are rejected', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', []);
     const stream = await a.openStream(b.peerId, PROTOCOLS.directory, soon());
@@ -138,7 +138,7 @@ describe('calls', () => {
     }
   });
 
-  it('past the quota are refused, and the quota fills again', async () => {
+  it('over the rate limit are rejected until the allowance refills', async () => {
     const [a, b] = await pair();
     const clock = new HandClock();
     const join = defineCall({ protocol: 'join', name: 'x', request: z.object({}), response: z.object({}) });
@@ -149,7 +149,7 @@ describe('calls', () => {
     expect(await callPeer(a, b.peerId, join, {})).toEqual({});
   });
 
-  it('without an answer end at the deadline on both sides', async () => {
+  it('without a response time out on both sides', async () => {
     const [a, b] = await pair();
     const [near, far] = [new HandClock(), new HandClock()];
     const asked = deferred<AbortSignal>();
@@ -172,7 +172,7 @@ describe('calls', () => {
     await expect(second).rejects.toMatchObject({ code: 'wire/timeout' });
   });
 
-  it('end at once, with the reason, when their caller gives up', async () => {
+  it('fail immediately with the abort reason when the caller aborts', async () => {
     const [a, b] = await pair();
     const asked = deferred();
     await serveCalls(serving(b), 'directory', [
@@ -189,7 +189,7 @@ describe('calls', () => {
     await expect(callPeer(a, b.peerId, greet, { name: 'Ada' }, caller.signal)).rejects.toThrow('never mind');
   });
 
-  it('under way when the connection is lost fail, and work again after a new one', async () => {
+  it('in progress fail when the connection is lost, and work again after reconnecting', async () => {
     const [a, b] = await pair();
     const asked = deferred();
     let hanging = true;
@@ -208,20 +208,20 @@ describe('calls', () => {
     expect(await callPeer(a, b.peerId, greet, { name: 'Ada' })).toEqual({ text: 'Ada' });
   });
 
-  it('to a peer without a connection fail at once', async () => {
+  it('to an unconnected peer fail immediately', async () => {
     const [a, b] = [await hosts.start(), await hosts.start()];
     await expect(callPeer(a, b.peerId, greet, { name: 'Ada' })).rejects.toMatchObject({ code: 'host/not-connected' });
   });
 
-  it('leave no idle stream behind for longer than agreed', async () => {
+  it('close their stream after the idle timeout', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     const clock = new HandClock();
     let opened = 0;
     const counting: Pick<Host, 'openStream'> = {
-      openStream: (...given) => {
+      openStream: (...args) => {
         opened++;
-        return a.openStream(...given);
+        return a.openStream(...args);
       },
     };
     await callPeer(counting, b.peerId, greet, { name: '1' }, undefined, clock);
@@ -231,8 +231,8 @@ describe('calls', () => {
   });
 });
 
-describe('a quota', () => {
-  it('refills evenly, apart for each peer, and forgets the one unheard longest', () => {
+describe('the per-peer rate limiter', () => {
+  it('refills evenly for each peer, and evicts the least recently seen peer', () => {
     const quota = new PeerRateLimiter({ perMinute: 2, peersMax: 2 });
     expect([quota.take('a', 0), quota.take('a', 0), quota.take('a', 0), quota.take('b', 0)]).toEqual([
       true,
@@ -255,7 +255,7 @@ describe('channels', () => {
   });
   type Serving = MessageChannel<typeof def.down, typeof def.up>;
 
-  it('carry messages both ways in order, until one side ends', async () => {
+  it('carry messages in order in both directions until one side closes', async () => {
     const [a, b] = await pair();
     await serveChannel({ host: b, clock: systemClock }, def, async (channel) => {
       for await (const message of channel.messages()) await channel.send({ seen: message.n });
@@ -268,7 +268,7 @@ describe('channels', () => {
     expect(seen).toEqual(Array.from({ length: 100 }, (_, n) => n));
   });
 
-  it('tell the one side when the other breaks off, from both ends', async () => {
+  it('notify either side when the other aborts', async () => {
     const [a, b] = await pair();
     const opened: Deferred<Serving>[] = [deferred(), deferred()];
     let count = 0;
@@ -292,7 +292,7 @@ describe('channels', () => {
     done.resolve();
   });
 
-  it('refuse messages that are not as agreed, here before they leave and there when they arrive', async () => {
+  it('reject invalid messages when sending and when receiving', async () => {
     const [a, b] = await pair();
     const failed = deferred<unknown>();
     await serveChannel({ host: b, clock: systemClock }, def, async (channel) => {
@@ -310,7 +310,7 @@ describe('channels', () => {
     expect(await failed.promise).toMatchObject({ code: 'wire/malformed' });
   });
 
-  it('to a peer that takes nothing are given up, and hold a bounded number of messages', async () => {
+  it('queue a limited number of messages and time out when the peer does not read', async () => {
     const [a, b] = await pair();
     const done = deferred();
     await serveChannel({ host: b, clock: systemClock }, def, async () => done.promise);
@@ -328,7 +328,7 @@ describe('channels', () => {
     done.resolve();
   });
 
-  it('that wait for a message end with the waiter’s own deadline', async () => {
+  it('stop waiting for a message when the caller’s signal aborts', async () => {
     const [a, b] = await pair();
     const done = deferred();
     await serveChannel({ host: b, clock: systemClock }, def, async () => done.promise);

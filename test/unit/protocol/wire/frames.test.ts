@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ByteStream } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader, readExactly } from '../../../../protocol/wire/bulk.js';
 
-/** A stream that only reads, in pieces of the given sizes. */
+/** Returns a read-only stream that yields the bytes in pieces of the given sizes. */
 function streamOf(bytes: Uint8Array, sizes: readonly number[] = [bytes.byteLength]): ByteStream {
   async function* source() {
     let at = 0;
@@ -33,7 +33,7 @@ async function collect(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
 const sizes = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 6 });
 
 describe('frames', () => {
-  it('come out as they went in, however the bytes are cut on their way, and the raw bytes after them too', async () => {
+  it('round-trip together with trailing raw bytes, however the stream is split', async () => {
     const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(bodies, fc.uint8Array({ maxLength: 500 }), sizes, async (frames, tail, cut) => {
@@ -46,7 +46,7 @@ describe('frames', () => {
     );
   });
 
-  it('that are short and have come whole are given without a wait, and any other is left as it is', async () => {
+  it('are returned synchronously when short and fully buffered, and are otherwise left unread', async () => {
     let given = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 200, size: 'max' })), sizes, async (frames, cut) => {
@@ -65,7 +65,7 @@ describe('frames', () => {
     expect(given).toBeGreaterThan(100);
   });
 
-  it('may be followed by bytes that are handed out as they came, uncopied', async () => {
+  it('may be followed by raw bytes, which are returned without copying', async () => {
     const bytes = fc.uint8Array({ maxLength: 500 });
     await fc.assert(
       fc.asyncProperty(bytes, bytes, bytes, sizes, async (body, raw, tail, cut) => {
@@ -86,14 +86,14 @@ describe('frames', () => {
     });
   });
 
-  it('of bytes that came in a great many pieces are copied together', async () => {
+  it('may be followed by raw bytes in very many pieces, which are concatenated', async () => {
     const whole = Buffer.alloc(1000, 7);
     const parts = await new FrameReader(streamOf(whole, [1])).readParts(900);
     expect(parts).toHaveLength(1);
     expect(Buffer.concat(parts).equals(whole.subarray(0, 900))).toBe(true);
   });
 
-  it('end with undefined at a proper end, and with wire/truncated inside one', async () => {
+  it('give undefined at a clean end of stream, and wire/truncated when cut off', async () => {
     const whole = encodeFrame(Buffer.alloc(200, 1));
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 0, max: whole.byteLength }), sizes, async (length, cut) => {
@@ -105,19 +105,19 @@ describe('frames', () => {
     );
   });
 
-  it('over the limit are refused by their length alone', async () => {
+  it('over the limit are rejected from their length prefix alone', async () => {
     const reader = new FrameReader(streamOf(encodeFrame(Buffer.alloc(1001)).subarray(0, 2)));
     await expect(reader.readFrame(1000)).rejects.toMatchObject({ code: 'wire/too-large' });
   });
 
-  it('with a length that never ends are refused', async () => {
+  it('with an unterminated length prefix are rejected', async () => {
     const zeros = new FrameReader(streamOf(Buffer.alloc(20, 0x80)));
     await expect(zeros.readFrame(1000)).rejects.toMatchObject({ code: 'wire/malformed' });
     const huge = new FrameReader(streamOf(Buffer.alloc(20, 0xff)));
     await expect(huge.readFrame(1000)).rejects.toMatchObject({ code: 'wire/too-large' });
   });
 
-  it('of any bytes give a frame or a clear error, and never wait for more than there is', async () => {
+  it('of random bytes are parsed or rejected with a typed error, without hanging', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ maxLength: 100 }), sizes, async (bytes, cut) => {
         const reader = new FrameReader(streamOf(bytes, cut));
@@ -130,7 +130,7 @@ describe('frames', () => {
     );
   });
 
-  it('exact reads take just their bytes', async () => {
+  it('readExactly consumes only the requested bytes', async () => {
     const { head, rest } = await readExactly(streamOf(Buffer.from('headbody'), [3]), 4);
     expect(Buffer.from(head).toString()).toBe('head');
     expect((await collect(rest.rest())).toString()).toBe('body');

@@ -12,7 +12,7 @@ function sourceOn(store: MemoryStore, clock: HandClock, nodeNumber: number | und
   );
 }
 
-/** Time passes for the process too: what its timers began is finished on the way. */
+/** Advances the clock in small steps, letting the work started by timers finish in between. */
 async function pass(clock: HandClock, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 500) {
     clock.pass(Math.min(500, left));
@@ -27,7 +27,7 @@ async function started(store = new MemoryStore(), clock = new HandClock(), nodeN
 }
 
 describe('entity ids', () => {
-  it('are 16 lower-case hex digits that hold the time, the node number and a sequence', async () => {
+  it('are 16 lower-case hex digits that encode the time, the node number and a sequence', async () => {
     const clock = new HandClock(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
     const source = await started(new MemoryStore(), clock, 4711);
     const id = source.next();
@@ -36,7 +36,7 @@ describe('entity ids', () => {
     expect(partsOfId(source.next()).sequence).toBe(1);
   });
 
-  it('go on in the next millisecond when one has given its 32', async () => {
+  it('overflow into the next millisecond after 32 ids', async () => {
     const clock = new HandClock();
     const source = await started(new MemoryStore(), clock);
     const ids = Array.from({ length: 33 }, () => source.next());
@@ -44,7 +44,7 @@ describe('entity ids', () => {
     expect(partsOfId(ids[32] as string)).toMatchObject({ at: clock.now() + 1, sequence: 0 });
   });
 
-  it('are unique and rising whatever the clock does and however often the process dies', async () => {
+  it('are unique and increasing across clock jumps and crashes', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('take' as const), count: fc.integer({ min: 1, max: 400 }) }),
       fc.record({ kind: fc.constant('clock' as const), by: fc.integer({ min: -3_600_000, max: 60_000 }) }),
@@ -78,7 +78,7 @@ describe('entity ids', () => {
     );
   });
 
-  it('never lie above the persisted horizon, so that a crash at any moment repeats none', async () => {
+  it('never exceed the persisted horizon, so that a crash cannot cause duplicates', async () => {
     const store = new MemoryStore();
     const clock = new HandClock();
     const source = await started(store, clock);
@@ -93,7 +93,7 @@ describe('entity ids', () => {
     }
   });
 
-  it('carry the present time on a first start, however late the first one is asked for', async () => {
+  it('carry the current time on a first start, however late the first id is requested', async () => {
     for (const waitMs of [0, 1, 9000, 10_001, 60_000, 3_600_000]) {
       const clock = new HandClock();
       const source = await started(new MemoryStore(), clock);
@@ -103,7 +103,7 @@ describe('entity ids', () => {
     }
   });
 
-  it('carry the present time after any quiet while', async () => {
+  it('carry the current time after any idle period', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 120_000 }), { maxLength: 8 }), async (pauses) => {
         const clock = new HandClock();
@@ -113,7 +113,7 @@ describe('entity ids', () => {
           await pass(clock, pause);
           const id = source.next();
           expect(id > last).toBe(true);
-          // Two asked for in one millisecond share it.
+          // Two ids requested in the same millisecond have the same timestamp.
           expect(partsOfId(id).at).toBe(clock.now());
           last = id;
         }
@@ -123,7 +123,7 @@ describe('entity ids', () => {
     );
   });
 
-  it('begin at the present after a long stop, and above the horizon after a crash and a clock set back', async () => {
+  it('resume at the current time after a long stop, and above the horizon after a crash with the clock set back', async () => {
     const store = new MemoryStore();
     const clock = new HandClock();
     const first = await started(store, clock);
@@ -140,7 +140,7 @@ describe('entity ids', () => {
     expect(partsOfId(id).at).toBeGreaterThan(clock.now() + 7_200_000);
   });
 
-  it('cost no write while the process is stopped, and one each few seconds while it is quiet', async () => {
+  it('cost one write every few seconds while idle, and none after stopping', async () => {
     const store = new MemoryStore();
     const clock = new HandClock();
     const source = await started(store, clock);
@@ -154,11 +154,11 @@ describe('entity ids', () => {
     expect(store.commits).toBe(stopped);
   });
 
-  it('do not fail for a machine that slept an hour', async () => {
+  it('are available after the machine was suspended for an hour', async () => {
     const clock = new HandClock();
     const source = await started(new MemoryStore(), clock);
     const before = source.next();
-    // Asleep, not waiting: no timer ran.
+    // Simulate a suspend: time advances, but no timer fires.
     clock.wall += 3_600_000;
     clock.mono += 3_600_000;
     const first = source.next();
@@ -167,13 +167,13 @@ describe('entity ids', () => {
     expect(partsOfId(source.next()).at).toBe(clock.now());
   });
 
-  it('come at 100,000 in one go', async () => {
+  it('can be generated in a burst of 100,000', async () => {
     const source = await started();
     const ids = new Set(Array.from({ length: 100_000 }, () => source.next()));
     expect(ids.size).toBe(100_000);
   });
 
-  it('come at 100,000 in one go however long the disk has been slow, and not again after a crash', async () => {
+  it('can be generated in a burst of 100,000 on a stalled disk, and are not reused after a crash', async () => {
     for (const waitMs of [0, 4999, 7499, 9999, 10_000, 14_999, 60_000]) {
       const [store, clock] = [new MemoryStore(), new HandClock()];
       const source = await started(store, clock, 2 ** 18 - 1);
@@ -191,7 +191,7 @@ describe('entity ids', () => {
     }
   });
 
-  it('stop, and say why, before they would pass what a stuck disk has confirmed; and go on by themselves', async () => {
+  it('fail with an error at the persisted horizon while the disk is stalled, and recover automatically', async () => {
     const store = new MemoryStore();
     const source = await started(store);
     const disk = deferred();
@@ -211,7 +211,7 @@ describe('entity ids', () => {
     expect(source.next()).toMatch(/^[0-9a-f]{16}$/);
   });
 
-  it('try the disk again after a failure', async () => {
+  it('retry saving the horizon after a write failure', async () => {
     const store = new MemoryStore();
     const clock = new HandClock();
     const source = await started(store, clock);
@@ -228,7 +228,7 @@ describe('entity ids', () => {
     expect(partsOfId(source.next()).at).toBe(clock.now());
   });
 
-  it('of a node that has not joined carry a number from the upper half, the same after a restart', async () => {
+  it('of a standalone node use a node number from the upper half, which survives a restart', async () => {
     const store = new MemoryStore();
     const clock = new HandClock();
     const first = new IdSource(
@@ -249,7 +249,7 @@ describe('entity ids', () => {
     expect(partsOfId(second.next()).nodeNumber).toBe(12);
   });
 
-  it('are not given out before the start or after the stop', async () => {
+  it('are not issued before start or after stop', async () => {
     const source = sourceOn(new MemoryStore(), new HandClock());
     expect(() => source.next()).toThrow(/between start and stop/);
     await source.start();
@@ -259,7 +259,7 @@ describe('entity ids', () => {
 });
 
 describe('derived ids', () => {
-  it('follow from parent and position alone', () => {
+  it('depend only on the parent and the position', () => {
     fc.assert(
       fc.property(
         fc.stringMatching(/^[0-9a-f]{16}$/),
@@ -274,7 +274,7 @@ describe('derived ids', () => {
     );
   });
 
-  it('tell positions apart that look alike when joined', () => {
+  it('distinguish positions that look the same when concatenated', () => {
     const parent = '0123456789abcdef';
     expect(
       new Set([

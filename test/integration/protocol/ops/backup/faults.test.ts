@@ -1,4 +1,4 @@
-/** Damage, kills, full disks, two commands at once, and folders that are not what they should be. */
+/** Tests backup and restore with corruption, killed processes, full disks, concurrent commands and invalid folders. */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -11,31 +11,32 @@ import { DataFolder, FOLDER_FORMAT } from '../../../../../protocol/runtime/data-
 import { initFolder } from '../../../../../protocol/trust/init-folder.js';
 import { bytesOf, flipByte, Running, Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
 
-const refused = (work: Promise<unknown>, code: string, message = /./) =>
+const expectRejection = (work: Promise<unknown>, code: string, message = /./) =>
   expect(work).rejects.toMatchObject({ code, message: expect.stringMatching(message) });
-const noRoom = () => Promise.reject(Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' }));
+const failWithEnospc = () =>
+  Promise.reject(Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' }));
 
-/** Two snapshots; only the second has the blob `late`. */
+/** Takes two snapshots; only the second contains the blob `late`. */
 async function twoSnapshots() {
-  const site = new Site();
-  const process = await site.start();
+  const fixture = new Site();
+  const process = await fixture.start();
   const early = await process.put('early');
-  site.write('tools/tool.xml', '<tool/>');
-  await site.backup();
+  fixture.write('tools/tool.xml', '<tool/>');
+  await fixture.backup();
   const late = await process.put('late');
-  const { snapshot } = await site.backup();
-  return { site, process, early, late, snapshot };
+  const { snapshot } = await fixture.backup();
+  return { site: fixture, process, early, late, snapshot };
 }
 
 describe('damage in a backup', () => {
-  it("to a user's file is named, is not restored unless asked, and is mended by the next backup", async () => {
+  it('to a user file is reported, fails a restore unless skipped, and is repaired by the next backup', async () => {
     const { site, early, late } = await twoSnapshots();
     flipByte(site.inTarget('blobs', late));
-    await refused(site.restore(), 'backup/damaged-file', new RegExp(late));
+    await expectRejection(site.restore(), 'backup/damaged-file', new RegExp(late));
     expect(existsSync(site.restored)).toBe(false);
 
     const { leftOut } = await site.restore({ skipDamaged: true });
-    expect(leftOut).toEqual([{ what: `the user's file ${late}`, reason: 'its bytes do not match their hash' }]);
+    expect(leftOut).toEqual([{ what: `the user's file ${late}`, reason: 'the content does not match its checksum' }]);
     const { blobs } = await Running.on(site.restored);
     expect([blobs.has(early), blobs.damaged().map(({ id }) => id)]).toEqual([true, [late]]);
 
@@ -48,7 +49,7 @@ describe('damage in a backup', () => {
     expect(await site.verify()).toMatchObject({ whole: [1, 2, 3], damage: [] });
   });
 
-  it('to the store, a key, a list or a snapshot is named, and stops every restore of it', async () => {
+  it('to the store, a key, a list or a snapshot is reported, and always fails the restore', async () => {
     const { site, snapshot } = await twoSnapshots();
     const { store, blobs, files } = snapshot.tables;
     const piece = (hash = '') => site.inTarget('pieces', hash);
@@ -61,7 +62,7 @@ describe('damage in a backup', () => {
     ] as const) {
       const bytes = readFileSync(file);
       flipByte(file);
-      await refused(site.restore({ skipDamaged: true }), 'backup/damaged', new RegExp(what));
+      await expectRejection(site.restore({ skipDamaged: true }), 'backup/damaged', new RegExp(what));
       expect(existsSync(site.restored)).toBe(false);
       const { damage, damaged } = await site.verify();
       expect(damage).toMatchObject([{ what, file }]);
@@ -70,21 +71,21 @@ describe('damage in a backup', () => {
     }
   });
 
-  it('keeps pruning from removing anything while it is unknown what a snapshot needs', async () => {
+  it('prevents pruning while the files that a snapshot references are unknown', async () => {
     const { site } = await twoSnapshots();
     flipByte(join(site.target, 'snapshots/2.json'));
-    await refused(site.prune(1), 'backup/not-pruned', /snapshot 2/);
+    await expectRejection(site.prune(1), 'backup/not-pruned', /snapshot 2/);
     expect((await site.verify()).whole).toEqual([1]);
   });
 
-  it('is found when a disk does not keep what it was given', async () => {
+  it('is detected when the disk corrupts a write', async () => {
     const { site, process } = await twoSnapshots();
     await process.put('new');
     const { write } = site.deps.disk;
     for (const length of [1000, undefined]) {
       site.deps.disk.write = (file, bytes, at) =>
         write(file, length === undefined || bytes.length === length ? Buffer.alloc(bytes.length) : bytes, at);
-      await refused(site.backup(), 'backup/unusable', /does not read back/);
+      await expectRejection(site.backup(), 'backup/unusable', /had different content when it was read back/);
       await process.set('changed', 'yes');
     }
   });
@@ -99,14 +100,14 @@ describe('damage in a backup', () => {
       });
       await target.commit({ ...snapshot, id: 3, tables: { ...snapshot.tables, files } });
     });
-    await refused(site.restore(), 'backup/damaged');
+    await expectRejection(site.restore(), 'backup/damaged');
     expect(existsSync(join(site.root, 'outside'))).toBe(false);
     expect(await site.verify()).toMatchObject({ damaged: [3], damage: [{ what: 'snapshot 3' }] });
   });
 });
 
 describe('damage in the data folder', () => {
-  it('is named and fails one backup; a good copy in the target is kept, and comes back', async () => {
+  it('is reported and fails one backup, while a good copy in the target is retained and can be restored', async () => {
     const { site, process, late, snapshot } = await twoSnapshots();
     await process.blobs.quarantine(late, 'it rotted');
     const never = await process.put('never saved');
@@ -122,68 +123,68 @@ describe('damage in the data folder', () => {
     expect(await (await Running.on(site.restored)).read(late)).toEqual(bytesOf('late', 1000));
   });
 
-  it('by a power cut costs no small file whose bytes the store still has', async () => {
-    const site = new Site();
-    const process = await site.start();
+  it('from a power cut does not lose a small file whose content is still in the database', async () => {
+    const fixture = new Site();
+    const process = await fixture.start();
     const blob = await process.put('small');
     const path = process.blobs.path(blob);
-    // With its store closed it cannot settle anything, as after a crash.
+    // Close the database first, so that the blob store cannot finish its pending work, as in a crash.
     await process.store.close();
     await process.stop();
     flipByte(path);
-    expect(await site.backup()).toMatchObject({ isGood: true, lacking: [] });
-    await site.restore();
-    expect(await (await Running.on(site.restored)).read(blob)).toEqual(bytesOf('small', 1000));
+    expect(await fixture.backup()).toMatchObject({ isGood: true, lacking: [] });
+    await fixture.restore();
+    expect(await (await Running.on(fixture.restored)).read(blob)).toEqual(bytesOf('small', 1000));
   });
 
-  it('in a table of the store is not saved as if it were data', async () => {
-    const site = new Site();
-    const process = await site.start();
+  it('in a database table fails the backup instead of being copied', async () => {
+    const fixture = new Site();
+    const process = await fixture.start();
     await process.set('large', bytesOf('large', 100_000));
     await process.stop();
-    await site.start();
-    const table = readdirSync(join(site.data, 'store')).find((name) => name.endsWith('.ldb')) ?? '';
-    flipByte(join(site.data, 'store', table));
-    await refused(site.backup(), 'store/damaged', new RegExp(table));
+    await fixture.start();
+    const table = readdirSync(join(fixture.data, 'store')).find((name) => name.endsWith('.ldb')) ?? '';
+    flipByte(join(fixture.data, 'store', table));
+    await expectRejection(fixture.backup(), 'store/damaged', new RegExp(table));
   });
 });
 
-describe('a command that cannot go on', () => {
-  it('a backup on a full disk says so, leaves the earlier ones whole, and the next one goes on from there', async () => {
+describe('an interrupted command', () => {
+  it('a backup reports a full disk and leaves earlier snapshots intact, and the next backup resumes', async () => {
     const { site, process } = await twoSnapshots();
     await process.put('new');
     let refusals = 0;
     for (let writes = 0; ; writes++) {
       let left = Math.min(writes, 1);
-      site.beforeWrite = () => (left-- > 0 ? undefined : noRoom());
+      site.beforeWrite = () => (left-- > 0 ? undefined : failWithEnospc());
       const outcome = await site.backup().catch((error: unknown) => error);
       if (!(outcome instanceof Error)) break;
       refusals += 1;
       expect(outcome).toMatchObject({ code: 'backup/full' });
       expect(await site.verify()).toMatchObject({ whole: [1, 2], damaged: [] });
       expect(readdirSync(join(site.target, 'tmp'))).toEqual([]);
-      // Stamps of files change once, when they are two seconds old.
+      // Allow a few extra attempts: a file's change stamp changes once, when the file is two seconds old.
       expect(writes).toBeLessThan(10);
     }
     expect(refusals).toBeGreaterThan(2);
-    site.beforeWrite = noRoom;
+    site.beforeWrite = failWithEnospc;
     expect((await site.prune(1)).removed).toEqual([1, 2]);
   });
 
-  it('a restore on a full disk says so, and leaves nothing', async () => {
+  it('a restore reports a full disk and leaves nothing behind', async () => {
     const { site } = await twoSnapshots();
-    site.during("users' files", noRoom);
-    await refused(site.restore(), 'backup/no-room');
+    site.during('restoring user files', failWithEnospc);
+    await expectRejection(site.restore(), 'backup/no-room');
     expect(existsSync(site.restored)).toBe(false);
   });
 
-  it('a killed restore leaves a folder that does not start, and that the next restore takes', async () => {
+  it('a killed restore leaves a folder that cannot be started, and that the next restore reuses', async () => {
     const { site, late } = await twoSnapshots();
     const [early, last] = [join(site.root, 'killed-early'), join(site.root, 'killed-last')];
-    site.during("users' files", () => cpSync(site.restored, early, { recursive: true }));
+    site.during('restoring user files', () => cpSync(site.restored, early, { recursive: true }));
     await site.restore();
     rmSync(join(early, 'restore-unfinished/locks'), { recursive: true });
-    // All was moved up but `folder.json`.
+    // Simulate a kill after everything except `folder.json` was moved into place.
     cpSync(site.restored, last, { recursive: true });
     rmSync(join(last, 'folder.json'));
     const moved = JSON.stringify(readdirSync(last));
@@ -192,69 +193,76 @@ describe('a command that cannot go on', () => {
 
     for (const folder of [early, last]) {
       expect(DataFolder.exists(folder)).toBe(false);
-      await refused(initFolder('node', folder, { name: 'galaxy-node.yml', text: '' }, new Date(0)), 'folder/not-empty');
+      await expectRejection(
+        initFolder('node', folder, { name: 'galaxy-node.yml', text: '' }, new Date(0)),
+        'folder/not-empty',
+      );
       await site.restore({ folder });
       expect((await Running.on(folder)).blobs.has(late)).toBe(true);
     }
   });
 });
 
-describe('two at once', () => {
-  it('are refused: for one target, for one process, and for one new folder', async () => {
+describe('concurrent commands', () => {
+  it('are rejected for the same target, process or destination folder', async () => {
     const { site, process } = await twoSnapshots();
     await process.put('new');
-    site.during("users' new files", async () => {
-      await refused(site.backup(), 'backup/locked', new RegExp(`process ${globalThis.process.pid}`));
-      await refused(site.prune(1), 'backup/locked');
-      await refused(site.restore(), 'backup/locked');
+    site.during('copying new user files', async () => {
+      await expectRejection(site.backup(), 'backup/locked', new RegExp(`process ${globalThis.process.pid}`));
+      await expectRejection(site.prune(1), 'backup/locked');
+      await expectRejection(site.restore(), 'backup/locked');
       const other = new Site();
-      await refused(other.backup({ folder: DataFolder.open(site.data, 'node') }), 'backup/under-way');
+      await expectRejection(other.backup({ folder: DataFolder.open(site.data, 'node') }), 'backup/under-way');
     });
     await site.backup();
-    site.during("users' files", async () => {
-      await refused(site.restore(), 'backup/locked', /restored is in use/);
-      await refused(site.prune(1), 'backup/locked');
+    site.during('restoring user files', async () => {
+      await expectRejection(site.restore(), 'backup/locked', /restored is in use/);
+      await expectRejection(site.prune(1), 'backup/locked');
     });
     await site.restore();
   });
 
-  it('the lock of another machine counts until it was not touched for ten minutes', async () => {
+  it('respect the lock of another machine until it has not been refreshed for ten minutes', async () => {
     const { site } = await twoSnapshots();
     const lock = join(site.target, 'locks/write-0123456789ab-4711-99-cafe');
     writeFileSync(lock, '');
-    await refused(site.backup(), 'backup/locked', /4711 of another machine/);
+    await expectRejection(site.backup(), 'backup/locked', /4711 on another machine/);
     const then = new Date(Date.now() - 11 * 60_000);
     utimesSync(lock, then, then);
     await site.backup();
   });
 
-  it('a backup whose lock was taken over makes no snapshot', async () => {
+  it('a backup that has lost its lock creates no snapshot', async () => {
     const { site, process } = await twoSnapshots();
     await process.put('new');
-    site.during("users' new files", () => rmSync(join(site.target, 'locks'), { recursive: true }));
-    await refused(site.backup(), 'backup/lock-lost');
+    site.during('copying new user files', () => rmSync(join(site.target, 'locks'), { recursive: true }));
+    await expectRejection(site.backup(), 'backup/lock-lost');
     expect((await site.verify()).whole).toEqual([1, 2]);
   });
 });
 
-it('folders that are not what they should be are refused by name', async () => {
+it('rejects each kind of unsuitable folder with a specific error', async () => {
   const { site, snapshot } = await twoSnapshots();
-  await refused(site.backup({ target: join(site.data, 'backups') }), 'backup/in-data-folder');
-  await refused(site.backup({ target: join(site.root, 'not-mounted/backups') }), 'backup/no-parent');
-  await refused(site.backup({ target: join(site.data, 'node.key') }), 'backup/in-data-folder');
+  await expectRejection(site.backup({ target: join(site.data, 'backups') }), 'backup/in-data-folder');
+  await expectRejection(site.backup({ target: join(site.root, 'not-mounted/backups') }), 'backup/no-parent');
+  await expectRejection(site.backup({ target: join(site.data, 'node.key') }), 'backup/in-data-folder');
   const other = new Site();
-  await refused(site.backup({ target: other.data }), 'backup/not-a-target', /folder.json, node.key/);
-  await refused(site.backup({ target: join(other.data, 'node.key') }), 'backup/unusable');
-  await refused(other.restore(), 'backup/no-backups');
-  await refused(site.restore({ folder: other.data }), 'backup/occupied');
-  await refused(site.restore({ folder: join(site.target, 'new') }), 'backup/in-data-folder');
-  await refused(BackupTarget.open(site.deps, site.target, 'coordinator'), 'backup/other-kind');
-  await refused(BackupTarget.prepare(site.deps, site.target, { kind: 'node', peerId: 'another' }), 'backup/other-peer');
+  await expectRejection(site.backup({ target: other.data }), 'backup/not-a-target', /folder.json, node.key/);
+  await expectRejection(site.backup({ target: join(other.data, 'node.key') }), 'backup/unusable');
+  await expectRejection(other.restore(), 'backup/no-backups');
+  await expectRejection(site.restore({ folder: other.data }), 'backup/occupied');
+  await expectRejection(site.restore({ folder: join(site.target, 'new') }), 'backup/in-data-folder');
+  await expectRejection(BackupTarget.open(site.deps, site.target, 'coordinator'), 'backup/other-kind');
+  await expectRejection(
+    BackupTarget.prepare(site.deps, site.target, { kind: 'node', peerId: 'another' }),
+    'backup/other-peer',
+  );
 
   const newer = { ...snapshot, id: 3, version: '9.0.0', folder: { format: FOLDER_FORMAT + 1 } };
   await site.with('write', (target) => target.commit(newer));
-  await refused(site.restore(), 'backup/newer', /version 9\.0\.0/);
+  await expectRejection(site.restore(), 'backup/newer', /version 9\.0\.0/);
   writeFileSync(join(site.target, 'backup.json'), '{"format":2}');
-  for (const work of [() => site.restore(), () => site.backup()]) await refused(work(), 'backup/newer', /format 2/);
+  for (const work of [() => site.restore(), () => site.backup()])
+    await expectRejection(work(), 'backup/newer', /format 2/);
   expect(existsSync(site.restored)).toBe(false);
 });

@@ -1,7 +1,7 @@
 /**
- * No request holds the others up, however large its history. The watch of the event loop judges by CPU time, and its bound here
- * follows the speed of the machine: it is the time for writing a third of the history, which is some ten slices. What is read,
- * written and sent at once is also counted, which no machine changes.
+ * Tests that no request blocks the event loop, however large its history. The threshold is in CPU time and scales with
+ * the machine: the time to write a third of the history, about ten batches. The tests also count how much is read,
+ * written and sent in one step, which is independent of the machine.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -18,9 +18,12 @@ import { scratchFolder } from '../../../../support/processes.js';
 import { largeAccount, largeOperations } from './large-account.js';
 
 const ITEMS = 2400;
-/** A collection of garbage takes its time however cheap entries are. */
+/** Minimum threshold for a blocked event loop, because garbage collection pauses do not shrink with cheap entries. */
 const HELD_MS_MIN = 200;
-/** A step may read a dataset and its job, and the first turn of a change takes twice as many steps. */
+/**
+ * Maximum record reads per event loop turn. A step may read a dataset and its job, and the first turn of a change runs
+ * twice as many steps.
+ */
 const READS_MAX = 5 * STEPS_PER_YIELD;
 const WHOLE_BYTES_MAX = 512 * 1024;
 
@@ -37,7 +40,7 @@ afterAll(async () => {
   await scratch.remove();
 });
 
-/** The most records that one turn of the loop has read from the disk. */
+/** Tracks the highest number of records read from disk in one event loop turn. */
 function countReads(): { most: number } {
   const counted = { most: 0 };
   const spy = vi.spyOn(LogRowReader.prototype, 'record');
@@ -54,7 +57,7 @@ function countReads(): { most: number } {
   return counted;
 }
 
-it('no large operation holds the event loop, or reads or writes more than a slice at once', async () => {
+it('no large operation blocks the event loop, or reads or writes more than one batch at a time', async () => {
   const { node, account, holds, ask } = large;
   const view = await node.parts.log.view(account);
   const reads = countReads();
@@ -71,7 +74,7 @@ it('no large operation holds the event loop, or reads or writes more than a slic
     mostRead = Math.max(mostRead, reads.most);
     expect({ name, status, holds }).toEqual({ name, status: 200, holds: [] });
     expect(isWhole ? bytes : 0, name).toBeLessThan(WHOLE_BYTES_MAX);
-    // The first slice of something new also has its creation, and marks it as deleted.
+    // The first batch of a new object has two extra entries, which create it and mark it as deleted.
     expect(most, name).toBeLessThanOrEqual(BULK_SLICE_WEIGHT_MAX + 2);
   }
   expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_YIELD);
@@ -79,7 +82,7 @@ it('no large operation holds the event loop, or reads or writes more than a slic
   expect([datasets.length, datasets.every(({ purged }) => purged)]).toEqual([3 * ITEMS, true]);
 });
 
-it('would have been told of one that does', async () => {
+it('detects work that does block the event loop', async () => {
   const loop = openEventLoop(() => {});
   await yieldToEventLoop();
   new BackgroundTasks({ log: silentLogger }).run('computing', async () => {

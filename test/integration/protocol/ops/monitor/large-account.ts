@@ -1,4 +1,7 @@
-/** A node in this process whose event loop is watched, one user with a large history, and all that she can ask of it at once. */
+/**
+ * An in-process node with event loop monitoring, a user with a large history, and the requests that touch the whole
+ * history.
+ */
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
@@ -32,8 +35,8 @@ const TOOL = `<tool id="cat" name="cat" version="1"><command>cat '$input' > '$ou
 const datasetId = (index: number) => hex(0x10_0000 + index);
 
 /**
- * `jobs` of the datasets were made by a job. `heldMs` is told how much CPU time this machine took to write them all. The node has
- * just started, so it has no record in memory.
+ * Creates an account with `items` datasets, of which `jobs` are job outputs, and restarts the node so that no record is
+ * cached. `heldMs` computes the blocking threshold from the CPU time that writing the datasets took.
  */
 export async function largeAccount(
   folder: string,
@@ -57,8 +60,8 @@ export async function largeAccount(
     const [id, job, content] = [datasetId(index), hex(0x20_0000 + index), holding('a-blob')];
     const name = `reads ${(index * 7919) % size.items}`;
     if (index >= size.jobs) return [datasetCreated(id, index + 1, { name, content })];
-    const made = datasetCreated(id, index + 1, { name, job, output: 'out' });
-    return [made, jobSubmitted(job, id), jobEnded(job, { outputs: { out: content } })];
+    const output = datasetCreated(id, index + 1, { name, job, output: 'out' });
+    return [output, jobSubmitted(job, id), jobEnded(job, { outputs: { out: content } })];
   });
   await first.parts.log.append(account, () => [historyCreated()]);
   const loop = openEventLoop(() => {});
@@ -69,10 +72,10 @@ export async function largeAccount(
   await first.stop();
 
   const holds: Hold[] = [];
-  const hear = (fields: object, message?: string) => {
-    if (message === 'the event loop was held') holds.push(fields as Hold);
+  const captureLog = (fields: object, message?: string) => {
+    if (message === 'the event loop was blocked') holds.push(fields as Hold);
   };
-  const logger = { ...silentLogger, info: hear, warn: hear, child: () => logger };
+  const logger = { ...silentLogger, info: captureLog, warn: captureLog, child: () => logger };
   const node = await createNode(options, DataFolder.open(folder, 'node'), {
     ...QUIET,
     logger,
@@ -80,20 +83,22 @@ export async function largeAccount(
   });
   await node.start();
 
-  /** The client shares the loop with the node, so it only counts what it gets. */
+  /** Sends a request and only counts the response bytes, because the client shares the node's event loop. */
   const ask = async ([, method, path, body]: Operation) => {
     const isAdmin = path.startsWith('/api/users');
     const text = body === undefined ? '' : JSON.stringify(body);
     const own = { 'x-api-key': isAdmin ? TOKEN : key, 'content-type': 'application/json' };
-    const [answer] = await once(request(node.describe().url + path, { method, headers: own }).end(text), 'response');
+    const [response] = await once(request(node.describe().url + path, { method, headers: own }).end(text), 'response');
     let bytes = 0;
-    for await (const chunk of answer) bytes += chunk.length;
-    return { status: answer.statusCode as number, bytes, isWhole: 'content-length' in answer.headers };
+    for await (const chunk of response) bytes += chunk.length;
+    return { status: response.statusCode as number, bytes, isWhole: 'content-length' in response.headers };
   };
   return { node, account, holds, ask, heldMs: options['eventLoop.heldMs'] };
 }
 
-/** In an order in which each leaves the next something to do. `many` items are named where a request names them. */
+/**
+ * Yields the large requests, ordered so that each still has work to do. Requests that list items list `many` of them.
+ */
 export function* largeOperations(account: string, many: number, collection: () => string): Iterable<Operation> {
   const history = `/api/histories/${HISTORY}`;
   const ids = Array.from({ length: many }, (_, index) => datasetId(index));

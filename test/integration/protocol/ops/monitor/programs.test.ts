@@ -1,4 +1,4 @@
-/** A coordinator and a node, whole and in this process, as Prometheus and a probe see them. */
+/** Tests the metrics and health endpoints of a complete in-process coordinator and node. */
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,19 +23,20 @@ const TEXT = 'one line\nand another\n';
 let coordinator: TestCoordinator;
 let node: GalaxyNode;
 let paste: (text: string) => Promise<unknown>;
-/** What the node said before it had opened. */
+/** The node's responses captured while it was still starting. */
 const early: Record<string, unknown> = {};
 
-async function ask(url: string, init: RequestInit = {}) {
-  const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(HANG_MS) });
-  return { status: answer.status, text: await answer.text(), headers: answer.headers };
+async function request(url: string, init: RequestInit = {}) {
+  const response = await fetch(url, { ...init, signal: AbortSignal.timeout(HANG_MS) });
+  return { status: response.status, text: await response.text(), headers: response.headers };
 }
 const readinessAt = async (url: string) => {
-  const { status, text } = await ask(new URL('/readyz', url).href);
+  const { status, text } = await request(new URL('/readyz', url).href);
   return [status, ...(JSON.parse(text) as { reasons: { code: string }[] }).reasons.map(({ code }) => code)];
 };
-const nodeText = async () => (await ask(node.describe().metricsUrl ?? '')).text;
-const coordinatorText = async () => (await ask(`${coordinator.addresses().http}/metrics`, { headers: BEARER })).text;
+const nodeText = async () => (await request(node.describe().metricsUrl ?? '')).text;
+const coordinatorText = async () =>
+  (await request(`${coordinator.addresses().http}/metrics`, { headers: BEARER })).text;
 
 beforeAll(async () => {
   coordinator = await startCoordinator(join(scratch.path, 'coordinator'), { 'metrics.token': TOKEN });
@@ -49,12 +50,12 @@ beforeAll(async () => {
   node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), {
     ...QUIET,
     createExecutor: (deps, given) => new HandlerPool(deps, { ...given, bounds: 'none', entry }),
-    // A member makes its host after its usual port has begun to listen, and before it has opened.
+    // A member creates its host after its HTTP port starts listening but before start-up completes.
     createHost: async (...given) => {
       const { url, metricsUrl = '' } = node.describe();
       early.usual = await readinessAt(url);
       early.own = await readinessAt(metricsUrl);
-      early.health = (await ask(`${url}/healthz`)).status;
+      early.health = (await request(`${url}/healthz`)).status;
       early.series = seriesIn(await nodeText());
       return (await import('../../../../../protocol/runtime/p2p/libp2p-host.js')).createLibp2pHost(...given);
     },
@@ -85,39 +86,42 @@ afterAll(async () => {
 });
 
 describe('health', () => {
-  it('is answered on both ports while the node is still opening, and no part is read yet', () => {
+  it('is served on both ports while the node is starting, before any service is queried', () => {
     expect(early).toMatchObject({ usual: [503, 'starting'], own: [503, 'starting'], health: 200 });
     expect(early.series).toMatchObject({ galaxy_ready: 0, 'galaxy_not_ready{reason="starting"}': 1 });
     expect(early.series).not.toHaveProperty('galaxy_member');
   });
 
-  it('is answered by each program for itself, however it is spelt', async () => {
+  it('is served by each program for itself, however the path is spelt', async () => {
     const { http } = coordinator.addresses();
     for (const path of ['/healthz', '/readyz', '/readyz/', '/readyz?verbose', '/%72eadyz']) {
-      expect(JSON.parse((await ask(http + path)).text), path).toMatchObject({ program: 'coordinator' });
+      expect(JSON.parse((await request(http + path)).text), path).toMatchObject({ program: 'coordinator' });
     }
-    expect(JSON.parse((await ask(`${node.describe().url}/readyz`)).text)).toEqual({
+    expect(JSON.parse((await request(`${node.describe().url}/readyz`)).text)).toEqual({
       program: 'node',
       ready: true,
       reasons: [],
     });
-    expect(await ask(`${http}/healthz`, { method: 'HEAD' })).toMatchObject({ status: 200, text: '' });
-    const posted = await ask(`${http}/metrics`, { method: 'POST', headers: BEARER });
+    expect(await request(`${http}/healthz`, { method: 'HEAD' })).toMatchObject({ status: 200, text: '' });
+    const posted = await request(`${http}/metrics`, { method: 'POST', headers: BEARER });
     expect([posted.status, posted.headers.get('x-galaxy-node')]).toEqual([405, 'coordinator']);
   });
 });
 
 describe('metrics', () => {
-  it('are refused on the usual port without a token, and the separate port serves nothing else', async () => {
+  it('are not served on the main port without a token, and the metrics port serves nothing else', async () => {
     const { url, metricsUrl = '' } = node.describe();
-    expect(await ask(`${url}/metrics`)).toMatchObject({ status: 404, text: expect.stringContaining('metrics.listen') });
-    expect((await ask(new URL('/api/version', metricsUrl).href)).status).toBe(404);
-    const refused = await ask(`${coordinator.addresses().http}/metrics`);
+    expect(await request(`${url}/metrics`)).toMatchObject({
+      status: 404,
+      text: expect.stringContaining('metrics.listen'),
+    });
+    expect((await request(new URL('/api/version', metricsUrl).href)).status).toBe(404);
+    const refused = await request(`${coordinator.addresses().http}/metrics`);
     expect([refused.status, refused.headers.get('www-authenticate')]).toEqual([401, 'Bearer realm="metrics"']);
     expect(refused.text).not.toContain('galaxy_');
   });
 
-  it('of the node tell of the upload, and that one copy of it is too few', async () => {
+  it('of the node report the upload, and that it is at risk with one copy', async () => {
     const series = await eventually('the heartbeat has counted it', async () => {
       const now = seriesIn(await nodeText());
       return now.galaxy_copies_at_risk_bytes === TEXT.length && now['galaxy_jobs{state="ending"}'] === 0 && now;
@@ -138,11 +142,11 @@ describe('metrics', () => {
     expect(series.galaxy_credential_expiry_timestamp_seconds).toBeGreaterThan(Date.now() / 1000);
   });
 
-  it('of the coordinator tell of the node, the gateway, the repository, gossip and the DHT', async () => {
+  it('of the coordinator cover the node, the gateway, the repository, gossip and the DHT', async () => {
     const series = await eventually('gossip and the DHT know the node', async () => {
       const now = seriesIn(await coordinatorText());
-      const heard = now['galaxy_gossip_subscribers{topic="/galaxy/testnet/heartbeat/1"}'];
-      return heard === 1 && now.galaxy_dht_routing_table_peers === 1 && now;
+      const subscribers = now['galaxy_gossip_subscribers{topic="/galaxy/testnet/heartbeat/1"}'];
+      return subscribers === 1 && now.galaxy_dht_routing_table_peers === 1 && now;
     });
     expect(series).toMatchObject({
       ...{ galaxy_network_accounts: 1, galaxy_repository_accepting: 1, galaxy_files_added_bytes_total: TEXT.length },
@@ -153,10 +157,10 @@ describe('metrics', () => {
     });
   });
 
-  it('count refused requests too, and take no label from what a client wrote', async () => {
+  it('count rejected requests, and never use client input as a label', async () => {
     const { url } = node.describe();
-    await ask(`${url}/api/histories`, { headers: { 'x-api-key': 'wrong' } });
-    for (const word of ['one', 'two']) await ask(`${url}/api/made-up-${word}`, { method: 'PROPFIND' });
+    await request(`${url}/api/histories`, { headers: { 'x-api-key': 'wrong' } });
+    for (const word of ['one', 'two']) await request(`${url}/api/made-up-${word}`, { method: 'PROPFIND' });
     const text = await nodeText();
     expect(seriesIn(text)).toMatchObject({
       'galaxy_http_requests_total{route="/api/histories",method="GET",status="4xx"}': 1,
@@ -166,14 +170,14 @@ describe('metrics', () => {
     expect(text).not.toMatch(/made-up|route="[^"]*([0-9a-f]{16}|readyz)/);
   });
 
-  itWith('promtool')("of both programs keep to Prometheus' conventions", async () => {
+  itWith('promtool')('of both programs follow the Prometheus conventions', async () => {
     for (const text of [await nodeText(), await coordinatorText()]) {
       expect(text).toContain('galaxy_build_info{');
       expect(promtool(['check', 'metrics'], text)).toEqual({ status: 0, said: '' });
     }
   });
 
-  it('of both tell that a large file took the fast lane to the repository', async () => {
+  it('show that a large file reached the repository over the fast transfer channel', async () => {
     await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_BYTES_MIN / 1024));
     await eventually('the repository has received it there', async () => {
       const bytes = seriesIn(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
@@ -182,7 +186,7 @@ describe('metrics', () => {
     expect(seriesIn(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
   });
 
-  it('show a node that goes away as expected back, and its port closes when it has stopped', async () => {
+  it('show when an absent node is expected back, and the metrics port closes when the node stops', async () => {
     const { metricsUrl = '' } = node.describe();
     await node.parts.neighbours.now.absence?.go(60_000, () => {});
     expect(await readinessAt(metricsUrl)).toEqual([503, 'going-away']);

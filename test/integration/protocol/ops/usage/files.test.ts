@@ -1,4 +1,4 @@
-/** The folder `usage/` through crashes, restores and time. */
+/** Tests the `usage/` folder across crashes, restores and the passing of time. */
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -34,7 +34,7 @@ const jobOn = (daysAgo: number, number = 0) => {
 };
 
 describe('the files of the usage tables', () => {
-  it('cost nothing until somebody asks, and no DuckDB until a merge is due', async () => {
+  it('are not created until needed, and DuckDB does not run until a merge is due', async () => {
     const node = await openTestLog();
     let runs = 0;
     const runner: DuckDbRunner = (request) => {
@@ -66,7 +66,7 @@ describe('the files of the usage tables', () => {
     expect(await rowsIn(files, COUNT)).toEqual([[2, 2, 2]]);
   });
 
-  it('are merged when batches are old, many or large, and seldom while an old log is read', () => {
+  it('are merged when batches are old, many or large, and less often during a backfill', () => {
     const due = (count: number, bytes: number, isFilling: boolean, ms = 1000) =>
       getUsageMergeDelayMs(Array(count).fill({ number: 1, path: '', bytes, writtenAt: 0 }), { ms, isFilling });
     expect(due(0, 0, false)).toBeUndefined();
@@ -75,7 +75,7 @@ describe('the files of the usage tables', () => {
     expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([USAGE_MERGE_DELAY_MS, 0]);
   });
 
-  it('hold each record of a long log once, also when the process ends between a batch and its notes', async () => {
+  it('contain each record once, even when the process exits between a batch and its checkpoint', async () => {
     const node = await openTestLog();
     for (let account = 1; account <= 3; account++) {
       await node.log.append(hex(account), () => Array.from({ length: 70 }, (_, n) => jobOn(n % 3, n)).flat());
@@ -96,7 +96,7 @@ describe('the files of the usage tables', () => {
     expect(await listUsageBatches(files)).toEqual([]);
   });
 
-  it('answer rightly after a merge that ended halfway, and replace only the days that changed', async () => {
+  it('give correct results after an interrupted merge, and only changed days are rewritten', async () => {
     const node = await openTestLog();
     const first = usageOn(node);
     const { files } = first;
@@ -112,7 +112,7 @@ describe('the files of the usage tables', () => {
     await first.usage.merge();
     await first.usage.stop();
     expect(inodes().map((inode, day) => inode === before[day])).toEqual([true, false, false]);
-    // One day is in its place, the other is not, and the batch is still there.
+    // Simulate an interrupted merge: one day's file is replaced, the other is not, and the batch still exists.
     for (const name of ['new', 'state.json', 'jobs/2025-10-09.parquet']) {
       cpSync(join(`${files}.before`, name), join(files, name), { recursive: true });
     }
@@ -125,7 +125,7 @@ describe('the files of the usage tables', () => {
     expect(readdirSync(join(files, 'work'))).toEqual([]);
   });
 
-  it('merge the days of a past month into one file, which late changes still reach', async () => {
+  it('are merged into one file per past month, which still receives late changes', async () => {
     const node = await openTestLog();
     const { usage, rows, clock, files } = usageOn(node);
     const open = idAt(NOW, 9);
@@ -138,7 +138,7 @@ describe('the files of the usage tables', () => {
     await usage.refresh();
     await usage.merge();
     expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10.parquet', '2025-11-09.parquet']);
-    // A crash has left the days beside their month.
+    // Simulate a crash that left the daily files next to the monthly file.
     cpSync(`${files}.days`, join(files, 'jobs'), { recursive: true });
     await write(node, ended(open, 1));
     expect(await rows(COUNT)).toEqual([[3, 3, 3]]);
@@ -147,7 +147,7 @@ describe('the files of the usage tables', () => {
     expect((await usage.run('tools', 32)).rows).toEqual([['cat', 2, 0]]);
   });
 
-  it('are made anew when they are removed, lack a batch, or the key changes', async () => {
+  it('are rebuilt when they are removed, a batch is missing, or the key changes', async () => {
     const node = await openTestLog();
     let key = 1;
     const first = usageOn(node, { key: () => Buffer.alloc(32, key) });
@@ -166,7 +166,7 @@ describe('the files of the usage tables', () => {
     expect(await usageOn(node, { key: () => Buffer.alloc(32, key) }).rows(COUNT)).toEqual([[2, 2, 2]]);
   });
 
-  it('keep only the days that the option names', async () => {
+  it('retain only the configured number of days', async () => {
     const node = await openTestLog();
     const { usage, rows, clock, files } = usageOn(node, {}, { keepDays: 2 });
     await write(node, jobOn(2), jobOn(1), jobOn(0));
@@ -177,7 +177,7 @@ describe('the files of the usage tables', () => {
     await eventually('the day is removed', () => readdirSync(join(files, 'jobs')).join() === '2025-10-09.parquet');
   });
 
-  it('count the other accounts when the log of one is damaged, and say so', async () => {
+  it('include the other accounts when one account log is damaged, and report the damage', async () => {
     const node = await openTestLog();
     for (const account of [hex(1), hex(2)]) await node.log.append(account, () => jobOn(0));
     const [segment = ''] = Object.keys(await node.log.vector(hex(1)));

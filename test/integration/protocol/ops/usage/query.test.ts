@@ -1,4 +1,4 @@
-/** What a query may do, what the reports say, how answers are printed, and that docs/operate/usage.md is true. */
+/** Tests query restrictions, the built-in reports, result formatting, and that docs/operate/usage.md is accurate. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -26,13 +26,13 @@ import { DAY, engine, NOW, rowsIn } from '../../../../fixtures/protocol/ops/usag
 import { scratchFolder } from '../../../../support/processes.js';
 
 const scratch = scratchFolder('galaxy-usage-');
-/** A name that means something in SQL, in a pattern and as a partition. */
+/** A path with characters that are special in SQL, in glob patterns and in partition names. */
 const folder = join(scratch.path, "it's [a]*", 'day=1', 'usage');
 const outside = join(scratch.path, 'outside.csv');
-const made = join(scratch.path, 'made');
-const ask = (sql: string, limits = {}, from = '') =>
+const forbiddenOutput = join(scratch.path, 'made');
+const query = (sql: string, limits = {}, from = '') =>
   queryUsageTables(engine, { folder, sql, from, limits: { ...QUERY_LIMITS, ...limits } }).then(
-    (answer) => answer.table,
+    (result) => result.table,
   );
 
 beforeAll(async () => {
@@ -73,26 +73,26 @@ describe('a query', () => {
   it.each([
     ['SELECT 1; SELECT 2', 'not-select'],
     ['-- nothing', 'not-select'],
-    [`COPY (SELECT 1) TO '${made}'`, 'not-select'],
+    [`COPY (SELECT 1) TO '${forbiddenOutput}'`, 'not-select'],
     [`COPY (SELECT 1) TO '${day}'`, 'not-select'],
     [`WITH done AS (COPY (SELECT 1) TO '${day}') SELECT * FROM done`, 'not-select'],
     ['WITH gone AS (DELETE FROM batches.changes RETURNING id) SELECT * FROM gone', 'not-select'],
-    [`ATTACH '${made}'`, 'not-select'],
-    [`EXPLAIN ANALYZE COPY (SELECT 1) TO '${made}'`, 'not-select'],
+    [`ATTACH '${forbiddenOutput}'`, 'not-select'],
+    [`EXPLAIN ANALYZE COPY (SELECT 1) TO '${forbiddenOutput}'`, 'not-select'],
     [`INSTALL '${outside}'`, 'not-select'],
     [`LOAD '${outside}'`, 'not-select'],
     ['SET enable_external_access = true', 'not-select'],
     [`SELECT * FROM '${outside}'`, 'forbidden'],
     [`SELECT (SELECT content FROM read_text('${outside}'))`, 'forbidden'],
     [`DESCRIBE SELECT * FROM glob('${scratch.path}/*')`, 'forbidden'],
-    [`SELECT * FROM enable_logging(storage = 'file', storage_path = '${made}')`, 'forbidden'],
+    [`SELECT * FROM enable_logging(storage = 'file', storage_path = '${forbiddenOutput}')`, 'forbidden'],
     ["SELECT * FROM query('SELECT 1')", 'forbidden'],
     ["SELECT json_serialize_plan('SELECT 1')", 'forbidden'],
     ['SELECT 1\0; SELECT 2', 'bad-sql'],
-  ])('is refused: %#', async (sql, code) => {
+  ])('is rejected: %#', async (sql, code) => {
     const before = readFileSync(join(folder, 'jobs/2025-10-07.parquet'));
-    await expect(ask(sql)).rejects.toMatchObject({ code: `usage/${code}` });
-    expect(existsSync(made)).toBe(false);
+    await expect(query(sql)).rejects.toMatchObject({ code: `usage/${code}` });
+    expect(existsSync(forbiddenOutput)).toBe(false);
     expect(readFileSync(join(folder, 'jobs/2025-10-07.parquet'))).toEqual(before);
   });
 
@@ -102,25 +102,25 @@ describe('a query', () => {
     expect(await rowsIn(folder, `SELECT ${settings.join(', ')}`)).toEqual([[false, false, false, true, '']]);
   });
 
-  it('is cut at its rows, fails at its memory, and writes nothing', async () => {
+  it('is truncated at the row limit, fails at the memory limit, and writes nothing', async () => {
     const names = () => readdirSync(scratch.path, { recursive: true });
     const before = names();
-    expect(await ask('FROM range(1e15::BIGINT)', { rowsMax: 2 })).toMatchObject({ rows: [[0], [1]], isCut: true });
-    expect(await ask('FROM range(2)', { rowsMax: 2 })).toMatchObject({ isCut: false });
-    await expect(ask('SELECT list(range) FROM range(50000000)', { memoryMb: 16 })).rejects.toMatchObject({
+    expect(await query('FROM range(1e15::BIGINT)', { rowsMax: 2 })).toMatchObject({ rows: [[0], [1]], isCut: true });
+    expect(await query('FROM range(2)', { rowsMax: 2 })).toMatchObject({ isCut: false });
+    await expect(query('SELECT list(range) FROM range(50000000)', { memoryMb: 16 })).rejects.toMatchObject({
       code: 'usage/too-big',
     });
     expect(names()).toEqual(before);
   });
 
-  it('says what is wrong in one line, also when that shows after the first rows', async () => {
-    await expect(ask('SELECT tol FROM jobs')).rejects.toThrow(/^The query failed: [^\n]*"tol"[^\n]*"tool"[^\n^]*$/);
-    await expect(ask('SELEC 1')).rejects.toThrow(/syntax error/);
+  it('reports an error in one line, even when it occurs after the first rows', async () => {
+    await expect(query('SELECT tol FROM jobs')).rejects.toThrow(/^The query failed: [^\n]*"tol"[^\n]*"tool"[^\n^]*$/);
+    await expect(query('SELEC 1')).rejects.toThrow(/syntax error/);
     const late = "SELECT repeat('x', 100), CASE WHEN range < 150000 THEN 1 ELSE error('late') END FROM range(200000)";
-    await expect(ask(late, { rowsMax: 1e6 })).rejects.toThrow(/late/);
+    await expect(query(late, { rowsMax: 1e6 })).rejects.toThrow(/late/);
   });
 
-  it('gives values as JSON has them', async () => {
+  it('returns JSON-compatible values', async () => {
     expect(await rowsIn(folder, "SELECT 1.5, 9007199254740993, 1 / 0, DATE '2025-01-02', [1, 2], NULL")).toEqual([
       [1.5, '9007199254740993', 'Infinity', '2025-01-02', '[1, 2]', null],
     ]);
@@ -129,7 +129,7 @@ describe('a query', () => {
 
 describe('the reports', () => {
   const [first, second, today] = ['2025-10-07', '2025-10-08', '2025-10-09'];
-  const WANTED: Record<string, Cell[][]> = {
+  const EXPECTED_ROWS: Record<string, Cell[][]> = {
     jobs: [
       [first, 2, 1],
       [second, 0, 0],
@@ -169,16 +169,19 @@ describe('the reports', () => {
   };
   const report = (name: string, days: number | null) => {
     const { sql, from } = buildUsageReportQuery(name, { days, keepDays: null, nowMs: NOW });
-    return ask(sql, {}, from);
+    return query(sql, {}, from);
   };
 
-  it.each(listUsageReports())('$name has the right figures, and the columns that it draws', async ({ name, plot }) => {
-    const { columns, rows } = await report(name, null);
-    expect(rows).toEqual(WANTED[name]);
-    expect(columns).toEqual(expect.arrayContaining([plot.x, ...plot.y]));
-  });
+  it.each(listUsageReports())(
+    '$name returns the expected values and the columns that it plots',
+    async ({ name, plot }) => {
+      const { columns, rows } = await report(name, null);
+      expect(rows).toEqual(EXPECTED_ROWS[name]);
+      expect(columns).toEqual(expect.arrayContaining([plot.x, ...plot.y]));
+    },
+  );
 
-  it('cover the days that are asked for, and growth counts what came before them', async () => {
+  it('cover the requested days, and growth includes earlier data', async () => {
     expect((await report('tools', 2)).rows).toEqual([['sort', 1, 0.01]]);
     expect((await report('growth', 1)).rows).toEqual([[today, 700, 0]]);
     expect((await report('workflows', 1)).rows).toEqual([]);
@@ -187,7 +190,7 @@ describe('the reports', () => {
   });
 });
 
-describe('a printed answer', () => {
+describe('a formatted result', () => {
   const rows = [
     ['=1+1', -1],
     ['\u001b[2J\u009b\u202e', null],
@@ -195,10 +198,10 @@ describe('a printed answer', () => {
     ['', 2],
     [' @x', 3],
   ];
-  const answer = { columns: ['+name', 'n'], rows, isCut: false };
+  const result = { columns: ['+name', 'n'], rows, isCut: false };
 
-  it('holds no formula and no control character', () => {
-    expect(formatUsageCsv(answer)).toEqual([
+  it('contains no spreadsheet formula or control character', () => {
+    expect(formatUsageCsv(result)).toEqual([
       "'+name,n",
       "'=1+1,-1",
       '\ufffd[2J\ufffd\ufffd,',
@@ -206,16 +209,16 @@ describe('a printed answer', () => {
       '"",2',
       `"' @x",3`,
     ]);
-    expect(formatUsageTable(answer).slice(1, 4)).toEqual([
+    expect(formatUsageTable(result).slice(1, 4)).toEqual([
       '=1+1       -1',
       '\ufffd[2J\ufffd\ufffd   NULL',
       'a,"b"\ufffdc    10',
     ]);
-    expect(toTerminalSafeJson(answer)).toMatch(/^[ -~]*$/);
-    expect(JSON.parse(toTerminalSafeJson(answer))).toEqual(answer);
+    expect(toTerminalSafeJson(result)).toMatch(/^[ -~]*$/);
+    expect(JSON.parse(toTerminalSafeJson(result))).toEqual(result);
   });
 
-  it('has bars in proportion, and sizes in units', () => {
+  it('has proportional bars and human-readable sizes', () => {
     const info = { plot: { y: ['made_bytes'] } } as ReportInfo;
     const sizes = {
       columns: ['type', 'made_bytes'],
@@ -237,7 +240,7 @@ describe('a printed answer', () => {
 describe('docs/operate/usage.md', () => {
   const FILE = 'docs/operate/usage.md';
 
-  it('has the tables and the reports of the code', async () => {
+  it('lists the tables and reports that the code defines', async () => {
     const tables = TABLE_NAMES.map((name) => {
       const rows = getUsageColumns(name).map((column) => [`\`${column.name}\``, column.type, cell(column.about)]);
       return `### ${name}\n\n${USAGE_TABLES[name].about}\n\n${table(['column', 'type', 'meaning'], rows)}`;
@@ -251,7 +254,7 @@ describe('docs/operate/usage.md', () => {
     );
   });
 
-  it('has examples that give rows', async () => {
+  it('has examples that return rows', async () => {
     const examples = [...textOf(FILE).matchAll(/^```sql\n([^`]*)```| query "([^"]*)"/gm)];
     expect(examples.length).toBeGreaterThan(4);
     for (const [, block, line] of examples) expect(await rowsIn(folder, block ?? line ?? ''), block).not.toEqual([]);

@@ -1,4 +1,4 @@
-/** Which rows the entries of a log give. */
+/** Tests which usage rows are derived from account log entries. */
 import { afterAll, describe, expect, it } from 'vitest';
 import { prepareAnonymousDataCopy } from '../../../../../node/accounts/anonymous-data-copy.js';
 import { buildImportJobDrafts } from '../../../../../node/data/model-store/import-job.js';
@@ -47,13 +47,13 @@ import {
 afterAll(removeTestLogs);
 
 const [FIRST, SECOND, THIRD] = [idAt(NOW, 1), idAt(NOW, 2), idAt(NOW, 3)];
-const taking = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: outputOf(job) }] } });
+const inputFrom = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: outputOf(job) }] } });
 
 describe('the usage records', () => {
-  it('follow a job from the queue to its end, and a dataset to its purge', async () => {
+  it('track a job from queued to finished, and a dataset until it is purged', async () => {
     const node = await openTestLog();
     const { rows } = usageOn(node);
-    await write(node, signedUp, ran(FIRST, 7), submitted(SECOND, { ...taking(FIRST), tool: 'sort' }));
+    await write(node, signedUp, ran(FIRST, 7), submitted(SECOND, { ...inputFrom(FIRST), tool: 'sort' }));
     expect(await rows("SELECT state, node, attempts FROM jobs WHERE tool = 'sort'")).toEqual([['queued', null, 0]]);
     const found = { job: SECOND, content: holding('found', 100), made: { epoch: 1, attempt: 2 } };
     await write(node, started(SECOND), started(SECOND, { attempt: 2, startedAt: NOW + 4000 }));
@@ -75,7 +75,7 @@ describe('the usage records', () => {
     ]);
   });
 
-  it('hold nothing that a user wrote and no id, and lose the pseudonym of a purged account', async () => {
+  it('contain no user text or ids, and drop the pseudonym of a purged account', async () => {
     const node = await openTestLog();
     const { rows, usage } = usageOn(node);
     const odd = { content: { ...holding('blob'), extension: 'My secret' } };
@@ -93,7 +93,7 @@ describe('the usage records', () => {
     expect(await rows(users)).toEqual([[7, 0]]);
   });
 
-  it('take times, sizes and texts that no honest node writes', async () => {
+  it('tolerate extreme times and sizes, and malformed text', async () => {
     const node = await openTestLog();
     const { rows, usage } = usageOn(node);
     const huge = Number.MAX_SAFE_INTEGER;
@@ -106,12 +106,12 @@ describe('the usage records', () => {
     ]);
   });
 
-  it('are the same in whatever order the segments of two homes arrive, and a node has only its own', async () => {
+  it("do not depend on the arrival order of two homes' segments, and a node records only its own usage", async () => {
     const [a, b] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
     const step = deriveStepJobId(hex(7), 0, 0);
     await write(a, signedUp, ran(FIRST, 7), submitted(SECOND), started(SECOND));
     await copy(a.log, b.log);
-    // The first home goes on while it is cut off, and the second one does the same work on the next day.
+    // The first home continues while it is partitioned, and the second repeats the same work the next day.
     await write(a, ended(SECOND, 1), ran(step, 3), purged('dataset', outputOf(FIRST)));
     b.leases.epoch = 2;
     b.clock.ms += DAY;
@@ -125,7 +125,7 @@ describe('the usage records', () => {
     await write(
       b,
       purged('dataset', outputOf(FIRST)),
-      ran(THIRD, 5, taking(FIRST)).slice(0, 2),
+      ran(THIRD, 5, inputFrom(FIRST)).slice(0, 2),
       ended(THIRD, 5, there),
     );
     const seen: unknown[] = [];
@@ -161,7 +161,7 @@ describe('the usage records', () => {
     expect(await usageOn(partner, { self: 'node-c' }).rows(EVERYTHING)).toEqual([]);
   });
 
-  it('know the jobs of a workflow, of its mapped steps and of its subworkflow', async () => {
+  it('link jobs to their workflow run, including mapped steps and subworkflows', async () => {
     const node = await openTestLog();
     const { rows, usage } = usageOn(node);
     const tool = (id: number) => ({ id, type: 'tool', tool_id: 'cat', tool_state: '{}' });
@@ -193,7 +193,7 @@ describe('the usage records', () => {
     ]);
   });
 
-  it('leave out the jobs of an imported history, and count once what a visitor takes along', async () => {
+  it('exclude the jobs of an imported history, and count data copied from an anonymous user once', async () => {
     const node = await openTestLog();
     const { rows, usage } = usageOn(node);
     await write(node, historyCreated(), ran(FIRST, 1));
@@ -211,13 +211,13 @@ describe('the usage records', () => {
     expect(await rows('SELECT tool FROM jobs ORDER BY ALL')).toEqual([['__IMPORT_HISTORY__'], ['cat']]);
   });
 
-  it('tell the kind of a failure from what nodes say of it', () => {
+  it("classify a failure from the job's error message", () => {
     const spec = { limits: { walltimeMs: 1000, logBytesMax: 10, outputBytesMax: 10 }, work: {} } as RunSpec;
     const stopped = (marks: object) => {
-      const facts = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as ToolExitEvidence;
-      return (determineToolExit(spec, facts) as ToolExitStatus).stopped?.message;
+      const evidence = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as ToolExitEvidence;
+      return (determineToolExit(spec, evidence) as ToolExitStatus).stopped?.message;
     };
-    const judged = (exitCode: number | null, level: 'fatal' | 'fatal_oom') =>
+    const failureMessage = (exitCode: number | null, level: 'fatal' | 'fatal_oom') =>
       applyFailureRules({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
         { when: 'exit-code', from: 1, to: 9, level, description: '' },
       ]).message;
@@ -229,11 +229,11 @@ describe('the usage records', () => {
       'output',
       'disk',
     ]);
-    expect([stopped({ isOutOfMemory: true }), judged(1, 'fatal_oom')].map((one) => kind(one))).toEqual([
+    expect([stopped({ isOutOfMemory: true }), failureMessage(1, 'fatal_oom')].map((one) => kind(one))).toEqual([
       'memory',
       'memory',
     ]);
-    expect([kind(judged(1, 'fatal')), kind(judged(null, 'fatal'))]).toEqual(['tool', 'signal']);
+    expect([kind(failureMessage(1, 'fatal')), kind(failureMessage(null, 'fatal'))]).toEqual(['tool', 'signal']);
     expect(kind('', { unable: true })).toBe('unable');
     expect(kind('', { exitCode: null, startedAt: null })).toBe('not_started');
   });

@@ -21,7 +21,7 @@ async function pair(hosts: Hosts): Promise<[Host, Host]> {
   return [a, b];
 }
 
-/** `count` random megabytes, and the hash of what was drawn. */
+/** Returns a source of `count` MiB of random data, and a function that gives the hash of the data produced. */
 function randomSource(count: number) {
   const hash = createHash('sha256');
   async function* source() {
@@ -44,8 +44,8 @@ async function hashOf(source: AsyncIterable<Uint8Array>): Promise<{ bytes: numbe
   return { bytes, digest: hash.digest('hex') };
 }
 
-describe('bulk bytes between two hosts', () => {
-  it('64 MiB arrive whole at the side that was dialled, and at the side that dialled', async () => {
+describe('bulk transfer between two hosts', () => {
+  it('64 MiB arrive intact, whichever side dialled', async () => {
     const [a, b] = await pair(hosts);
     for (const [from, to] of [
       [a, b],
@@ -64,7 +64,7 @@ describe('bulk bytes between two hosts', () => {
     }
   });
 
-  it('64 MiB flow both ways on one stream at once', async () => {
+  it('64 MiB flow in both directions on one stream simultaneously', async () => {
     const [a, b] = await pair(hosts);
     const back = randomSource(64);
     let there: ReturnType<typeof hashOf> | undefined;
@@ -79,7 +79,7 @@ describe('bulk bytes between two hosts', () => {
     expect(await there).toEqual({ bytes: 64 * MiB, digest: out.digest() });
   });
 
-  it('a slow reader holds the sender back to a lead of at most 8 MiB, in both directions', async () => {
+  it('a slow reader limits the sender to a lead of 8 MiB, in both directions', async () => {
     const [a, b] = await pair(hosts);
     for (const [reader, sender] of [
       [a, b],
@@ -108,7 +108,7 @@ describe('bulk bytes between two hosts', () => {
     }
   });
 
-  it('a reader that pulls nothing stops the sender', async () => {
+  it('a reader that does not read blocks the sender', async () => {
     const [a, b] = await pair(hosts);
     let sent = 0;
     const gone = deferred<unknown>();
@@ -125,7 +125,7 @@ describe('bulk bytes between two hosts', () => {
       }
     });
     const stream = await a.openStream(b.peerId, PROTOCOL, soon());
-    // Nothing tells from outside that a sender has stopped; its count standing still over several looks does.
+    // No event signals that the sender is blocked, so poll until its byte count stops changing.
     let before = -1;
     for (let still = 0; still < 5; ) {
       await sleep(systemClock, 50);
@@ -138,7 +138,7 @@ describe('bulk bytes between two hosts', () => {
   });
 });
 
-describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
+describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
   const hosts = new Hosts(createHost);
   afterEach(() => hosts.stop());
 
@@ -170,7 +170,7 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     expect(await all(near.source())).toBe('answer');
   });
 
-  it('an abort from the side that opened makes the other side’s reading throw', async () => {
+  it('an abort by the client makes the server’s read throw', async () => {
     const { near, far, done } = await opened();
     await near.write(Buffer.from('half a file'));
     const reading = all(far.source());
@@ -180,7 +180,7 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     done();
   });
 
-  it('an abort from the side that serves makes reading and writing throw here', async () => {
+  it('an abort by the server makes the client’s reads and writes throw', async () => {
     const { near, far, done } = await opened();
     const reading = all(near.source());
     far.abort(new Error('not now'));
@@ -189,7 +189,7 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     done();
   });
 
-  it('a lost connection is never taken for a proper end', async () => {
+  it('a lost connection is never mistaken for a clean end of stream', async () => {
     for (const side of ['near', 'far'] as const) {
       const { a, b, near, far, done } = await opened();
       await near.write(Buffer.from('half a file'));
@@ -200,17 +200,17 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     }
   });
 
-  it('a host that stops is never taken for a proper end', async () => {
+  it('a stopped host is never mistaken for a clean end of stream', async () => {
     const { a, near, far, done } = await opened();
     await near.write(Buffer.from('half a file'));
-    // Watched before the stop: the stream may break before the stop has ended.
+    // Attach the expectation first, because the stream may fail before `stop` returns.
     const reading = expect(all(far.source())).rejects.toMatchObject({ code: 'stream/closed' });
     await a.stop();
     await reading;
     done();
   });
 
-  it('a reader that stops early ends the sender’s writing', async () => {
+  it('a reader that stops early makes the sender’s writes fail', async () => {
     const { near, far, done } = await opened();
     const writing = (async () => {
       while (true) await far.write(Buffer.alloc(256 * 1024));
@@ -229,7 +229,7 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     await expect(all(stream.source())).rejects.toMatchObject({ code: 'stream/closed' });
   });
 
-  it('what a handler leaves unread does not keep the sender from finishing', async () => {
+  it('data that a handler leaves unread does not block the sender', async () => {
     const [a, b] = await pair(hosts);
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
       await stream.write(Buffer.from('I know enough'));
@@ -239,20 +239,20 @@ describe.each(KINDS)('the end of a stream of %s', (_name, createHost) => {
     expect(await all(stream.source())).toBe('I know enough');
   });
 
-  it('a protocol that the peer does not serve is refused by name', async () => {
+  it('an unsupported protocol is rejected with a specific error', async () => {
     const [a, b] = await pair(hosts);
     await expect(a.openStream(b.peerId, '/galaxy/unheard-of/1', soon())).rejects.toMatchObject({
       code: 'host/not-supported',
     });
   });
 
-  it('streams past the limit are refused, and room comes back when one ends', async () => {
+  it('streams over the limit are rejected until another stream closes', async () => {
     const [a, b] = await pair(hosts);
     const limits = { inboundStreamsMax: 2, outboundStreamsMax: 2 };
     await b.handle(PROTOCOL, limits, async (stream) => {
       await stream.write(Buffer.from('in'));
       for await (const _ of stream.source()) {
-        // Held until the other side ends.
+        // Keep the stream open until the client closes it.
       }
     });
     const greeted = async () => {

@@ -17,27 +17,30 @@ const hosts = new Hosts();
 
 afterEach(() => hosts.stop());
 
-/** Everyone hears everyone else. */
-async function gossipFlows(peers: readonly { host: Awaited<ReturnType<Hosts['start']>>; ear: Ear }[], word: string) {
-  const allHeard = Promise.all(
+/** Publishes from every peer until each one has received a message from all the others. */
+async function expectGossipDelivered(
+  peers: readonly { host: Awaited<ReturnType<Hosts['start']>>; ear: Ear }[],
+  prefix: string,
+) {
+  const allReceived = Promise.all(
     peers.map(({ host, ear }) =>
-      ear.until((heard) =>
+      ear.until((received) =>
         peers.every(
           (other) =>
             other.host === host ||
-            heard.some((message) => message.from === other.host.peerId && message.text.startsWith(word)),
+            received.some((message) => message.from === other.host.peerId && message.text.startsWith(prefix)),
         ),
       ),
     ),
   ).then(() => {});
-  await Promise.all(peers.map(({ host }) => beat(host, TOPIC, word, allHeard)));
+  await Promise.all(peers.map(({ host }) => beat(host, TOPIC, prefix, allReceived)));
 }
 
-describe.each(KINDS)('who may connect with %s', (_name, createHost) => {
+describe.each(KINDS)('connection gating with %s', (_name, createHost) => {
   const hosts = new Hosts(createHost);
   afterEach(() => hosts.stop());
 
-  it('a stranger is refused by the one it dials, and told so', async () => {
+  it('an unknown peer that dials a member gets a refusal error', async () => {
     const gate = new Allowed();
     const member = await hosts.start({ gate, gossip: true });
     const stranger = await hosts.start({ gossip: true });
@@ -45,14 +48,14 @@ describe.each(KINDS)('who may connect with %s', (_name, createHost) => {
     expect(member.isConnected(stranger.peerId)).toBe(false);
   });
 
-  it('a stranger is not dialled', async () => {
+  it('an unknown peer is not dialled', async () => {
     const member = await hosts.start({ gate: new Allowed() });
     const stranger = await hosts.start();
     await expect(connect(member, stranger)).rejects.toMatchObject({ code: 'host/not-admitted' });
     expect(stranger.connectedPeers()).toEqual([]);
   });
 
-  it('a peer under another key than the one dialled is refused', async () => {
+  it('a peer whose key differs from the dialled peer id is rejected', async () => {
     const [a, b] = await hosts.members(2);
     const other = await NodeKey.generate();
     const gateOpen = await hosts.start();
@@ -61,21 +64,21 @@ describe.each(KINDS)('who may connect with %s', (_name, createHost) => {
     expect(a?.connectedPeers()).toEqual([]);
   });
 
-  it('nobody at the address is said plainly', async () => {
+  it('an address with no listener is reported as unreachable', async () => {
     const [a, b] = await hosts.members(2);
     const addresses = b?.addresses() ?? [];
     await b?.stop();
     await expect(a?.connect(b?.peerId ?? '', addresses, soon())).rejects.toMatchObject({ code: 'host/unreachable' });
   });
 
-  it('an address of another peer, or no address at all, is refused before anything is dialled', async () => {
+  it('an invalid address, or one of another peer, is rejected before dialling', async () => {
     const [a, b] = await hosts.members(2);
     for (const address of ['not an address', `/ip4/127.0.0.1/tcp/1/p2p/${a?.peerId}`]) {
       await expect(a?.connect(b?.peerId ?? '', [address], soon())).rejects.toMatchObject({ code: 'host/bad-address' });
     }
   });
 
-  it('members connect, many callers at once share one dial, and both ends know the other by key', async () => {
+  it('members connect, concurrent callers share one dial, and each side identifies the other by key', async () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
     await Promise.all(Array.from({ length: 8 }, () => connect(a, b)));
@@ -83,7 +86,7 @@ describe.each(KINDS)('who may connect with %s', (_name, createHost) => {
     expect(b.remoteAddress(a.peerId)).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+/);
   });
 
-  it('two hosts that dial each other at once both succeed', async () => {
+  it('two hosts that dial each other simultaneously both succeed', async () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
     await Promise.all([connect(a, b), connect(b, a)]);
@@ -91,28 +94,27 @@ describe.each(KINDS)('who may connect with %s', (_name, createHost) => {
   });
 });
 
-describe('where a host listens', () => {
-  it('a port that is taken is named', async () => {
+describe('listen errors', () => {
+  it('name a port that is already in use', async () => {
     const first = await hosts.start();
     const taken = (first.addresses()[0] as string).split('/p2p/')[0] as string;
     await expect(hosts.start({ listen: [taken] })).rejects.toMatchObject({
       code: 'host/port-taken',
-      message: `The network address ${taken} is in use already.`,
+      message: `The network address ${taken} is already in use.`,
       mend: expect.stringContaining('network.listen'),
     });
   });
 
-  it('an address of another machine is named, without the words of the library', async () => {
+  it("name a non-local address without quoting the library's message", async () => {
     await expect(hosts.start({ listen: ['/ip4/192.0.2.1/tcp/0'] })).rejects.toMatchObject({
       code: 'host/cannot-listen',
-      message:
-        'The network addresses /ip4/192.0.2.1/tcp/0 cannot be listened on: that is not an address of this machine.',
+      message: 'Cannot listen on the network addresses /ip4/192.0.2.1/tcp/0: that is not an address of this machine.',
     });
   });
 });
 
 describe('gossip among members', () => {
-  it('one alone may publish', async () => {
+  it('can be published by a host without peers', async () => {
     const [only] = await hosts.members(1, { gossip: true });
     if (only === undefined) throw new Error('one host');
     const ear = new Ear(only, TOPIC);
@@ -120,26 +122,26 @@ describe('gossip among members', () => {
     expect(ear.texts).toEqual([]);
   });
 
-  it.each([2, 3])('flows among %i, and again after one hung up and came back', async (count) => {
+  it.each([2, 3])('flows among %i hosts, and again after one reconnects', async (count) => {
     const members = await hosts.members(count, { gossip: true });
     const peers = members.map((host) => ({ host, ear: new Ear(host, TOPIC) }));
     const [first, ...others] = members;
     if (first === undefined) throw new Error('a host');
     for (const other of others) await connect(other, first);
-    await gossipFlows(peers, 'before');
+    await expectGossipDelivered(peers, 'before');
 
     await first.disconnect(others[0]?.peerId ?? '');
     await disconnected(others[0] as (typeof members)[0], first.peerId);
     await connect(others[0] as (typeof members)[0], first);
-    await gossipFlows(peers, 'after');
+    await expectGossipDelivered(peers, 'after');
   });
 
-  it.each([2, 3])('reaches a newcomer among %i whom one side did not know at first', async (count) => {
+  it.each([2, 3])('reaches a new member of %i that was not admitted at first', async (count) => {
     const gates = Array.from({ length: count }, () => new Allowed());
     const members = await Promise.all(gates.map((gate) => hosts.start({ gate, gossip: true })));
     const newcomer = members[count - 1] as (typeof members)[0];
     const first = members[0] as (typeof members)[0];
-    // The newcomer knows everybody; nobody knows it yet.
+    // The new member admits all others, but none of them admits it yet.
     for (const [i, gate] of gates.entries()) {
       for (const member of members) if (i === count - 1 || member !== newcomer) gate.admit(member.peerId);
     }
@@ -149,7 +151,7 @@ describe('gossip among members', () => {
 
     for (const gate of gates) gate.admit(newcomer.peerId);
     await connect(newcomer, first);
-    await gossipFlows(peers, 'joined');
+    await expectGossipDelivered(peers, 'joined');
   });
 
   it('flows again after a member restarted at another port', async () => {
@@ -159,7 +161,7 @@ describe('gossip among members', () => {
     gate.admit(a.peerId, b.peerId);
     const earA = new Ear(a, TOPIC);
     await connect(b, a);
-    await gossipFlows(
+    await expectGossipDelivered(
       [
         { host: a, ear: earA },
         { host: b, ear: new Ear(b, TOPIC) },
@@ -170,7 +172,7 @@ describe('gossip among members', () => {
     await disconnected(a, b.peerId);
     const again = await hosts.start({ gate, gossip: true, key });
     await connect(again, a);
-    await gossipFlows(
+    await expectGossipDelivered(
       [
         { host: a, ear: earA },
         { host: again, ear: new Ear(again, TOPIC) },
@@ -179,7 +181,7 @@ describe('gossip among members', () => {
     );
   });
 
-  it('what the validator refuses is delivered to nobody, and the others still hear the rest', async () => {
+  it('drops messages that the validator does not accept, and delivers the rest', async () => {
     const [a, b] = await hosts.members(2, { gossip: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
     new Ear(a, TOPIC);
@@ -191,23 +193,23 @@ describe('gossip among members', () => {
       a,
       TOPIC,
       'good',
-      ear.until((heard) => heard.length > 0),
+      ear.until((received) => received.length > 0),
     );
     await a.publish(TOPIC, Buffer.from('evil'));
     await a.publish(TOPIC, Buffer.from('old'));
     await a.publish(TOPIC, Buffer.from('last'));
-    await ear.until((heard) => heard.some((message) => message.text === 'last'));
+    await ear.until((received) => received.some((message) => message.text === 'last'));
     expect(ear.texts.filter((text) => !text.startsWith('good'))).toEqual(['last']);
   });
 
-  it('a peer that floods rejected messages is no longer listened to', async () => {
+  it('ignores a peer that floods it with rejected messages', async () => {
     const [a, b] = await hosts.members(2, { gossip: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
     new Ear(a, TOPIC);
-    let judged = 0;
+    let rejected = 0;
     const ear = new Ear(b, TOPIC, (text) => {
       if (!text.startsWith('evil')) return 'accept';
-      judged++;
+      rejected++;
       return 'reject';
     });
     await connect(a, b);
@@ -215,30 +217,30 @@ describe('gossip among members', () => {
       a,
       TOPIC,
       'good',
-      ear.until((heard) => heard.length > 0),
+      ear.until((received) => received.length > 0),
     );
     await b.handle('/galaxy/test/1', { inboundStreamsMax: 1, outboundStreamsMax: 1 }, async () => {});
     let count = 0;
     const round = async () => {
-      const before = judged;
+      const before = rejected;
       for (let i = 0; i < 20; i++) await a.publish(TOPIC, Buffer.from(`evil ${count++}`));
-      // A stream comes after the gossip that was sent before it, on the same connection.
+      // Use a stream as a barrier: it arrives after the gossip sent earlier on the same connection.
       const stream = await a.openStream(b.peerId, '/galaxy/test/1', soon());
       for await (const _ of stream.source()) throw new Error('nothing was to come');
       await stream.closeWrite();
-      return judged - before;
+      return rejected - before;
     };
-    // Scores are looked at once a second.
+    // Peer scores are evaluated once per second.
     for (let quiet = 0; quiet < 3 && count < 4000; ) {
       quiet = (await round()) === 0 ? quiet + 1 : 0;
       await sleep(systemClock, 100);
     }
-    expect(judged).toBeGreaterThan(0);
+    expect(rejected).toBeGreaterThan(0);
     expect(count).toBeLessThan(4000);
   });
 
-  it('a message over the bound is not sent', async () => {
+  it('does not send a message over the size limit', async () => {
     const [a] = await hosts.members(1, { gossip: true });
-    await expect(a?.publish(TOPIC, Buffer.alloc(17 * 1024))).rejects.toThrow(/at most/);
+    await expect(a?.publish(TOPIC, Buffer.alloc(17 * 1024))).rejects.toThrow(/must not exceed/);
   });
 });

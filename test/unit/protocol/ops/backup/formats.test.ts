@@ -16,7 +16,7 @@ const open = (path: string) => DataFolder.open(path, 'node');
 const upgrade = (path: string) =>
   upgradeFolder({ folder: open(path), migrations: NODE_MIGRATIONS, stores, clock: systemClock, log });
 
-async function oldSite() {
+async function oldFormatFixture() {
   const site = new Site();
   rmSync(site.data, { recursive: true });
   return { site, stored: await unpackFolder(site.data) };
@@ -24,7 +24,7 @@ async function oldSite() {
 
 describe('a backup', () => {
   it('of format 1 is restored as it was, with its files, and can be upgraded', async () => {
-    const { site, stored } = await oldSite();
+    const { site, stored } = await oldFormatFixture();
     const { snapshot, lacking } = await site.backup();
     expect([snapshot.blobs.files > 0, lacking]).toEqual([true, []]);
     await site.restore();
@@ -32,8 +32,8 @@ describe('a backup', () => {
     expect(await rowsOf(`${site.restored}/upgrade/format-1`)).toMatchObject(stored.rows);
   });
 
-  it('remembers that an upgrade had not ended', async () => {
-    const { site } = await oldSite();
+  it('preserves the state of an unfinished upgrade', async () => {
+    const { site } = await oldFormatFixture();
     writeStoreFormat(`${site.data}/store`, 1);
     open(site.data).setFormat(2);
     await site.backup();
@@ -41,8 +41,8 @@ describe('a backup', () => {
     expect(readFormatVersions(open(site.restored))).toEqual({ folder: 2, store: 1 });
   });
 
-  it('leaves out the copies of an upgrade and the usage tables, and keeps what a Tool Shed brought', async () => {
-    const { site } = await oldSite();
+  it('excludes rollback copies and usage tables, and includes tools installed from a Tool Shed', async () => {
+    const { site } = await oldFormatFixture();
     await upgrade(site.data);
     for (const path of ['usage/state.json', 'tools/.shed/a', 'tool-data/managed/b']) site.write(path, 'x');
     await site.backup();
@@ -52,7 +52,7 @@ describe('a backup', () => {
     expect(names.filter((name) => /^(usage|upgrade)/.test(name))).toEqual([]);
   });
 
-  it('refuses a store that is newer or half there, and a process that cannot be backed up', async () => {
+  it('rejects a newer or partly restored store, and a process that does not support backups', async () => {
     const site = new Site();
     writeStoreFormat(`${site.data}/store`, 99);
     await expect(site.backup()).rejects.toMatchObject({ code: 'folder/newer' });

@@ -1,14 +1,14 @@
-/** What the node's page and `status --watch` call a problem. */
+/** Tests which conditions the node's status page and `status --watch` report as problems. */
 import { expect, it } from 'vitest';
 import { findNodeHealthIssues, type NodeHealthInputs } from '../../../../../node/status/health.js';
 
 const HOUR_MS = 3_600_000;
-const WELL: NodeHealthInputs = {
+const HEALTHY: NodeHealthInputs = {
   ...{ unready: [], roomBytes: 1e12, minFreeBytes: 5e8, unloadedTools: 0 },
   ...{ areJobsLocked: false, hasHours: false, lagMs: 0 },
 };
 
-function said(facts: Partial<NodeHealthInputs>, atRiskMs: number): string {
+function describeIssues(inputs: Partial<NodeHealthInputs>, atRiskMs: number): string {
   const none = { objects: 0, bytes: 0 };
   const atRisk = { objects: Number(atRiskMs > 0), bytes: 1000, oldestAgeMs: atRiskMs };
   const report = {
@@ -17,7 +17,7 @@ function said(facts: Partial<NodeHealthInputs>, atRiskMs: number): string {
     scrub: null,
     peers: [],
   };
-  return findNodeHealthIssues(report, { ...WELL, ...facts })
+  return findNodeHealthIssues(report, { ...HEALTHY, ...inputs })
     .map(({ level, what }) => `${level}: ${what}`)
     .join(' ');
 }
@@ -27,12 +27,12 @@ it.each<[Partial<NodeHealthInputs>, number, RegExp]>([
   [{ unready: ['disk-full'], roomBytes: 0 }, 0, /^problem: The disk is full[^:]*$/],
   [{ roomBytes: 1e8 }, 0, /^notice: The disk has room for only 100/],
   [{ unready: ['store-not-writable'] }, 0, /^problem: The last write to the store failed/],
-  [{ unready: ['store-stalled'] }, 0, /^problem: A write to the store hangs/],
-  [{ areJobsLocked: true }, 0, /^notice: Jobs are locked/],
+  [{ unready: ['store-stalled'] }, 0, /^problem: A write to the store has stalled/],
+  [{ areJobsLocked: true }, 0, /^notice: The job lock is on/],
   [{}, HOUR_MS, /^problem: .* too few copies/],
   [{ hasHours: true }, HOUR_MS, /^$/],
   [{ hasHours: true, lagMs: HOUR_MS }, HOUR_MS, /^problem: .* too few copies/],
   [{ hasHours: true }, 25 * HOUR_MS, /^problem: .* too few copies/],
-])('with %j and a file at risk for %i ms, it says %s', (facts, atRiskMs, wanted) => {
-  expect(said(facts, atRiskMs)).toMatch(wanted);
+])('with %j and a file at risk for %i ms, reports %s', (inputs, atRiskMs, expected) => {
+  expect(describeIssues(inputs, atRiskMs)).toMatch(expected);
 });

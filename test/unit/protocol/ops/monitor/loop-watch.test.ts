@@ -1,4 +1,4 @@
-/** The watch of the event loop, on a loop whose clock and CPU time the test moves. */
+/** Tests the event loop monitor with simulated wall time and CPU time. */
 import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -10,10 +10,10 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 import { onTaskActivity } from '../../../../../protocol/runtime/work-marks.js';
 import { seriesIn } from '../../../../fixtures/protocol/ops/monitor/support.js';
 
-function watched() {
+function setUp() {
   const time = { wall: 0, cpu: 0 };
-  const told: Record<string, unknown>[] = [];
-  const tell = (level: string) => (fields: object) => void told.push({ level, ...fields });
+  const logged: Record<string, unknown>[] = [];
+  const logAt = (level: string) => (fields: object) => void logged.push({ level, ...fields });
   const timers = new Set<() => void>();
   const afterCallback: (() => void)[] = [];
   const options = { 'eventLoop.heldMs': 50 };
@@ -25,7 +25,7 @@ function watched() {
   const watch = new EventLoopMonitor(
     {
       clock: { monotonic: () => time.wall, after },
-      log: { info: tell('info'), warn: tell('warn') },
+      log: { info: logAt('info'), warn: logAt('warn') },
       open: (listener) => ({
         cpuMs: () => time.cpu,
         afterCallback: (run) => afterCallback.push(run),
@@ -44,7 +44,7 @@ function watched() {
   const endCallback = () => {
     for (const run of afterCallback.splice(0)) run();
   };
-  /** Its handler computes for a while and then waits. What is returned closes it. */
+  /** Simulates a request whose handler computes and then waits. Returns a function that closes the request. */
   const request = (name: string, wallMs = 0, cpuMs = wallMs) => {
     const response = new EventEmitter();
     watch.handles(name, response as ServerResponse, false);
@@ -55,18 +55,18 @@ function watched() {
   const tick = () => {
     for (const run of [...timers]) if (timers.delete(run)) run();
   };
-  return { watch, told, timers, options, metrics, pass, endCallback, request, tick };
+  return { watch, logged, timers, options, metrics, pass, endCallback, request, tick };
 }
 
-describe('the watch of the event loop', () => {
-  it('names the request that held it among others, once a minute, and counts every hold', async () => {
-    const { told, metrics, request, pass } = watched();
+describe('the event loop monitor', () => {
+  it('logs the blocking request at most once a minute, and counts every block', async () => {
+    const { logged, metrics, request, pass } = setUp();
     request('GET /quick', 3);
     for (const ms of [80, 90, 100]) request('PUT /slow/:id', ms)();
     pass(60_000, 0);
     request('PUT /slow/:id', 1730)();
     const line = { work: 'PUT /slow/:id', underWay: ['GET /quick'] };
-    expect(told).toEqual([
+    expect(logged).toEqual([
       { ...line, level: 'info', ms: 80, times: 1 },
       { ...line, level: 'warn', ms: 1730, times: 3 },
     ]);
@@ -76,16 +76,16 @@ describe('the watch of the event loop', () => {
     });
   });
 
-  it('blames nobody for a process that was suspended, or for many short requests in a row', () => {
-    const { told, request, tick } = watched();
+  it('does not report a suspended process or many consecutive short requests', () => {
+    const { logged, request, tick } = setUp();
     request('GET /suspended', 5000, 4);
     for (let count = 0; count < 100; count++) request('GET /short', 5);
     tick();
-    expect(told).toEqual([]);
+    expect(logged).toEqual([]);
   });
 
-  it('gives what went on after a wait to the answer that follows, to the only request, or to nobody', () => {
-    const { watch, told, request, pass, tick } = watched();
+  it('attributes work after an await to the next response, to the only open request, or to "unknown"', () => {
+    const { watch, logged, request, pass, tick } = setUp();
     request('GET /a');
     pass(60);
     tick();
@@ -94,20 +94,20 @@ describe('the watch of the event loop', () => {
     watch.answers('GET /b');
     pass(80);
     tick();
-    expect(told.map(({ work, ms }) => `${work} ${ms}`)).toEqual(['GET /a 60', 'GET /b 70', 'unknown 80']);
+    expect(logged.map(({ work, ms }) => `${work} ${ms}`)).toEqual(['GET /a 60', 'GET /b 70', 'unknown 80']);
   });
 
-  it('names background work without the ids in its name', async () => {
-    const { told, pass, endCallback } = watched();
+  it('strips ids from the names of background tasks', async () => {
+    const { logged, pass, endCallback } = setUp();
     const background = new BackgroundTasks({ log: silentLogger });
     background.run(`fetch bafkr4i${'a'.repeat(52)}`, async () => pass(60));
     endCallback();
     await background.stop();
-    expect(told).toMatchObject([{ work: 'fetch …', ms: 60 }]);
+    expect(logged).toMatchObject([{ work: 'fetch …', ms: 60 }]);
   });
 
-  it('has no timer while nothing happens, and none when it is switched off', () => {
-    const { told, timers, options, request, pass, tick } = watched();
+  it('has no timer while idle or disabled', () => {
+    const { logged, timers, options, request, pass, tick } = setUp();
     expect(timers.size).toBe(0);
     const close = request('GET /a');
     pass(10, 0);
@@ -117,16 +117,16 @@ describe('the watch of the event loop', () => {
     pass(10, 0);
     tick();
     expect(timers.size).toBe(0);
-    // What was computed while it slept is no hold.
+    // CPU time used while the monitor was idle does not count as blocking.
     pass(3_600_000, 900);
     request('GET /a')();
     options['eventLoop.heldMs'] = 0;
     request('GET /a', 500);
     tick();
-    expect([timers.size, told]).toEqual([0, []]);
+    expect([timers.size, logged]).toEqual([0, []]);
   });
 
-  it('learns from the real loop that a thread which waits does not compute', () => {
+  it('does not count a waiting thread as CPU time on the real event loop', () => {
     const loop = openEventLoop(() => {});
     onTestFinished(() => loop.close());
     const before = loop.cpuMs();

@@ -61,12 +61,12 @@ describe('readiness', () => {
       ['running', { ...store, lastWrite: 'no-space' }],
     ],
     [['store-stalled'], ['running', { ...store, writingMs: STORE_STALL_THRESHOLD_MS }]],
-  ])('has the reasons %j', (codes, facts) => {
-    const { ready, reasons } = decideReadiness(...facts);
+  ])('has the reasons %j', (codes, inputs) => {
+    const { ready, reasons } = decideReadiness(...inputs);
     expect([ready, reasons.map(({ code }) => code)]).toEqual([codes.length === 0, codes]);
   });
 
-  it('follows a store that hangs, fails and recovers, although nobody else writes', async () => {
+  it('tracks a store that stalls, fails and recovers, even without further writes', async () => {
     const { monitor, clock, reasons } = await started({ 'metrics.token': TOKEN });
     let before = async () => {};
     const openDb = async (folder: string) => {
@@ -89,12 +89,12 @@ describe('readiness', () => {
     fail(new Error('No space left on device'));
     await expect(written).rejects.toMatchObject({ code: 'store/full' });
 
-    let tries = 0;
-    before = async () => void tries++;
-    expect([reasons(), tries]).toEqual([['disk-full', 'store-not-writable'], 0]);
+    let attempts = 0;
+    before = async () => void attempts++;
+    expect([reasons(), attempts]).toEqual([['disk-full', 'store-not-writable'], 0]);
     clock.advance(5000);
     await eventually(() => reasons().length === 0);
-    expect(tries).toBe(1);
+    expect(attempts).toBe(1);
     expect(await scraped(monitor.metrics)).toMatchObject({
       galaxy_ready: 1,
       galaxy_store_commits_total: 1,
@@ -104,7 +104,7 @@ describe('readiness', () => {
   });
 });
 
-describe('who may read metrics', () => {
+describe('access to metrics', () => {
   const listen = { 'metrics.listen': '127.0.0.1:9480' };
   const token = { 'metrics.token': TOKEN };
   it.each<[Partial<MetricsOptions>, 'own' | 'usual', string | undefined, string | undefined]>([
@@ -118,13 +118,13 @@ describe('who may read metrics', () => {
     [token, 'usual', `Bearer ${TOKEN}x`, 'bad-token'],
     [token, 'usual', `Bearer ${TOKEN.slice(0, -1)}`, 'bad-token'],
     [{ ...listen, ...token }, 'own', undefined, 'bad-token'],
-  ])('with %j on the %s port and the header %s the refusal is %s', (options, port, header, why) => {
+  ])('with %j on the %s port and the header %s, the denial reason is %s', (options, port, header, why) => {
     expect(getMetricsDenialReason({ ...OFF, ...options }, port, header)).toBe(why);
   });
 });
 
 describe('the monitor', () => {
-  it('says what a bare port lacks, and does not repeat a token that it refuses', () => {
+  it('explains why a bare port is invalid, and does not echo an invalid token', () => {
     const load = (flags: Record<string, unknown>) => () =>
       loadConfig(METRICS_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags });
     expect(load({ 'metrics.listen': 9480 })).toThrow('must be HOST:PORT');
@@ -138,7 +138,7 @@ describe('the monitor', () => {
     expect([status, body]).toEqual([404, expect.stringMatching(/metrics\.listen.*metrics\.token/)]);
   });
 
-  it('times the event loop by the clock that it is given, and leaves no timer behind', async () => {
+  it('times the event loop with the injected clock, and leaves no timer behind', async () => {
     const { monitor, clock } = await started({ 'metrics.token': TOKEN });
     clock.advance(300);
     expect(await scraped(monitor.metrics)).toMatchObject({
@@ -149,7 +149,7 @@ describe('the monitor', () => {
     expect(clock.timersLeft).toBe(0);
   });
 
-  it('names the option when its port is taken', async () => {
+  it('names the option when its port is in use', async () => {
     const { monitor } = await started({ 'metrics.listen': '127.0.0.1:0' });
     await expect(started({ 'metrics.listen': new URL(monitor.metricsUrl ?? '').host })).rejects.toMatchObject({
       code: 'monitor/cannot-listen',
@@ -157,10 +157,10 @@ describe('the monitor', () => {
     });
   });
 
-  it('leaves out what is not known or cannot be read, and asks once for what several metrics share', async () => {
+  it('omits unknown or unreadable values, and reads a shared source once per scrape', async () => {
     const metrics = Metrics.create(silentLogger);
-    let asked = 0;
-    const shared = metrics.once(() => ++asked);
+    let reads = 0;
+    const shared = metrics.once(() => ++reads);
     metrics.gauge('first', 'A.', shared);
     metrics.gauge('unknown', 'B.', () => undefined);
     metrics.gauge('broken', 'C.', () => {
@@ -168,13 +168,13 @@ describe('the monitor', () => {
     });
     metrics.gauge('zero', 'D.', () => 0);
     metrics.total('second_total', 'E.', shared);
-    metrics.when(() => asked > 1).gauge('later', 'F.', () => 7);
+    metrics.when(() => reads > 1).gauge('later', 'F.', () => 7);
     expect(await scraped(metrics)).toEqual({ first: 1, zero: 0, second_total: 1 });
     expect(await scraped(metrics)).toEqual({ first: 2, zero: 0, second_total: 2, later: 7 });
   });
 });
 
-it('a job waits from entering the queue to its start, and is counted once', async () => {
+it("measures a job's wait from queueing to start, and counts it once", async () => {
   const [metrics, clock, changes] = [Metrics.create(silentLogger), new ManualClock(), new Listeners<JobStateChange>()];
   const jobs = new Map<string, TrackedJob>();
   registerJobMetrics(metrics, {
@@ -204,25 +204,25 @@ it('a job waits from entering the queue to its start, and is counted once', asyn
   });
 });
 
-it('gossip and the DHT are counted by what came of them', async () => {
+it('counts gossip messages and DHT operations by result', async () => {
   const hosts = new Hosts();
   onTestFinished(() => hosts.stop());
-  const [here, other] = await hosts.members(2, { gossip: true, dht: true });
-  if (here === undefined || other === undefined) throw new Error('two hosts');
+  const [local, other] = await hosts.members(2, { gossip: true, dht: true });
+  if (local === undefined || other === undefined) throw new Error('two hosts');
   const metrics = Metrics.create(silentLogger);
-  registerP2pMetrics(metrics, () => here.figures?.());
-  const ear = new Ear(here, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
+  registerP2pMetrics(metrics, () => local.figures?.());
+  const collector = new Ear(local, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
   new Ear(other, 'news');
-  await connect(here, other);
-  await eventually(() => [here, other].every((host) => host.figures?.()?.dht?.peers === 1));
+  await connect(local, other);
+  await eventually(() => [local, other].every((host) => host.figures?.()?.dht?.peers === 1));
   await eventually(() => other.figures?.()?.topics.news?.subscribers === 1);
   await eventually(async () => {
     for (const text of ['old', 'new']) await other.publish('news', Buffer.from(text));
-    return ear.texts.length > 0 && here.figures?.()?.topics.news?.received.ignore !== 0;
+    return collector.texts.length > 0 && local.figures?.()?.topics.news?.received.ignore !== 0;
   });
-  await here.publish('news', Buffer.from('mine'));
-  await here.provide('a key', soon());
-  for (const key of ['a key', 'another key']) for await (const _found of here.findProviders(key, soon())) break;
+  await local.publish('news', Buffer.from('mine'));
+  await local.provide('a key', soon());
+  for (const key of ['a key', 'another key']) for await (const _found of local.findProviders(key, soon())) break;
   const series = await scraped(metrics);
   expect(series).toMatchObject({
     'galaxy_gossip_published_total{topic="news"}': 1,
@@ -234,7 +234,7 @@ it('gossip and the DHT are counted by what came of them', async () => {
   expect(series['galaxy_gossip_received_total{topic="news",verdict="accept"}']).toBeGreaterThan(0);
 });
 
-it('the series of single nodes are bounded, and those that are down keep theirs', async () => {
+it('limits the number of per-node series, giving priority to nodes that are down', async () => {
   const peerOf = (nodeNumber: number, presence: Peer['presence']): Peer => ({
     record: { ...createPeerRecord(`peer-${nodeNumber}`, 0), name: 'The "same"\\name', nodeNumber, state: 'serving' },
     ...{ presence, presenceReason: '', location: undefined, routable: true, logPartners: [], assigned: 0 },

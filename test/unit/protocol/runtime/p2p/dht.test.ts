@@ -20,7 +20,7 @@ async function holders(host: Host, key: string): Promise<{ peer: string; address
   return found;
 }
 
-/** The routing table fills once the peers have identified each other, of which there is no event to wait on. */
+/** Announces the key until `seeker` finds it. Polls because no event signals that the routing table is filled. */
 async function provideUntilFound(holder: Host, seeker: Host, key: string) {
   for (let attempt = 0; attempt < 50; attempt++) {
     await holder.provide(key, soon());
@@ -32,7 +32,7 @@ async function provideUntilFound(holder: Host, seeker: Host, key: string) {
 }
 
 describe('the DHT', () => {
-  it('one of three finds a holder that it is not connected to', async () => {
+  it('finds a holder that the querying host is not connected to', async () => {
     const [a, b, c] = await hosts.members(3, { dht: true });
     if (a === undefined || b === undefined || c === undefined) throw new Error('three hosts');
     await connect(a, b);
@@ -44,7 +44,7 @@ describe('the DHT', () => {
     expect(c.isConnected(a.peerId)).toBe(true);
   });
 
-  it('two find each other', async () => {
+  it('finds a holder in a network of two', async () => {
     const [a, b] = await hosts.members(2, { dht: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
     await connect(a, b);
@@ -52,11 +52,11 @@ describe('the DHT', () => {
     expect(found.map((provider) => provider.peer)).toEqual([a.peerId]);
   });
 
-  it('a holder whose record others have forgotten names itself when it is asked', async () => {
+  it('gets the record from the holder itself when other peers have lost it', async () => {
     const [a, b, c] = await hosts.members(3, { dht: true });
     if (a === undefined || b === undefined || c === undefined) throw new Error('three hosts');
     await connect(a, b);
-    // A blob's id, whose hash is BLAKE3: kad-dht by itself understands keys of SHA-256 only.
+    // Use a blob id, which has a BLAKE3 hash: kad-dht on its own supports only SHA-256 keys.
     const key = 'bafkr4idf7d5w7ktt7txca3cp67iogir6mozvlngi5yt4o2z4uveymgtwbi';
     await provideUntilFound(a, b, key);
     await b.stop();
@@ -69,7 +69,7 @@ describe('the DHT', () => {
     throw new Error('the holder was never found');
   });
 
-  it('another implementation finds a holder by the key that docs/design/protocol/README.md describes', async () => {
+  it('lets another implementation find a holder by the key that docs/design/protocol/README.md describes', async () => {
     const holder = await hosts.start({ dht: true });
     const key = { peerId: 'other', privateKey: (await NodeKey.generate()).privateKey };
     const options = { listen: [], announce: [], gossip: false, dht: true };
@@ -77,8 +77,11 @@ describe('the DHT', () => {
     await other.start();
     try {
       await other.dial(holder.addresses().map((address) => multiaddr(address)));
-      const said = readFileSync(join(import.meta.dirname, '../../../../../docs/design/protocol/README.md'), 'utf8');
-      const [, name, digest] = /For `(account\/\w+)` the 32 bytes are\s+`(\w{64})`/.exec(said) ?? [];
+      const specification = readFileSync(
+        join(import.meta.dirname, '../../../../../docs/design/protocol/README.md'),
+        'utf8',
+      );
+      const [, name, digest] = /For `(account\/\w+)` the 32 bytes are\s+`(\w{64})`/.exec(specification) ?? [];
       const cid = CID.decode(Buffer.from(`01551220${digest}`, 'hex'));
       for (let attempt = 0; attempt < 50; attempt++) {
         await holder.provide(name ?? '', soon());
@@ -94,14 +97,14 @@ describe('the DHT', () => {
     }
   });
 
-  it('what nobody holds is found nowhere', async () => {
+  it('finds no holder for an unknown key', async () => {
     const [a, b] = await hosts.members(2, { dht: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
     await connect(a, b);
     expect(await holders(a, 'nothing')).toEqual([]);
   });
 
-  it('one alone may provide and finds only itself at most', async () => {
+  it('lets a host without peers announce a key, and finds no other holder', async () => {
     const [only] = await hosts.members(1, { dht: true });
     if (only === undefined) throw new Error('one host');
     const key = 'mine';
@@ -109,7 +112,7 @@ describe('the DHT', () => {
     expect((await holders(only, key)).filter((provider) => provider.peer !== only.peerId)).toEqual([]);
   });
 
-  it('a lobby host has none', async () => {
+  it('is not available on a lobby host', async () => {
     const lobby = await hosts.start();
     await expect(lobby.provide('x', soon())).rejects.toMatchObject({ code: 'host/no-dht' });
   });

@@ -5,7 +5,7 @@ import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { coalesceSocketWrites } from '../../../../../protocol/runtime/p2p/joined-writes.js';
 import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
-/** `calls` has the bytes of each system call. */
+/** Returns a fake connection with write coalescing. `calls` records the byte count of each system call. */
 function connection() {
   const calls: (number | 'reset')[] = [];
   const socket = new Writable({
@@ -23,31 +23,31 @@ function connection() {
   return { tcp, calls, send: (...sizes: number[]) => sizes.map((byteLength) => tcp.sendData({ byteLength })) };
 }
 
-describe('what is sent to a peer', () => {
+describe('writes to a peer', () => {
   const hosts = new Hosts();
   afterEach(() => hosts.stop().finally(() => vi.restoreAllMocks()));
 
-  it('in one go leaves together, and never makes its sender wait', async () => {
+  it('in the same tick are coalesced without causing backpressure', async () => {
     const { calls, send } = connection();
     expect(send(2, 100, 2, 300, 5000, 5000, 5000, 5000)).not.toContain(false);
     await yieldToEventLoop();
     expect(calls).toEqual([5404, 5000, 5000, 5000]);
   });
 
-  it('leaves before what is large, and before a reset', () => {
+  it('are flushed before a large write and before a reset', () => {
     const { tcp, calls, send } = connection();
     send(2, 65_000, 7);
     tcp.sendReset();
     expect(calls).toEqual([2, 65_000, 7, 'reset']);
   });
 
-  it('is joined at both ends of a connection of libp2p', async () => {
+  it('are coalesced at both ends of a libp2p connection', async () => {
     const cork = vi.spyOn(Socket.prototype, 'cork');
     await connect(await hosts.start(), await hosts.start());
     expect(new Set(cork.mock.contexts).size).toBe(2);
   });
 
-  it('needs no answer of the muxer for each small message, and goes on far beyond one window', async () => {
+  it('do not need a window update for each small message, even far beyond one window', async () => {
     const [a, b] = [await hosts.start(), await hosts.start()];
     await connect(a, b);
     await b.handle('/galaxy/test/1', { inboundStreamsMax: 1, outboundStreamsMax: 1 }, async (stream) => {
@@ -55,7 +55,7 @@ describe('what is sent to a peer', () => {
     });
     const stream = await a.openStream(b.peerId, '/galaxy/test/1', soon());
     const echoes = stream.source();
-    // Both ends are of this class. Without the saving they would take 300 updates.
+    // The spy covers both ends, which share this class. Without batching they would receive 300 window updates.
     const { stream: muxed } = stream as unknown as { stream: object };
     const updates = vi.spyOn(Object.getPrototypeOf(muxed), 'handleWindowUpdate');
     for (let message = 0; message < 150; message++) {

@@ -23,57 +23,57 @@ const PASS = { name: 'a name', key: someBytes(32) };
 let clock: ManualClock;
 let server: Server;
 let port: number;
-let here: TlsFastChannelTransport;
-let there: TlsFastChannelTransport;
+let listener: TlsFastChannelTransport;
+let dialler: TlsFastChannelTransport;
 
 beforeEach(async () => {
   clock = new ManualClock();
   const connectionsTo = () => [{ address: `/ip4/127.0.0.1/tcp/${port}`, isOutbound: true }];
-  [here, there] = [
+  [listener, dialler] = [
     new TlsFastChannelTransport({ clock, connectionsTo }),
     new TlsFastChannelTransport({ clock, connectionsTo }),
   ];
-  server = createServer((socket) => here.sort(socket, (other) => other.pipe(other)));
+  server = createServer((socket) => listener.sort(socket, (other) => other.pipe(other)));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   ({ port } = server.address() as AddressInfo);
 });
 
 afterEach(() => {
-  here.stop();
-  there.stop();
+  listener.stop();
+  dialler.stop();
   server.close();
 });
 
-const dial = (pass = PASS) => there.dial('here', 'test', { ...pass, addresses: [] }, soon());
+const dial = (pass = PASS) => dialler.dial('here', 'test', { ...pass, addresses: [] }, soon());
 const closed = (socket: Socket) => new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
 
 describe('the port of a host', () => {
-  it('lets in who has the key, once, whoever has tried before', async () => {
-    const { arrived } = here.expect('there', 'test', PASS);
+  it('accepts a pre-shared key exactly once, even after failed attempts', async () => {
+    const { arrived } = listener.expect('there', 'test', PASS);
     await expect(dial({ ...PASS, key: someBytes(32, 2) })).rejects.toThrow();
     await expect(dial({ ...PASS, name: 'another' })).rejects.toThrow();
     await closed(connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false }));
-    expect(here.counts.opened.accepted).toBe(0);
+    expect(listener.counts.opened.accepted).toBe(0);
     await dial();
     expect((await arrived).remotePeer).toBe('there');
-    here.expect('somebody else', 'test', { name: 'another', key: someBytes(32, 3) });
+    listener.expect('somebody else', 'test', { name: 'another', key: someBytes(32, 3) });
     await expect(dial()).rejects.toThrow();
-    expect(here.counts).toMatchObject({ opened: { accepted: 1 }, refused: 4 });
+    expect(listener.counts).toMatchObject({ opened: { accepted: 1 }, refused: 4 });
   });
 
-  it('does not take a key that was withdrawn', async () => {
-    here.expect('there', 'test', PASS).withdraw();
+  it('rejects a withdrawn key', async () => {
+    listener.expect('there', 'test', PASS).withdraw();
     await expect(dial()).rejects.toThrow();
   });
 
-  it('passes on whole what is not TLS', async () => {
+  it('passes non-TLS connections on unchanged', async () => {
     const socket = connect(port, '127.0.0.1');
     socket.write('\u0013/multistream');
     expect(String(await once(socket, 'data'))).toBe('\u0013/multistream');
     socket.destroy();
   });
 
-  it('drops a connection whose first byte comes when libp2p listens no more', async () => {
+  it('drops a connection whose first byte arrives after libp2p has stopped listening', async () => {
     const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
     const node = await createNode(
       { key: await NodeKey.generate(), gate: allowAllPeersGate },
@@ -88,33 +88,33 @@ describe('the port of a host', () => {
     for (const { socket, handOn } of waiting) expect(() => handOn(socket)).not.toThrow();
   });
 
-  it('keeps only so many who have proved nothing, and only so long; a lane stays', async () => {
+  it('limits the number and lifetime of unauthenticated sockets, without affecting open channels', async () => {
     const silent: Promise<unknown>[] = [];
     for (let count = 0; count < UNAUTHENTICATED_SOCKETS_MAX; count++) {
       silent.push(closed(connect(port, '127.0.0.1')));
       await once(server, 'connection');
     }
-    const { arrived } = here.expect('there', 'test', PASS);
-    const lane = await dial();
+    const { arrived } = listener.expect('there', 'test', PASS);
+    const channel = await dial();
     await silent[0];
     const reader = new FrameReader(await arrived);
     clock.advance(SOCKET_AUTH_TIMEOUT_MS);
     await Promise.all(silent);
-    await lane.write(Uint8Array.of(7));
+    await channel.write(Uint8Array.of(7));
     expect([...(await reader.readExactly(1))]).toEqual([7]);
   });
 });
 
-describe.each(['dialled', 'accepted'])('a lane that was %s', (side) => {
+describe.each(['dialled', 'accepted'])('a fast transfer channel that was %s', (side) => {
   async function ends() {
-    const { arrived } = here.expect('there', 'test', PASS);
+    const { arrived } = listener.expect('there', 'test', PASS);
     const [dialled, accepted] = [await dial(), await arrived];
     return side === 'dialled'
-      ? { reading: dialled, writing: accepted, counts: there.counts }
-      : { reading: accepted, writing: dialled, counts: here.counts };
+      ? { reading: dialled, writing: accepted, counts: dialler.counts }
+      : { reading: accepted, writing: dialled, counts: listener.counts };
   }
 
-  it('holds little for a reader who waits, and fills only memory again that was given back', async () => {
+  it('buffers little for a paused reader, and reuses only buffers that were released', async () => {
     const { reading, writing, counts } = await ends();
     const bytes = someBytes(12 * MiB);
     const written = writing.write(bytes).then(() => writing.closeWrite());
@@ -142,22 +142,22 @@ describe.each(['dialled', 'accepted'])('a lane that was %s', (side) => {
   });
 });
 
-describe('where a lane is dialled', () => {
+describe('the address for a fast transfer channel', () => {
   const inbound = [{ address: '/ip4/192.0.2.1/tcp/50000/p2p/Peer', isOutbound: false }];
 
-  it('is the very address that was dialled before, whatever the peer tells', () => {
+  it('is the previously dialled address, regardless of what the peer announces', () => {
     const connections = [...inbound, { address: '/dns4/a.example/tcp/4070/p2p/Peer', isOutbound: true }];
     expect(selectFastChannelAddress(connections, ['/ip4/192.0.2.1/tcp/22'])).toEqual({ host: 'a.example', port: 4070 });
   });
 
-  it('is the machine that a connection came from, at the port that it announces for it', () => {
-    const told = ['/ip4/192.0.2.2/tcp/1', '/ip4/192.0.2.1/tcp/4072/p2p/Peer'];
-    expect(selectFastChannelAddress(inbound, told)).toEqual({ host: '192.0.2.1', port: 4072 });
+  it('is the source host of an inbound connection, at the port announced for that host', () => {
+    const announced = ['/ip4/192.0.2.2/tcp/1', '/ip4/192.0.2.1/tcp/4072/p2p/Peer'];
+    expect(selectFastChannelAddress(inbound, announced)).toEqual({ host: '192.0.2.1', port: 4072 });
   });
 
-  it('is nowhere else', () => {
-    const told = ['/ip4/192.0.2.2/tcp/1', '/dns4/a.example/tcp/1', '/ip4/192.0.2.1/tcp/65536', '/unix/a', ''];
-    expect(selectFastChannelAddress(inbound, told)).toBeUndefined();
+  it('is never any other address', () => {
+    const announced = ['/ip4/192.0.2.2/tcp/1', '/dns4/a.example/tcp/1', '/ip4/192.0.2.1/tcp/65536', '/unix/a', ''];
+    expect(selectFastChannelAddress(inbound, announced)).toBeUndefined();
     expect(selectFastChannelAddress([], ['/ip4/192.0.2.1/tcp/4072'])).toBeUndefined();
   });
 });

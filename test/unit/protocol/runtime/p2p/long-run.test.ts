@@ -1,4 +1,4 @@
-/** What only shows after hours, in larger networks, or on machines with several networks. */
+/** Tests libp2p behaviour that appears only after hours, in large networks, or on machines with several interfaces. */
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
@@ -13,11 +13,11 @@ import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/
 
 const HOUR_MS = 3600 * 1000;
 const hosts = new Hosts();
-const undo: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 
 afterEach(async () => {
   vi.useRealTimers();
-  for (const one of undo.splice(0)) await one();
+  for (const one of cleanups.splice(0)) await one();
   await hosts.stop();
 });
 
@@ -27,7 +27,7 @@ async function holders(host: Host, key: string): Promise<{ peer: string; address
   return found;
 }
 
-/** The routing table fills once the peers have identified each other, of which there is no event to wait on. */
+/** Announces the key until `seeker` finds it. Polls because no event signals that the routing table is filled. */
 async function provideUntilFound(holder: Host, seeker: Host, key: string): Promise<void> {
   for (let attempt = 0; attempt < 50; attempt++) {
     await holder.provide(key, soon());
@@ -46,7 +46,7 @@ async function threeInALine(): Promise<[Host, Host, Host]> {
 }
 
 describe('the DHT, hours later', () => {
-  it('still names a holder with its addresses', async () => {
+  it('still returns a holder with its addresses', async () => {
     const [a, , c] = await threeInALine();
     await provideUntilFound(a, c, 'a large blob');
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 11 * HOUR_MS });
@@ -54,7 +54,7 @@ describe('the DHT, hours later', () => {
     expect(found.find(({ peer }) => peer === a.peerId)?.addresses).toContain(a.addresses()[0]?.split('/p2p/')[0]);
   });
 
-  it('is still asked when the clock was set back', async () => {
+  it('still works after the clock was set back', async () => {
     const [a, , c] = await threeInALine();
     await provideUntilFound(a, c, 'before');
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - HOUR_MS });
@@ -62,7 +62,7 @@ describe('the DHT, hours later', () => {
   });
 });
 
-it('a host takes a connection of each peer that it is told of, and a second one for a moment', async () => {
+it('a host allows two connections per expected peer', async () => {
   const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
   const node = await createNode(deps, { listen: [], announce: [], gossip: false, dht: false, peersMax: 4096 });
   const { components } = node as unknown as {
@@ -72,50 +72,52 @@ it('a host takes a connection of each peer that it is told of, and a second one 
 });
 
 describe('gossip', () => {
-  it('goes on after a peer was given everything that it had missed at once', async () => {
+  it('continues after a peer has received all missed messages in one burst', async () => {
     const topic = '/galaxy/test/heartbeat/1';
     const start = async () => {
       const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
       const options = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: true, dht: false };
       const node = await createNode(deps, options);
       await node.start();
-      undo.push(() => node.stop());
+      cleanups.push(() => node.stop());
       const gossip = node.services.gossip as GossipSub;
       gossip.subscribe(topic);
       return { node, gossip };
     };
     const [there, back] = [await start(), await start()];
-    const heard = new Set<string>();
-    back.gossip.addEventListener('message', ({ detail }) => heard.add(Buffer.from(detail.data).toString().slice(0, 8)));
+    const received = new Set<string>();
+    back.gossip.addEventListener('message', ({ detail }) =>
+      received.add(Buffer.from(detail.data).toString().slice(0, 8)),
+    );
     const until = async (test: () => boolean, meanwhile: () => Promise<unknown> = async () => {}) => {
       for (let attempt = 0; !test(); attempt++) {
-        if (attempt > 100) throw new Error(`heard only ${heard.size}`);
+        if (attempt > 100) throw new Error(`heard only ${received.size}`);
         await meanwhile();
         await sleep(systemClock, 50);
       }
     };
-    // As many heartbeats as a hundred members send in the seconds that gossipsub remembers.
+    // Publish as many heartbeats as a hundred members send within gossipsub's cache window.
     const missed = Array.from({ length: 60 }, (_, index) => `missed${String(index).padStart(2, '0')}`);
-    for (const word of missed) await there.gossip.publish(topic, Buffer.from(word.padEnd(1000)));
+    for (const text of missed) await there.gossip.publish(topic, Buffer.from(text.padEnd(1000)));
     await back.node.dial(there.node.getMultiaddrs(), { signal: soon() });
     await until(() => back.gossip.getSubscribers(topic).length > 0 && there.gossip.getSubscribers(topic).length > 0);
-    // What a peer outside of the mesh asks for when it is told what there was.
+    // Send the IWANT request that a peer outside the mesh sends after an IHAVE.
     const inner = there.gossip as unknown as { mcache: { msgs: Map<string, unknown> } };
     const asking = back.gossip as unknown as { sendRpc(peer: string, rpc: object): boolean };
     const messageIDs = [...inner.mcache.msgs.keys()].map((id) => Buffer.from(id, 'base64'));
     expect(messageIDs).toHaveLength(missed.length);
     const control = { ihave: [], iwant: [{ messageIDs }], graft: [], prune: [], idontwant: [] };
     asking.sendRpc(there.node.peerId.toString(), { subscriptions: [], messages: [], control });
-    await until(() => missed.every((word) => heard.has(word)));
+    await until(() => missed.every((text) => received.has(text)));
     await until(
-      () => heard.has('the next'),
+      () => received.has('the next'),
       () => there.gossip.publish(topic, Buffer.from(`the next ${systemClock.monotonic()}`)),
     );
   });
 });
 
-/** An address that swallows what is sent to it, as a firewall does: its queue is full, and nobody takes from it. */
-async function swallowing(host: string): Promise<string> {
+/** Returns an address that never responds, like a firewall that drops packets: its listener accepts no connections. */
+async function createBlackHole(host: string): Promise<string> {
   const code = `
     const { parentPort, workerData } = require('node:worker_threads');
     const server = require('node:net').createServer();
@@ -128,23 +130,23 @@ async function swallowing(host: string): Promise<string> {
   const first: Socket = connectTcp({ host, port });
   first.on('error', () => {});
   await once(first, 'connect');
-  undo.push(
+  cleanups.push(
     () => first.destroy(),
     () => worker.terminate(),
   );
   return `/ip4/${host}/tcp/${port}`;
 }
 
-describe('a machine with several networks', () => {
-  it('is reached although most of its addresses swallow what is sent to them', async () => {
+describe('a machine with several addresses', () => {
+  it('is reached although most of its addresses never respond', async () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
-    const dead = await Promise.all(['127.0.0.3', '127.0.0.4', '127.0.0.5'].map(swallowing));
+    const dead = await Promise.all(['127.0.0.3', '127.0.0.4', '127.0.0.5'].map(createBlackHole));
     await a.connect(b.peerId, [...dead, ...b.addresses()], soon());
     expect(a.isConnected(b.peerId)).toBe(true);
   });
 
-  it('is reached although another one answers at one of its addresses', async () => {
+  it('is reached although another peer responds at one of its addresses', async () => {
     const [a, b, other] = await hosts.members(3);
     if (a === undefined || b === undefined || other === undefined) throw new Error('three hosts');
     const foreign = [a, other].flatMap((host) =>
@@ -154,7 +156,7 @@ describe('a machine with several networks', () => {
     expect(a.isConnected(b.peerId)).toBe(true);
   });
 
-  it('is said to be away when nobody answers anywhere', async () => {
+  it('is reported as unreachable when no address accepts the connection', async () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
     const addresses = b.addresses();

@@ -25,7 +25,7 @@ function host() {
       },
     };
     const close = windows.manage(stream, () => roundTripMs);
-    /** Returns the window after so many rounds, in each of which the sender uses up to `bytes` of it. */
+    /** Simulates `rounds` round trips, each using up to `bytes` of the window, and returns the final window size. */
     const receive = ({ rounds = 8, bytes = Number.POSITIVE_INFINITY, everyMs = roundTripMs } = {}) => {
       for (let round = 0; round < rounds; round++) {
         now += everyMs;
@@ -38,12 +38,12 @@ function host() {
   };
 }
 
-it('a window grows to the maximum on a long line, and needs no pool on a short one', () => {
+it('a window grows to the maximum at high latency, and does not use the pool at low latency', () => {
   expect(host()(150).receive()).toBe(WINDOW_BYTES_MAX);
   expect(host()(1).receive()).toBe(WINDOW_BYTES_GUARANTEED);
 });
 
-it('a window shrinks to two round trips of data when the line slows down', () => {
+it('a window shrinks to two round trips of data when throughput drops', () => {
   const { receive } = host()();
   receive();
   expect(receive({ rounds: 200, bytes: 100_000 })).toBe(WINDOW_BYTES_MIN + 200_000);

@@ -7,11 +7,11 @@ import {
 } from '../../../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-/** Ends with the signal's reason, as everything that takes one does. */
+/** Returns a promise that rejects with the signal's reason when the signal aborts. */
 const untilAborted = (signal: AbortSignal) =>
   new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
 
-it('work ends by the injected clock, and not before', async () => {
+it('aborts work exactly at the deadline of the injected clock', async () => {
   const clock = new ManualClock();
   let given: AbortSignal | undefined;
   const waits = within(clock, 1000, undefined, (limit) => {
@@ -21,10 +21,10 @@ it('work ends by the injected clock, and not before', async () => {
   clock.advance(999);
   expect(given?.aborted).toBe(false);
   clock.advance(1);
-  await expect(waits).rejects.toMatchObject({ name: 'TimeoutError', message: 'no answer within 1000 ms' });
+  await expect(waits).rejects.toMatchObject({ name: 'TimeoutError', message: 'no response within 1000 ms' });
 });
 
-it('a signal that was given ends the work with its own reason, also one that is over already', async () => {
+it("aborts work with the reason of the caller's signal, even if it is already aborted", async () => {
   const clock = new ManualClock();
   const given = new AbortController();
   const waits = within(clock, 1000, given.signal, untilAborted);
@@ -34,7 +34,7 @@ it('a signal that was given ends the work with its own reason, also one that is 
   await expect(within(clock, 1000, given.signal, async (limit) => limit.throwIfAborted())).rejects.toBe(reason);
 });
 
-it('nothing of the watch stays behind, however the work ends', async () => {
+it('leaves no timer behind, however the work finishes', async () => {
   const clock = new ManualClock();
   const limits: AbortSignal[] = [];
   expect(await within(clock, 1000, undefined, async (limit) => limits.push(limit))).toBe(1);
@@ -51,7 +51,7 @@ it('nothing of the watch stays behind, however the work ends', async () => {
   expect([...limits, ended.signal].map(({ aborted }) => aborted)).toEqual([false, false, false]);
 });
 
-it('work that does not listen is waited for until the signal, and goes on', async () => {
+it('raceWithAbortSignal stops waiting on abort while the work continues', async () => {
   const end = new AbortController();
   let finish = (_: string) => {};
   const work = new Promise<string>((resolve) => {
@@ -68,7 +68,7 @@ it('work that does not listen is waited for until the signal, and goes on', asyn
   expect(await work).toBe('late');
 });
 
-it('a wait for somebody else’s work is over when that is, or the time', async () => {
+it('waitAtMost returns when the work settles or the time is up', async () => {
   const clock = new ManualClock();
   await waitAtMost(clock, 1000, Promise.resolve());
   await expect(waitAtMost(clock, 1000, Promise.reject(new Error('refused')))).rejects.toThrow('refused');

@@ -2,37 +2,37 @@ import { describe, expect, it } from 'vitest';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 
 describe('listeners', () => {
-  it('hear what is told until they are taken back, also by one another', () => {
+  it('receive events until they are removed, even by another listener', () => {
     const listeners = new Listeners<number>();
-    const heard: string[] = [];
-    const release = listeners.add((value) => heard.push(`a${value}`));
+    const received: string[] = [];
+    const release = listeners.add((value) => received.push(`a${value}`));
     listeners.add((value) => {
-      heard.push(`b${value}`);
+      received.push(`b${value}`);
       releaseLast();
-      listeners.add((late) => heard.push(`late${late}`));
+      listeners.add((late) => received.push(`late${late}`));
     });
-    const releaseLast = listeners.add((value) => heard.push(`c${value}`));
+    const releaseLast = listeners.add((value) => received.push(`c${value}`));
     listeners.tell(1);
     release();
     listeners.tell(2);
-    expect(heard).toEqual(['a1', 'b1', 'b2', 'late2']);
+    expect(received).toEqual(['a1', 'b1', 'b2', 'late2']);
     expect(listeners.size).toBe(3);
   });
 
-  it('do not keep news from the others by failing, where somebody takes the fault', () => {
+  it('are all notified when one throws, if an error handler is given', () => {
     const listeners = new Listeners();
-    let heard = 0;
+    let received = 0;
     listeners.add(() => {
       throw new Error('broken');
     });
-    listeners.add(() => heard++);
+    listeners.add(() => received++);
     const faults: unknown[] = [];
     listeners.tell(undefined, (fault) => faults.push(fault));
-    expect([heard, faults]).toEqual([1, [new Error('broken')]]);
+    expect([received, faults]).toEqual([1, [new Error('broken')]]);
     expect(() => listeners.tell()).toThrow('broken');
   });
 
-  it('may wait for what is told next, and leave nothing behind', async () => {
+  it('can wait for the next event without leaking', async () => {
     const listeners = new Listeners<string>();
     const end = new AbortController();
     const next = listeners.next(end.signal);
@@ -47,7 +47,7 @@ describe('listeners', () => {
     expect(listeners.size).toBe(0);
   });
 
-  it('miss no change when they look, then wait, and look again', async () => {
+  it('miss no change in a check-then-wait loop', async () => {
     const changes = new Listeners();
     let value = 0;
     const until = (async () => {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Throttle } from '../../../../../protocol/runtime/waiting/throttle.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-it('lets so much a second go, over all who take of it, in order of coming', async () => {
+it('limits the combined rate of all callers, and serves them in order of arrival', async () => {
   const clock = new ManualClock();
   const throttle = new Throttle(clock, 100);
   const gone: string[] = [];
@@ -17,7 +17,7 @@ it('lets so much a second go, over all who take of it, in order of coming', asyn
   expect(gone).toEqual(['a', 'b']);
   clock.advance(1);
   await all[2];
-  // What was not taken in time is not saved up.
+  // Unused allowance does not accumulate.
   clock.advance(100_000);
   await throttle.take(100);
   const ended = new AbortController();

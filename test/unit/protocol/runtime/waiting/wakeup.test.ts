@@ -14,8 +14,8 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
   return settled;
 }
 
-describe('a loop that sleeps', () => {
-  it('misses no change that came between two waits, and takes several for one', async () => {
+describe('a wake-up signal', () => {
+  it('remembers wake-ups between two waits, and coalesces them into one', async () => {
     const wakeup = new WakeupSignal(new ManualClock());
     wakeup.wake();
     wakeup.wake();
@@ -26,7 +26,7 @@ describe('a loop that sleeps', () => {
     expect(await isSettled(waiting)).toBe(true);
   });
 
-  it('wakes by itself after a delay, and when it is to end', async () => {
+  it('stops waiting after a timeout or on abort', async () => {
     const clock = new ManualClock();
     const wakeup = new WakeupSignal(clock);
     const waiting = wakeup.wait(never, 100);
@@ -42,8 +42,8 @@ describe('a loop that sleeps', () => {
   });
 });
 
-describe('a pause between tries', () => {
-  it('pauses longer at each failure, up to a quarter of a minute, never in step with others', () => {
+describe('retry backoff', () => {
+  it('grows with each failure up to 15 seconds, with jitter', () => {
     const least = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 0));
     const most = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 1));
     expect(most[0]).toBe(250);
@@ -52,7 +52,7 @@ describe('a pause between tries', () => {
     expect(least.every((ms, index) => ms === Math.round((most[index] as number) / 2))).toBe(true);
   });
 
-  it('has bounds of its own where it needs them, however often something failed', () => {
+  it('respects custom limits for any number of failures', () => {
     const bounds = { firstMs: 100, mostMs: 1000 };
     expect([0, 1, 2, 3, 4, 5000].map((failures) => getExponentialDelayMs(failures, bounds))).toEqual([
       100, 200, 400, 800, 1000, 1000,
