@@ -163,7 +163,7 @@ describe('creating collections', () => {
       ['list:paired', [inner([], 'list')], /of type paired, not list/],
       ['paired_or_unpaired', [hda('single', id)], /or the single element "unpaired"/],
       ['list', [hda('a', id), hda('a', id)], /same identifier/],
-      ['list', [{ name: 'a', src: 'hda' }], /needs its id/],
+      ['list', [{ name: 'a', src: 'hda' }], /is missing its id/],
     ];
     for (const [type, elements, reason] of rejected) {
       const response = await make(type, elements);
@@ -479,7 +479,11 @@ describe('running a tool over collections', () => {
       [{ type: 'float', validators: [range] }, 1, /is invalid/],
       [{ validators: [length] }, 'abc', /is invalid/],
       [{ validators: [{ type: 'regex', expression: '(' }] }, 'a', /is not a supported regular expression/],
-      [{ validators: [{ type: 'regex', expression: '^(a+)+$' }] }, `${'a'.repeat(40)}b`, /steps/],
+      [
+        { validators: [{ type: 'regex', expression: '^(a+)+$' }] },
+        `${'a'.repeat(40)}b`,
+        /Checking this value took too long/,
+      ],
       [{ validators: [{ type: 'expression', expression: 'value == 1' }] }, 'a', /validators/],
       [{ type: 'int', default_value: 'one' }, 1, /default_value must be of the column's type, int/],
       [{ name: 'a/b' }, 'a', /name/],

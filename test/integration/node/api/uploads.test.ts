@@ -304,7 +304,7 @@ describe('moving uploads with their account to a new home node', () => {
     await uploads.leave(account, never);
     expect(await left()).toEqual([]);
     const meanwhile = await ana.post('/api/tools/fetch', fetchTargets(session));
-    expect([meanwhile.status, meanwhile.body.err_msg]).toEqual([503, expect.stringContaining('moving')]);
+    expect([meanwhile.status, meanwhile.body.err_msg]).toEqual([503, expect.stringContaining('being moved')]);
     // From this point the same node acts as the new home, with the same account log and blobs.
     uploads.stay(account);
     const responses = await Promise.all([1, 2].map(() => ana.post('/api/tools/fetch', fetchTargets(session))));

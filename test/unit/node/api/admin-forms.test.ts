@@ -26,7 +26,7 @@ it('creates a group and edits its membership from both the group form and the us
   const { roles } = api.core.accounts;
   const fields = { name: 'lab', in_users: [ben.account], in_roles: null, auto_create_role: 'true' };
   const response = await admin.put('/admin/create_group', fields);
-  expect(response.body).toEqual({ message: 'The group lab has been created with 1 users and 1 roles.' });
+  expect(response.body).toEqual({ message: 'The group lab has been created with 1 user and 1 role.' });
   const group = roles.listGroups({ deleted: false })[0]?.id;
   const [role] = roles.list({ deleted: false });
   expect(await getFormValues(`/admin/manage_roles_and_groups_for_user?id=${ben.account}`)).toEqual({

@@ -138,7 +138,7 @@ describe('history archives', () => {
       [Buffer.from('no archive at all'), /not a zip, tar, tar\.gz or tar\.bz2 archive/],
       [whole.subarray(0, whole.length - 20), /ends too early/],
       [createTarGz({ 'datasets_attrs.txt': '[]' }), /history_attrs/],
-      [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '{' }), /not JSON/],
+      [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '{' }), /not a JSON list/],
       [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":"x"}]' }), /0\.hid/],
       // The next hid in this history would not be a safe integer.
       [createTarGz({ 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': '[{"hid":9007199254740991}]' }), /0\.hid/],
