@@ -21,7 +21,7 @@ import {
 import { HANG_MS } from '../../support/deadlines.js';
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
-const claimOf = (n: number) => ({
+const createClaim = (n: number) => ({
   account: n.toString(16).padStart(16, '0'),
   email: `user${n}@example.org`,
   username: `user${n}`,
@@ -66,7 +66,7 @@ describe('a coordinator on loopback', () => {
     await eventually(() => row(peer)?.state === 'serving' && row(peer)?.presence === 'alive');
   });
 
-  it('takes an invitation once, and gives its own node the same credential again', async () => {
+  it('accepts an invitation once, and returns the same credential if the same node repeats it', async () => {
     const { line } = await coordinator.invite({ name: 'Freiburg' });
     const key = await NodeKey.generate();
     const first = await presentInvitation(key, line);
@@ -77,19 +77,17 @@ describe('a coordinator on loopback', () => {
     );
   });
 
-  it('does not let a stranger connect where members do', async () => {
-    const stranger = await join('Melbourne');
+  it('rejects a non-member at the address for members', async () => {
+    const revoked = await join('Melbourne');
     await coordinator.revoke('Melbourne', 'test');
     await expect(
-      stranger.host
+      revoked.host
         .disconnect(coordinator.key.peerId)
-        .then(() =>
-          stranger.host.connect(coordinator.key.peerId, stranger.joined.addresses, AbortSignal.timeout(5000)),
-        ),
+        .then(() => revoked.host.connect(coordinator.key.peerId, revoked.joined.addresses, AbortSignal.timeout(5000))),
     ).rejects.toThrow();
   });
 
-  it('refuses a boot number that was used, and a clone while the first one lives', async () => {
+  it('rejects a reused boot number, and a clone while the original is running', async () => {
     const peer = await join('Uppsala');
     await serve(peer, { boot: 5 });
     const old = await openRegistration(peer, { boot: 5, bootNonce: 'ef'.repeat(8) });
@@ -98,13 +96,13 @@ describe('a coordinator on loopback', () => {
     expect(clone.first).toMatchObject({ kind: 'refused', code: 'register/second-boot' });
   });
 
-  it('refuses a clock that is off, and says by how much', async () => {
+  it('rejects a node whose clock is skewed', async () => {
     const peer = await join('Uppsala');
     const { first } = await openRegistration(peer, { time: 1_000_000 });
     expect(first).toMatchObject({ kind: 'refused', code: 'register/clock-skew' });
   });
 
-  it('gives no user to a node whose process is gone, and forgives one that comes back', async () => {
+  it('marks a stopped node as unroutable, and as alive again when it returns', async () => {
     const { line } = await coordinator.invite({ name: 'Uppsala' });
     const peer = await joinPeer(coordinator, { name: 'Uppsala', line });
     stops.push(() => peer.host.stop());
@@ -118,31 +116,31 @@ describe('a coordinator on loopback', () => {
     await eventually(() => row(peer)?.presence === 'alive' && row(peer)?.state === 'serving');
   });
 
-  it('tells nodes what changed of others, and not how many jobs they have each second', async () => {
+  it('broadcasts state changes of nodes, but not changes of their job counts', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const [node, other] = [await serve(uppsala), await serve(freiburg)];
     const messages = () => other.received as { kind: string; peers?: { peerId: string; state: string }[] }[];
-    const told = () =>
+    const updates = () =>
       messages().flatMap(({ peers }) => (peers ?? []).filter((one) => one.peerId === uppsala.key.peerId));
     const beats = () => messages().filter(({ kind }) => kind === 'beat').length;
-    await eventually(() => told().at(-1)?.state === 'serving');
-    const [before, since] = [told().length, beats()];
+    await eventually(() => updates().at(-1)?.state === 'serving');
+    const [before, since] = [updates().length, beats()];
     for (let queued = 1; queued <= 5; queued++) await node.beat({ queued });
     await eventually(() => row(uppsala)?.queued === 5);
     await eventually(() => beats() > since + 1);
-    expect(told()).toHaveLength(before);
+    expect(updates()).toHaveLength(before);
     await node.beat({ state: 'draining' });
-    await eventually(() => told().at(-1)?.state === 'draining');
+    await eventually(() => updates().at(-1)?.state === 'draining');
   });
 
-  it('hangs up on a node that is silent: what waits on a line that was cut fails, and goes elsewhere', async () => {
+  it('disconnects a silent node, so that requests on a broken connection fail over', async () => {
     await coordinator.stop();
     coordinator = await startCoordinator(folder.path, { 'liveness.silentMs': 200, 'liveness.deadMs': 300 });
     const { channel } = await openRegistration(await join('Uppsala'));
     await eventually(() => channel.closed);
   });
 
-  it('tells a revoked node so, ends its connection and tells the others', async () => {
+  it('notifies and disconnects a revoked node, and notifies the other nodes', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const [node, other] = [await serve(uppsala), await serve(freiburg)];
     await coordinator.revoke(uppsala.key.peerId, 'it was stolen');
@@ -153,67 +151,69 @@ describe('a coordinator on loopback', () => {
     expect(row(uppsala)?.state).toBe('revoked');
   });
 
-  it('keeps names unique over nodes, gives leases to the home alone, and remembers all of it', async () => {
+  it('enforces unique names across nodes, issues leases only to the home node, and persists both', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const at = (peer: TestPeer) => [peer.host, peer.joined.coordinator] as const;
-    const claimed = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(1));
+    const claimed = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(1));
     expect(checkLease(claimed.lease, { coordinator: coordinator.key.peerId })).toMatchObject({
-      account: claimOf(1).account,
+      account: createClaim(1).account,
       node: uppsala.key.peerId,
       epoch: claimed.account.epoch,
     });
     await expect(
-      callPeer(...at(freiburg), directoryCalls.claim, { ...claimOf(2), email: 'USER1@example.org' }),
+      callPeer(...at(freiburg), directoryCalls.claim, { ...createClaim(2), email: 'USER1@example.org' }),
     ).rejects.toMatchObject({ code: 'directory/email-taken' });
     const seen = await callPeer(...at(freiburg), directoryCalls.find, { login: 'User1' });
     expect(seen.account).toMatchObject({ home: uppsala.key.peerId, passwordHash: '' });
-    const change = { account: claimOf(1).account, change: { username: 'other' } };
+    const change = { account: createClaim(1).account, change: { username: 'other' } };
     await expect(callPeer(...at(freiburg), directoryCalls.update, change)).rejects.toMatchObject({
       code: 'directory/not-home',
     });
     const mine = await callPeer(...at(uppsala), directoryCalls.leases, {});
-    expect(mine.leases.map(({ account }) => account)).toEqual([claimOf(1).account]);
+    expect(mine.leases.map(({ account }) => account)).toEqual([createClaim(1).account]);
     expect((await callPeer(...at(freiburg), directoryCalls.leases, {})).leases).toEqual([]);
 
     await coordinator.stop();
     coordinator = await startCoordinator(folder.path);
     const addresses = coordinator.addresses().network;
     await uppsala.host.connect(coordinator.key.peerId, addresses, AbortSignal.timeout(HANG_MS));
-    const after = await callPeer(...at(uppsala), directoryCalls.byId, { account: claimOf(1).account });
+    const after = await callPeer(...at(uppsala), directoryCalls.byId, { account: createClaim(1).account });
     expect(after.account).toMatchObject({ epoch: claimed.account.epoch, email: 'user1@example.org' });
-    const next = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(3));
+    const next = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(3));
     expect(next.account.epoch).toBeGreaterThan(claimed.account.epoch);
   });
 
-  it('shows what a node was told and could not do, tells it again, and forgets it when it is done', async () => {
+  it('reports a command that a node failed to run, resends it, and clears the problem on success', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
-    const [leaver] = [await serve(uppsala), await serve(freiburg)];
+    const [drainingNode] = [await serve(uppsala), await serve(freiburg)];
     await eventually(() => row(freiburg)?.state === 'serving');
-    const ask = [uppsala.host, coordinator.key.peerId] as const;
-    await callPeer(...ask, directoryCalls.claim, claimOf(1));
-    await callPeer(...ask, handoverCalls.announce, { acceptCopies: 1 });
-    await callPeer(...ask, handoverCalls.rehome, { account: claimOf(1).account });
-    type Told = { kind: string; id: number; do: { what: string } };
+    const connection = [uppsala.host, coordinator.key.peerId] as const;
+    await callPeer(...connection, directoryCalls.claim, createClaim(1));
+    await callPeer(...connection, handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection, handoverCalls.rehome, { account: createClaim(1).account });
+    type CommandMessage = { kind: string; id: number; do: { what: string } };
     const seals = () =>
-      (leaver.received as Told[]).filter(({ kind, do: what }) => kind === 'command' && what.what === 'seal');
+      (drainingNode.received as CommandMessage[]).filter(
+        ({ kind, do: what }) => kind === 'command' && what.what === 'seal',
+      );
     await eventually(() => seals().length === 1);
-    await leaver.channel.send({ kind: 'done', command: seals()[0]?.id as number, code: 'store/full' });
+    await drainingNode.channel.send({ kind: 'done', command: seals()[0]?.id as number, code: 'store/full' });
     const problem = await eventually(() => row(uppsala)?.problem ?? undefined);
-    expect(problem).toContain(`give up the account ${claimOf(1).account}: store/full`);
+    expect(problem).toContain(`release the account ${createClaim(1).account} (store/full`);
     expect(coordinator.status()).toMatchObject({ problems: [{ name: 'Uppsala', problem }] });
-    // Who reads the pages has not signed in.
+    // These endpoints are public, so they must not reveal the account id.
     for (const path of ['/api/network/peers.json', '/api/network/status']) {
       const text = await (await fetch(`${coordinator.addresses().http}${path}`)).text();
-      expect(text, path).toContain('could not be made to give up an account: store/full');
-      expect(text, path).not.toContain(claimOf(1).account);
+      expect(text, path).toContain('failed to release an account (store/full');
+      expect(text, path).not.toContain(createClaim(1).account);
     }
-    expect(formatPeerTable(coordinator.peers()).join('\n')).toContain('Problem at Uppsala: it could not be made');
+    expect(formatPeerTable(coordinator.peers()).join('\n')).toContain('Problem at Uppsala: it failed to release');
     await eventually(() => seals().length === 2);
-    await leaver.channel.send({ kind: 'done', command: seals()[1]?.id as number });
+    await drainingNode.channel.send({ kind: 'done', command: seals()[1]?.id as number });
     await eventually(() => row(uppsala)?.problem === null);
   });
 
-  it('hands the member list to whoever has another one', async () => {
+  it('sends the member list only to a peer that has a different version', async () => {
     const [uppsala] = [await join('Uppsala'), await join('Freiburg')];
     const none = { digest: '0'.repeat(64), members: 0, revocation: 0 };
     const got = await callPeer(uppsala.host, uppsala.joined.coordinator, membersCall, { version: none });

@@ -27,7 +27,7 @@ import {
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
 const ACCOUNT = '00000000000000c1';
-const everybody = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
+const allowAll = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
 
 interface Node {
   peer: TestPeer;
@@ -36,7 +36,7 @@ interface Node {
   folder: string;
 }
 
-describe('a drain, as the coordinator judges it', () => {
+describe('drain verification at the coordinator', () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   let coordinator: TestCoordinator;
   const stops: (() => Promise<void>)[] = [];
@@ -47,7 +47,7 @@ describe('a drain, as the coordinator judges it', () => {
     const deps = { store: new MemoryStore(), clock: systemClock, log: silentLogger, random: systemRandom };
     const blobs = await openBlobStore(deps, { folder: path, capacityBytes: null, minFreeBytes: 0 });
     await serveBlobs(
-      { host: peer.host, blobs, access: everybody, clock: systemClock, log: silentLogger },
+      { host: peer.host, blobs, access: allowAll, clock: systemClock, log: silentLogger },
       { storeId: 'ab'.repeat(16) },
     );
     const line = await serveAsNode(peer);
@@ -70,29 +70,29 @@ describe('a drain, as the coordinator judges it', () => {
     await pushBlobs(deps, { peer: coordinator.key.peerId, ids, onOutcome: ({ held }) => outcomes.push(held) });
     expect(outcomes).toEqual(ids.map(() => true));
   };
-  const ask = (node: Node) => [node.peer.host, coordinator.key.peerId] as const;
-  const inventoryOf = async (node: Node): Promise<InventoryItem[]> => {
+  const connection = (node: Node) => [node.peer.host, coordinator.key.peerId] as const;
+  const buildInventory = async (node: Node): Promise<InventoryItem[]> => {
     const items: InventoryItem[] = [{ kind: 'account', id: ACCOUNT, bytes: 0, vector: {} }];
     for await (const { blob, size } of node.blobs.list()) items.push({ kind: 'blob', id: blob, bytes: size });
     return items;
   };
   const rootOf = (items: InventoryItem[]) => Buffer.from(merkleRoot(items.map(formatInventoryLine))).toString('hex');
   const send = async (node: Node, items: InventoryItem[]) => {
-    await callPeer(...ask(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
-    await callPeer(...ask(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
-    return compared(node, items);
+    await callPeer(...connection(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
+    await callPeer(...connection(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
+    return runComparison(node, items);
   };
   let round = 0;
-  /** A new round of comparing, to its end, and the receipt when there is one. */
-  const compared = async (node: Node, items: InventoryItem[]) => {
+  /** Runs a new comparison round to completion, and requests the receipt if no copies are missing. */
+  const runComparison = async (node: Node, items: InventoryItem[]) => {
     const root = rootOf(items);
     round += 1;
     const { missing } = await eventually(async () => {
-      const answer = await callPeer(...ask(node), handoverCalls.compare, { root, round });
-      return answer.state === 'comparing' ? undefined : answer;
+      const response = await callPeer(...connection(node), handoverCalls.compare, { root, round });
+      return response.state === 'comparing' ? undefined : response;
     });
     if (missing.objects > 0) return { receipt: null, unsafe: missing };
-    return { ...(await callPeer(...ask(node), handoverCalls.receipt, { root })), unsafe: missing };
+    return { ...(await callPeer(...connection(node), handoverCalls.receipt, { root })), unsafe: missing };
   };
 
   beforeEach(async () => {
@@ -106,65 +106,71 @@ describe('a drain, as the coordinator judges it', () => {
     await folder.remove();
   });
 
-  it('is refused while too few other institutions serve, unless the operator accepts that', async () => {
-    const leaver = await addNode('Uppsala');
-    await expect(callPeer(...ask(leaver), handoverCalls.announce, {})).rejects.toMatchObject({
+  it('rejects a drain while too few other institutions serve, unless the operator accepts fewer copies', async () => {
+    const drainingNode = await addNode('Uppsala');
+    await expect(callPeer(...connection(drainingNode), handoverCalls.announce, {})).rejects.toMatchObject({
       code: 'handover/too-few-domains',
       data: { domains: 1, copies: 2 },
     });
-    const accepted = await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    const accepted = await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
     expect(accepted).toEqual({ copies: 1, domains: 1, accounts: 0 });
   });
 
-  it('leaves accounts with a node that has just said that it goes away, and gives it no others', async () => {
-    const [leaver] = [await addNode('Uppsala'), await addNode('Freiburg')];
+  it('leaves accounts on a node that has just announced an absence, and assigns it no new ones', async () => {
+    const [drainingNode] = [await addNode('Uppsala'), await addNode('Freiburg')];
     const claim = { account: ACCOUNT, email: 'a@example.org', username: 'a', passwordHash: HASH };
-    await callPeer(...ask(leaver), directoryCalls.claim, claim);
-    await callPeer(...ask(leaver), handoverCalls.away, { forMs: 60_000 });
-    const located = await callPeer(...ask(leaver), directoryCalls.locate, { account: ACCOUNT });
-    expect(located).toMatchObject({ home: leaver.peer.key.peerId, serves: true });
-    await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/goes away for a while/);
+    await callPeer(...connection(drainingNode), directoryCalls.claim, claim);
+    await callPeer(...connection(drainingNode), handoverCalls.away, { forMs: 60_000 });
+    const located = await callPeer(...connection(drainingNode), directoryCalls.locate, { account: ACCOUNT });
+    expect(located).toMatchObject({ home: drainingNode.peer.key.peerId, serves: true });
+    await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/has announced a temporary absence/);
   });
 
-  it('ends with a receipt only when every object has its copies, and the receipt says so verifiably', async () => {
-    const [leaver, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await callPeer(...ask(leaver), directoryCalls.claim, {
+  it('issues a verifiable receipt only when every object has enough copies', async () => {
+    const [drainingNode, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
+    await callPeer(...connection(drainingNode), directoryCalls.claim, {
       account: ACCOUNT,
       email: 'a@example.org',
       username: 'a',
       passwordHash: HASH,
     });
-    const ids = [await put(leaver, 'one'), await put(leaver, 'two'), await put(leaver, '')];
+    const ids = [await put(drainingNode, 'one'), await put(drainingNode, 'two'), await put(drainingNode, '')];
     for (const text of ['one', 'two', '']) await put(other, text);
-    await copy(leaver, ids.slice(0, 1));
+    await copy(drainingNode, ids.slice(0, 1));
 
-    await expect(callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).rejects.toMatchObject({
+    await expect(
+      callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT }),
+    ).rejects.toMatchObject({
       code: 'handover/not-draining',
     });
-    expect(await callPeer(...ask(leaver), handoverCalls.announce, {})).toEqual({ copies: 2, domains: 2, accounts: 1 });
+    expect(await callPeer(...connection(drainingNode), handoverCalls.announce, {})).toEqual({
+      copies: 2,
+      domains: 2,
+      accounts: 1,
+    });
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    const items = await inventoryOf(leaver);
-    await expect(send(leaver, items)).rejects.toMatchObject({ code: 'handover/accounts-left' });
-    const moved = await callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT });
+    const items = await buildInventory(drainingNode);
+    await expect(send(drainingNode, items)).rejects.toMatchObject({ code: 'handover/accounts-left' });
+    const moved = await callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT });
     expect(moved).toMatchObject({ home: other.peer.key.peerId, name: 'Freiburg' });
-    expect(await callPeer(...ask(leaver), handoverCalls.rehome, { account: ACCOUNT })).toMatchObject({
+    expect(await callPeer(...connection(drainingNode), handoverCalls.rehome, { account: ACCOUNT })).toMatchObject({
       epoch: moved.epoch,
     });
-    await eventually(() => JSON.stringify(leaver.line.received).includes('"seal"'));
+    await eventually(() => JSON.stringify(drainingNode.line.received).includes('"seal"'));
     await eventually(() => JSON.stringify(other.line.received).includes('"adopt"'));
 
     // Freiburg's log is not served in this test, so the account has its one copy at the repository.
-    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
-    await callPeer(...ask(leaver), handoverCalls.announce, {});
-    const lacking = await send(leaver, items);
+    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    const lacking = await send(drainingNode, items);
     expect(lacking.receipt).toBeNull();
     expect(lacking.unsafe.objects).toBe(3);
     expect(lacking.unsafe.first.map(({ reason }) => reason)).toEqual(Array(3).fill('1 of 2 copies were found'));
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
 
-    await copy(leaver, ids);
-    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
-    const done = await send(leaver, items);
+    await copy(drainingNode, ids);
+    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    const done = await send(drainingNode, items);
     expect(done.unsafe.objects).toBe(0);
     const text = done.receipt as string;
     expect(verifyReceipt(`${text}\n`, coordinator.key.peerId).receipt).toMatchObject({
@@ -176,13 +182,15 @@ describe('a drain, as the coordinator judges it', () => {
       root: rootOf(items),
     });
     expect(coordinator.peers().peers[0]?.state).toBe('drained');
-    // Asked again after a lost answer: the same receipt.
-    expect((await callPeer(...ask(leaver), handoverCalls.receipt, { root: rootOf(items) })).receipt).toBe(text);
+    // A repeated request, as after a lost response, returns the same receipt.
+    expect((await callPeer(...connection(drainingNode), handoverCalls.receipt, { root: rootOf(items) })).receipt).toBe(
+      text,
+    );
     for (const at of [0, text.indexOf('.') + 5, text.length - 3]) {
       const flipped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1);
       expect(() => verifyReceipt(flipped)).toThrow(expect.objectContaining({ code: 'handover/receipt-invalid' }));
     }
-    expect(() => verifyReceipt(text, leaver.peer.key.peerId)).toThrow('another coordinator');
+    expect(() => verifyReceipt(text, drainingNode.peer.key.peerId)).toThrow('another coordinator');
 
     await coordinator.stop();
     coordinator = await startCoordinator(join(folder.path, 'coordinator'));
@@ -191,76 +199,80 @@ describe('a drain, as the coordinator judges it', () => {
     expect(table[0]).toContain('1 node and 1 that left');
     expect(table.find((line) => line.startsWith('Uppsala'))).toMatch(/drained \(receipt 1\)\s+left/);
     const listing = { ...coordinator.peers(), peers: [], leftBefore: 2 };
-    expect(formatPeerTable(listing).at(-1)).toBe('2 that left over a month ago: galaxy-coordinator peers --all');
+    expect(formatPeerTable(listing).at(-1)).toBe(
+      '2 nodes left over a month ago. To list all nodes: galaxy-coordinator peers --all',
+    );
   });
 
-  it('gives the receipt for no other inventory: the node announces anew and is compared again', async () => {
-    const leaver = await addNode('Uppsala');
-    const ids = [await put(leaver, 'one')];
-    await copy(leaver, ids);
-    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
-    const blobs = async () => (await inventoryOf(leaver)).filter(({ kind }) => kind === 'blob');
+  it('requires a new announcement and comparison before issuing a receipt for a different inventory', async () => {
+    const drainingNode = await addNode('Uppsala');
+    const ids = [await put(drainingNode, 'one')];
+    await copy(drainingNode, ids);
+    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    const blobs = async () => (await buildInventory(drainingNode)).filter(({ kind }) => kind === 'blob');
     const whole = async () => {
       const items = await blobs();
-      await callPeer(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
-      return compared(leaver, items);
+      await callPeer(...connection(drainingNode), handoverCalls.inventory, { page: 0, items, last: true });
+      return runComparison(drainingNode, items);
     };
     const first = await whole();
     expect(first.receipt).not.toBeNull();
-    const more = await put(leaver, 'two');
+    const more = await put(drainingNode, 'two');
     const root = rootOf(await blobs());
     const notDraining = { code: 'handover/not-draining' };
-    await expect(callPeer(...ask(leaver), handoverCalls.receipt, { root })).rejects.toMatchObject(notDraining);
+    await expect(callPeer(...connection(drainingNode), handoverCalls.receipt, { root })).rejects.toMatchObject(
+      notDraining,
+    );
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
+    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
     expect((await whole()).unsafe.first).toMatchObject([{ kind: 'blob', id: more }]);
-    await copy(leaver, [more]);
+    await copy(drainingNode, [more]);
     const second = await whole();
     expect(verifyReceipt(second.receipt as string).receipt.root).toBe(root);
   });
 
-  it('counts nobody who holds a blob but cannot give its bytes', async () => {
-    const [leaver, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    const id = await put(leaver, 'some bytes');
+  it('does not count a holder whose copy of a blob is corrupt', async () => {
+    const [drainingNode, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
+    const id = await put(drainingNode, 'some bytes');
     await put(other, 'some bytes');
-    await copy(leaver, [id]);
+    await copy(drainingNode, [id]);
     const path = other.blobs.path(id);
     await chmod(path, 0o644);
     await writeFile(path, 'rotten byt');
-    await callPeer(...ask(leaver), handoverCalls.announce, {});
-    const items = (await inventoryOf(leaver)).filter(({ kind }) => kind === 'blob');
-    await callPeer(...ask(leaver), handoverCalls.inventory, { page: 0, items, last: true });
-    const result = await compared(leaver, items);
+    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    const items = (await buildInventory(drainingNode)).filter(({ kind }) => kind === 'blob');
+    await callPeer(...connection(drainingNode), handoverCalls.inventory, { page: 0, items, last: true });
+    const result = await runComparison(drainingNode, items);
     expect(result).toMatchObject({ receipt: null, unsafe: { objects: 1, bytes: 10, first: [{ kind: 'blob', id }] } });
   });
 
-  it('refuses an inventory with a gap, out of order, or other than the node computed', async () => {
-    const leaver = await addNode('Uppsala');
-    await callPeer(...ask(leaver), handoverCalls.announce, { acceptCopies: 1 });
-    const [a, b] = [await put(leaver, 'a'), await put(leaver, 'b')].sort() as [string, string];
+  it('rejects an inventory that has a gap, is out of order, or does not match its root', async () => {
+    const drainingNode = await addNode('Uppsala');
+    await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
+    const [a, b] = [await put(drainingNode, 'a'), await put(drainingNode, 'b')].sort() as [string, string];
     const item = (id: string): InventoryItem => ({ kind: 'blob', id, bytes: 1 });
     const page = (number: number, items: InventoryItem[], last = false) =>
-      callPeer(...ask(leaver), handoverCalls.inventory, { page: number, items, last });
+      callPeer(...connection(drainingNode), handoverCalls.inventory, { page: number, items, last });
     const outOfOrder = { code: 'handover/inventory-order' };
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await expect(page(0, [item(b), item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(b)]);
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);
     await page(0, [item(a)]);
-    const early = callPeer(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const early = callPeer(...connection(drainingNode), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(early).rejects.toMatchObject(outOfOrder);
     await page(1, [item(b)], true);
-    const other = callPeer(...ask(leaver), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
+    const other = callPeer(...connection(drainingNode), handoverCalls.compare, { root: rootOf([item(a)]), round: 1 });
     await expect(other).rejects.toMatchObject(outOfOrder);
   });
 
-  it('can be called off, and the node serves again', async () => {
-    const [leaver] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await callPeer(...ask(leaver), handoverCalls.announce, {});
-    await leaver.line.beat({ state: 'serving' });
+  it('returns the node to service when the drain is cancelled', async () => {
+    const [drainingNode] = [await addNode('Uppsala'), await addNode('Freiburg')];
+    await callPeer(...connection(drainingNode), handoverCalls.announce, {});
+    await drainingNode.line.beat({ state: 'serving' });
     expect(coordinator.peers().peers[0]?.state).toBe('draining');
-    await callPeer(...ask(leaver), handoverCalls.cancel, {});
-    await leaver.line.beat({ state: 'serving' });
+    await callPeer(...connection(drainingNode), handoverCalls.cancel, {});
+    await drainingNode.line.beat({ state: 'serving' });
     await eventually(() => coordinator.peers().peers[0]?.state === 'serving');
   });
 });

@@ -52,7 +52,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-it('accepts the order of a sibling node, and never takes the account back', async () => {
+it('accepts an order from a node of the same institution, and never restores the account', async () => {
   const user = await signUp(alpha, beta);
   await order(await join('Alpha'), user.account);
   const { directory } = coordinator.parts;
@@ -62,7 +62,7 @@ it('accepts the order of a sibling node, and never takes the account back', asyn
   await expectCode(directory.claim(user, alpha.key.peerId), 'erasure/erased');
 });
 
-it('refuses wrong signatures and unknown accounts', async () => {
+it('rejects wrong signatures and unknown accounts', async () => {
   const { account } = await signUp(alpha);
   await expectCode(order(alpha, account, beta), 'trust/wrong-signer');
   await expectCode(order(alpha, hex(0xfff)), 'erasure/unknown-account');
@@ -74,7 +74,7 @@ it('refuses wrong signatures and unknown accounts', async () => {
   expect(await coordinator.parts.directory.byId(account)).toBeDefined();
 });
 
-it("gives the right to the user's home only when her own institution has left", async () => {
+it("lets the user's home node order the erasure only after the user's institution has left", async () => {
   const { account } = await signUp(await join('Gamma'), beta);
   await expectCode(order(beta, account), 'erasure/other-institution');
   await coordinator.revoke('Gamma', 'it has closed');
@@ -82,7 +82,7 @@ it("gives the right to the user's home only when her own institution has left", 
   await order(beta, account);
 });
 
-it('refuses while her home runs an older version, and lists such a node as not erased', async () => {
+it('rejects an order while the home node runs an older version, and lists such a node as not erased', async () => {
   const old = await join('Delta');
   const registration = await serveAsNode(old, { version: '0.2.0' });
   await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');

@@ -25,7 +25,7 @@ const FIREFOX = {
   'user-agent': 'Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0',
   'upgrade-insecure-requests': '1',
 };
-/** Ranges of Uppsala University, SUNET, the University of Melbourne and AARNet. */
+/** IP addresses in the ranges of Uppsala University, SUNET, the University of Melbourne and AARNet. */
 const ADDRESSES = {
   Uppsala: ['130.238.7.1', '::ffff:130.238.7.1', '2001:6b0:b::1'],
   Melbourne: ['128.250.1.1', '::ffff:128.250.1.1', '2001:388::1'],
@@ -39,11 +39,15 @@ const stops: (() => Promise<void>)[] = [];
 let coordinator: TestCoordinator;
 const idOf = (name: string) => coordinator.parts.registry.find(name).record.peerId;
 
-function ask(path: string, headers: http.OutgoingHttpHeaders, method = 'GET'): Promise<http.IncomingHttpHeaders> {
+function requestHeaders(
+  path: string,
+  headers: http.OutgoingHttpHeaders,
+  method = 'GET',
+): Promise<http.IncomingHttpHeaders> {
   return new Promise((resolve, reject) => {
     const options = { path, headers, method, agent: false };
     http
-      .request(coordinator.addresses().http, options, (answer) => resolve(answer.resume().headers))
+      .request(coordinator.addresses().http, options, (response) => resolve(response.resume().headers))
       .on('error', reject)
       .end();
   });
@@ -73,17 +77,20 @@ afterAll(async () => {
 });
 
 describe('the timing page', () => {
-  it('is shown to a browser once, and its result holds for later requests', async () => {
-    const page = await ask('/a?b=1', FIREFOX);
+  it('is shown to a browser once, and its result applies to later requests', async () => {
+    const page = await requestHeaders('/a?b=1', FIREFOX);
     expect(page).toMatchObject({ 'x-galaxy-node': 'coordinator', 'cache-control': 'no-store' });
-    const withCookieOf = (answer: http.IncomingHttpHeaders) => ({
+    const withCookieOf = (response: http.IncomingHttpHeaders) => ({
       ...FIREFOX,
-      cookie: answer['set-cookie']?.[0]?.split(';')[0],
+      cookie: response['set-cookie']?.[0]?.split(';')[0],
     });
     for (const name of ['Uppsala', 'Melbourne']) {
-      const report = await ask(`/a?b=1&galaxy_rtt=${getLatencyCookieKey(idOf(name))}.9`, withCookieOf(page));
+      const report = await requestHeaders(`/a?b=1&galaxy_rtt=${getLatencyCookieKey(idOf(name))}.9`, withCookieOf(page));
       expect(report.location).toBe('/a?b=1');
-      expect(await ask('/a?b=1', withCookieOf(report))).toMatchObject({ 'x-galaxy-node': name, 'x-url': '/a?b=1' });
+      expect(await requestHeaders('/a?b=1', withCookieOf(report))).toMatchObject({
+        'x-galaxy-node': name,
+        'x-url': '/a?b=1',
+      });
     }
   });
 
@@ -94,21 +101,21 @@ describe('the timing page', () => {
     ['a browser with a session', { cookie: 'galaxysession=1' }],
     ["a visitor in the operator's table", { 'x-forwarded-for': '192.0.2.1' }],
   ])('is not shown to %s', async (_who, headers) => {
-    expect((await ask('/a?b=1', { ...FIREFOX, ...headers }))['x-url']).toBe('/a?b=1');
+    expect((await requestHeaders('/a?b=1', { ...FIREFOX, ...headers }))['x-url']).toBe('/a?b=1');
   });
 
-  it('leads neither into a loop without cookies nor to another site', async () => {
-    expect((await ask('/a?galaxy_rtt=', FIREFOX))['x-url']).toBe('/a');
+  it('causes neither a redirect loop without cookies nor a redirect to another site', async () => {
+    expect((await requestHeaders('/a?galaxy_rtt=', FIREFOX))['x-url']).toBe('/a');
     for (const path of ['//example.org?galaxy_rtt=', '/network/go?to=//example.org&galaxy_rtt=']) {
-      expect((await ask(path, { ...FIREFOX, cookie: 'galaxy_network_rtt=none' })).location).toBeUndefined();
+      expect((await requestHeaders(path, { ...FIREFOX, cookie: 'galaxy_network_rtt=none' })).location).toBeUndefined();
     }
   });
 
-  it('can ping a member without being tied to it', async () => {
-    const answer = await ask(`/network/ping?node=${idOf('Melbourne')}`, {}, 'HEAD');
-    expect(answer).toMatchObject({ 'x-galaxy-node': 'Melbourne', 'x-url': '/healthz' });
-    expect(answer['set-cookie']).toBeUndefined();
-    expect((await ask('/network/ping?node=nobody', {}, 'HEAD'))['x-galaxy-node']).toBe('coordinator');
+  it('can ping a member without setting an affinity cookie', async () => {
+    const response = await requestHeaders(`/network/ping?node=${idOf('Melbourne')}`, {}, 'HEAD');
+    expect(response).toMatchObject({ 'x-galaxy-node': 'Melbourne', 'x-url': '/healthz' });
+    expect(response['set-cookie']).toBeUndefined();
+    expect((await requestHeaders('/network/ping?node=nobody', {}, 'HEAD'))['x-galaxy-node']).toBe('coordinator');
   });
 });
 
@@ -116,7 +123,9 @@ describe('the default location database', () => {
   withDatabase('sends a script to the nearest node, by IPv4 and IPv6', async () => {
     for (const [name, addresses] of Object.entries(ADDRESSES)) {
       for (const address of addresses) {
-        expect((await ask('/api/version', { 'x-forwarded-for': address }))['x-galaxy-node'], address).toBe(name);
+        expect((await requestHeaders('/api/version', { 'x-forwarded-for': address }))['x-galaxy-node'], address).toBe(
+          name,
+        );
       }
     }
   });
@@ -151,7 +160,7 @@ describe('the default location database', () => {
   });
 });
 
-it('a node that states no location is placed by the address of its connection', async () => {
+it('a node that states no location is located by the address of its connection', async () => {
   const other = await temporaryFolder();
   const located = await startCoordinator(other.path, { locations: { '127.0.0.0/8': '47,8' } });
   const peer = await joinPeer(located, { name: 'Basel' });

@@ -24,17 +24,17 @@ import {
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
 const MiB = 1024 * 1024;
 
-interface Answer {
+interface HttpResponse {
   status: number;
   headers: http.IncomingHttpHeaders;
   body: Buffer;
 }
 
-/** One request on a connection of its own; redirects are not followed. */
-function ask(
+/** Sends one request on a new connection, without following redirects. */
+function sendRequest(
   url: string,
   options: { method?: string; headers?: http.OutgoingHttpHeaders; body?: Buffer } = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const request = http.request(url, {
       agent: false,
@@ -54,14 +54,14 @@ function ask(
   });
 }
 
-/** What a node is to the gateway: an HTTP server behind the tunnel, and one of its own when it has a URL. */
+/** A node as the gateway sees it: an HTTP server behind the tunnel, which can also listen at a public URL. */
 class FakeNode {
   readonly seen: { method: string; url: string; headers: http.IncomingHttpHeaders; bytes: number }[] = [];
   streams = 0;
   sent = 0;
   aborted = 0;
   onRequest: ((request: http.IncomingMessage, response: http.ServerResponse) => boolean) | undefined;
-  readonly server = http.createServer((request, response) => this.answer(request, response));
+  readonly server = http.createServer((request, response) => this.respond(request, response));
 
   constructor(
     readonly peer: TestPeer,
@@ -84,7 +84,7 @@ class FakeNode {
     });
   }
 
-  private answer(request: http.IncomingMessage, response: http.ServerResponse): void {
+  private respond(request: http.IncomingMessage, response: http.ServerResponse): void {
     const url = request.url ?? '';
     const hash = createHash('sha256');
     const seen = { method: request.method ?? '', url, headers: request.headers, bytes: 0 };
@@ -130,16 +130,16 @@ class FakeNode {
   }
 }
 
-describe("the network's address", () => {
+describe("the gateway at the network's address", () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   let coordinator: TestCoordinator;
   let base: string;
-  /** Without a URL, near Stockholm; with one, near Melbourne. */
+  /** `near` is in Uppsala and has no public URL; `far` is in Melbourne and has one. */
   let near: FakeNode;
   let far: FakeNode;
   let farUrl: string;
   const stops: (() => Promise<void>)[] = [];
-  const json = (answer: Answer) => JSON.parse(answer.body.toString('utf8')) as Record<string, unknown>;
+  const json = (response: HttpResponse) => JSON.parse(response.body.toString('utf8')) as Record<string, unknown>;
   const PAGE = { accept: 'text/html,*/*', 'sec-fetch-dest': 'document' };
 
   const account = async (node: FakeNode, id: string, name: string) => {
@@ -156,25 +156,27 @@ describe("the network's address", () => {
     });
     return key;
   };
-  const cookieOf = (answer: Answer) => String(answer.headers['set-cookie']?.[0]).split(';')[0] as string;
-  /** The first half of a browser's sign-in: with a node's way back it gets its value, and is sent back with the hash. */
+  const getCookie = (response: HttpResponse) => String(response.headers['set-cookie']?.[0]).split(';')[0] as string;
+  /**
+   * Starts a browser sign-in: presents a node's return URL token, and gets a state cookie and a redirect with its hash.
+   */
   const begin = async (node: FakeNode, url: string, now = systemClock.now()) => {
     const back = issueReturnUrlToken(node.peer.key, url, now);
-    const answer = await ask(`${base}/network/signed-in?back=${back}&to=/histories/list`, { headers: PAGE });
-    const location = String(answer.headers.location);
+    const response = await sendRequest(`${base}/network/signed-in?back=${back}&to=/histories/list`, { headers: PAGE });
+    const location = String(response.headers.location);
     const state = new URL(location, base).searchParams.get('state') ?? '';
-    return { answer, location, state, cookie: cookieOf(answer) };
+    return { answer: response, location, state, cookie: getCookie(response) };
   };
   const finish = (handOff: string, state: string, cookie = '') =>
-    ask(`${base}/network/signed-in?token=${handOff}&state=${state}&to=/histories/list`, {
+    sendRequest(`${base}/network/signed-in?token=${handOff}&state=${state}&to=/histories/list`, {
       headers: { ...PAGE, ...(cookie ? { cookie } : {}) },
     });
   const signInCookie = async (handOff: string) => {
     const { state, cookie } = await begin(far, farUrl);
-    const answer = await finish(handOff, state, cookie);
-    expect(answer.status).toBe(307);
-    expect(answer.headers.location).toBe('/network/go?to=%2Fhistories%2Flist');
-    return cookieOf(answer);
+    const response = await finish(handOff, state, cookie);
+    expect(response.status).toBe(307);
+    expect(response.headers.location).toBe('/network/go?to=%2Fhistories%2Flist');
+    return getCookie(response);
   };
 
   beforeAll(async () => {
@@ -214,38 +216,38 @@ describe("the network's address", () => {
 
   const from = (address: string) => ({ 'x-forwarded-for': address });
 
-  it('sends an anonymous page load to the nearest node: by redirect where its URL was verified, else through itself', async () => {
-    const south = await ask(`${base}/histories/list?a=1`, { headers: { ...PAGE, ...from('198.51.100.9') } });
+  it('routes an anonymous page load to the nearest node: by redirect if its URL is verified, otherwise by proxy', async () => {
+    const south = await sendRequest(`${base}/histories/list?a=1`, { headers: { ...PAGE, ...from('198.51.100.9') } });
     expect(south).toMatchObject({ status: 307, headers: { location: `${farUrl}/histories/list?a=1` } });
-    const north = await ask(`${base}/histories/list`, { headers: { ...PAGE, ...from('192.0.2.9') } });
+    const north = await sendRequest(`${base}/histories/list`, { headers: { ...PAGE, ...from('192.0.2.9') } });
     expect(north.status).toBe(200);
     expect(json(north)).toMatchObject({ node: 'Uppsala', url: '/histories/list' });
     expect(north.headers['x-galaxy-node']).toBe('Uppsala');
     expect(north.headers['set-cookie']?.[0]).toContain(`galaxy_network_node=${near.peer.key.peerId}`);
   });
 
-  it('keeps a client without account at the node it was at', async () => {
+  it('routes an anonymous client to the same node as before', async () => {
     const headers = { cookie: `galaxy_network_node=${far.peer.key.peerId}; mine=1`, ...from('192.0.2.9') };
-    const answer = await ask(`${base}/api/version`, { headers });
-    expect(json(answer)).toMatchObject({ node: 'Melbourne' });
+    const response = await sendRequest(`${base}/api/version`, { headers });
+    expect(json(response)).toMatchObject({ node: 'Melbourne' });
     expect(far.seen.at(-1)?.headers.cookie).toBe('mine=1');
-    expect(answer.headers['set-cookie']).toBeUndefined();
+    expect(response.headers['set-cookie']).toBeUndefined();
   });
 
-  it('proxies an API key to its home, in a header and in the query, from wherever it comes', async () => {
+  it('proxies a request with an API key, in a header or the query, to the home node from any location', async () => {
     await account(far, '00000000000000a1', 'keyed');
     const key = await putKey(far, '00000000000000a1');
     const headers = { 'x-api-key': key, ...from('192.0.2.9') };
-    expect(json(await ask(`${base}/api/whoami`, { headers }))).toMatchObject({ node: 'Melbourne' });
-    const query = await ask(`${base}/api/whoami?key=${key}`, { headers: { ...PAGE, ...from('192.0.2.9') } });
+    expect(json(await sendRequest(`${base}/api/whoami`, { headers }))).toMatchObject({ node: 'Melbourne' });
+    const query = await sendRequest(`${base}/api/whoami?key=${key}`, { headers: { ...PAGE, ...from('192.0.2.9') } });
     expect(json(query)).toMatchObject({ node: 'Melbourne' });
-    // A key that the directory has not heard of yet goes to the account that it names.
+    // A key that the directory does not know yet is routed by its account id prefix.
     const fresh = { 'x-api-key': `00000000000000a1${'0'.repeat(32)}`, ...from('192.0.2.9') };
-    expect(json(await ask(`${base}/api/whoami`, { headers: fresh }))).toMatchObject({ node: 'Melbourne' });
+    expect(json(await sendRequest(`${base}/api/whoami`, { headers: fresh }))).toMatchObject({ node: 'Melbourne' });
     expect(far.seen.at(-1)?.headers).toMatchObject({ 'x-forwarded-for': '192.0.2.9', host: new URL(base).host });
   });
 
-  it('answers a revoked API key by itself, and tells the home of the account what is revoked', async () => {
+  it('rejects a revoked API key without contacting a node, and reports revocations only to the home node', async () => {
     const id = '00000000000000a9';
     await account(far, id, 'revoker');
     const keys = [await putKey(far, id), await putKey(far, id)];
@@ -253,34 +255,40 @@ describe("the network's address", () => {
     const { host } = far.peer;
     await callPeer(host, coordinator.key.peerId, directoryCalls.putKey, { account: id, hash: gone, revoked: true });
     const before = far.seen.length;
-    const refused = await ask(`${base}/api/whoami`, { headers: { 'x-api-key': keys[0], ...from('192.0.2.9') } });
+    const refused = await sendRequest(`${base}/api/whoami`, {
+      headers: { 'x-api-key': keys[0], ...from('192.0.2.9') },
+    });
     expect([refused.status, json(refused).err_code, far.seen.length]).toEqual([401, 401001, before]);
-    const taken = await ask(`${base}/api/whoami`, { headers: { 'x-api-key': keys[1], ...from('192.0.2.9') } });
-    expect(json(taken)).toMatchObject({ node: 'Melbourne' });
-    const question = { account: id, hashes: [gone, good, 'f'.repeat(64)] };
-    expect(await callPeer(host, coordinator.key.peerId, directoryCalls.revocations, question)).toEqual({
+    const accepted = await sendRequest(`${base}/api/whoami`, {
+      headers: { 'x-api-key': keys[1], ...from('192.0.2.9') },
+    });
+    expect(json(accepted)).toMatchObject({ node: 'Melbourne' });
+    const query = { account: id, hashes: [gone, good, 'f'.repeat(64)] };
+    expect(await callPeer(host, coordinator.key.peerId, directoryCalls.revocations, query)).toEqual({
       revoked: [gone],
       sessionsNotBefore: 0,
     });
-    const other = callPeer(near.peer.host, coordinator.key.peerId, directoryCalls.revocations, question);
+    const other = callPeer(near.peer.host, coordinator.key.peerId, directoryCalls.revocations, query);
     await expect(other).rejects.toMatchObject({ code: 'directory/not-home' });
   });
 
-  it('routes HTTP Basic at baseauth by the name in it', async () => {
+  it('routes HTTP Basic authentication at baseauth by its login name', async () => {
     await account(far, '00000000000000a2', 'basic');
     const authorization = `Basic ${Buffer.from('basic@example.org:secret').toString('base64')}`;
-    const answer = await ask(`${base}/api/authenticate/baseauth`, { headers: { authorization, ...from('192.0.2.9') } });
-    expect(json(answer)).toMatchObject({ node: 'Melbourne' });
+    const response = await sendRequest(`${base}/api/authenticate/baseauth`, {
+      headers: { authorization, ...from('192.0.2.9') },
+    });
+    expect(json(response)).toMatchObject({ node: 'Melbourne' });
   });
 
-  it('takes a signed-in browser to its home with a ticket for that node and that browser only', async () => {
+  it('redirects a signed-in browser to its home node with a ticket bound to that node and browser', async () => {
     const { handOff } = await account(far, '00000000000000b1', 'traveller');
     const cookie = await signInCookie(handOff);
     const again = await begin(far, farUrl);
     const used = await finish(handOff, again.state, again.cookie);
     expect([used.status, used.headers['set-cookie']]).toEqual([401, undefined]);
 
-    const go = await ask(`${base}/datasets/x?tab=1`, { headers: { ...PAGE, cookie, ...from('192.0.2.9') } });
+    const go = await sendRequest(`${base}/datasets/x?tab=1`, { headers: { ...PAGE, cookie, ...from('192.0.2.9') } });
     const enter = new URL(String(go.headers.location));
     expect(go.status).toBe(307);
     expect(enter.origin + enter.pathname).toBe(`${farUrl}/galaxy-node/enter`);
@@ -291,7 +299,7 @@ describe("the network's address", () => {
       nonce: nonceHash('n0nce'),
       to: '/datasets/x?tab=1',
     });
-    const ticketed = await ask(`${base}/network/ticket?${query}`, { headers: { ...PAGE, cookie } });
+    const ticketed = await sendRequest(`${base}/network/ticket?${query}`, { headers: { ...PAGE, cookie } });
     expect(ticketed.headers['referrer-policy']).toBe('no-referrer');
     const ticket = new URL(String(ticketed.headers.location)).searchParams.get('ticket') ?? '';
     const expected = {
@@ -303,13 +311,13 @@ describe("the network's address", () => {
     expect(checkTicket(ticket, expected).account).toBe('00000000000000b1');
     expect(() => checkTicket(ticket, { ...expected, nonce: 'another' })).toThrow('another browser');
     expect(() => checkTicket(ticket, { ...expected, node: near.peer.key.peerId })).toThrow('another node');
-    // For another node than her home there is none.
+    // No ticket is issued for a node other than the user's home node.
     const wrong = new URLSearchParams({ node: near.peer.key.peerId, nonce: nonceHash('n0nce'), to: '/' });
-    const refused = await ask(`${base}/network/ticket?${wrong}`, { headers: { cookie } });
+    const refused = await sendRequest(`${base}/network/ticket?${wrong}`, { headers: { cookie } });
     expect(refused.headers.location).toBe('/network/go?to=%2F');
   });
 
-  it('sends a browser that signs in back to its node, with the hash of what it has here as a cookie', async () => {
+  it('redirects a browser that signs in back to its node, with the hash of its state cookie', async () => {
     const { answer, location, state, cookie } = await begin(far, farUrl);
     const to = new URL(location);
     expect([answer.status, to.origin, to.pathname]).toEqual([307, farUrl, '/galaxy-node/hand-off']);
@@ -319,60 +327,64 @@ describe("the network's address", () => {
     );
     expect(location).not.toContain(cookie.split('=')[1]);
     expect([answer.headers['referrer-policy'], answer.headers['cache-control']]).toEqual(['no-referrer', 'no-store']);
-    // Two tabs that come at once do not spoil each other's.
+    // Two tabs that sign in concurrently share the state cookie, so neither invalidates the other.
     const back = issueReturnUrlToken(far.peer.key, farUrl, systemClock.now());
-    const second = await ask(`${base}/network/signed-in?back=${back}`, { headers: { ...PAGE, cookie } });
-    expect(cookieOf(second)).toBe(cookie);
+    const second = await sendRequest(`${base}/network/signed-in?back=${back}`, { headers: { ...PAGE, cookie } });
+    expect(getCookie(second)).toBe(cookie);
     expect(String(second.headers.location)).toContain(state);
   });
 
-  it("sends it back under the network's own address to a node that is reached there, and by the tunnel to that node", async () => {
+  it("redirects a sign-in to the network's address for a node without a URL, and tunnels it to that node", async () => {
     const { location } = await begin(near, base);
     expect(location).toMatch(/^\/galaxy-node\/hand-off\?node=/);
-    const back = await ask(`${base}${location}`, {
+    const back = await sendRequest(`${base}${location}`, {
       headers: { ...PAGE, cookie: 'galaxyhandoff=h', ...from('198.51.100.9') },
     });
     expect(json(back)).toMatchObject({ node: 'Uppsala', url: location });
     expect(near.seen.at(-1)?.headers.cookie).toBe('galaxyhandoff=h');
   });
 
-  it('signs in no browser in which the sign-in was not begun, says so plainly, and leaves it as it was', async () => {
+  it('rejects a sign-in that was started in another browser, explains why, and sets no cookie', async () => {
     const { handOff } = await account(far, '00000000000000d1', 'mallory');
     const { state, cookie } = await begin(far, farUrl);
     const victim = await begin(far, farUrl);
     const attacks = {
-      'a link without more': await ask(`${base}/network/signed-in?token=${handOff}&to=/`, { headers: PAGE }),
+      'a link without more': await sendRequest(`${base}/network/signed-in?token=${handOff}&to=/`, { headers: PAGE }),
       'in a browser without the cookie': await finish(handOff, state),
       'in a browser with a cookie of its own': await finish(handOff, state, victim.cookie),
-      'with the cookie and no state': await ask(`${base}/network/signed-in?token=${handOff}`, {
+      'with the cookie and no state': await sendRequest(`${base}/network/signed-in?token=${handOff}`, {
         headers: { ...PAGE, cookie: victim.cookie },
       }),
       'with the value in place of its hash': await finish(handOff, cookie.split('=')[1] as string, victim.cookie),
       'with an empty cookie': await finish(handOff, createHash('sha256').digest('hex'), 'galaxy_network_state='),
     };
-    for (const [what, answer] of Object.entries(attacks)) {
-      expect([what, answer.status, answer.headers['set-cookie']]).toEqual([what, 403, undefined]);
-      expect(answer.headers['content-type'], what).toContain('text/html');
-      expect(answer.headers['content-security-policy'], what).toContain("script-src 'self';");
-      expect(answer.body.toString(), what).toContain('This sign-in was not begun in this browser');
-      expect(answer.body.toString(), what).not.toContain('<meta http-equiv="refresh"');
+    for (const [what, response] of Object.entries(attacks)) {
+      expect([what, response.status, response.headers['set-cookie']]).toEqual([what, 403, undefined]);
+      expect(response.headers['content-type'], what).toContain('text/html');
+      expect(response.headers['content-security-policy'], what).toContain("script-src 'self';");
+      expect(response.body.toString(), what).toContain(
+        'The sign-in was rejected because it was not started in this browser',
+      );
+      expect(response.body.toString(), what).not.toContain('<meta http-equiv="refresh"');
     }
-    // Nothing of it was used up: where it was begun it goes on.
+    // The rejected attempts did not consume the token, so the original browser can still sign in.
     expect((await finish(handOff, state, cookie)).status).toBe(307);
   });
 
-  it('sends no browser back by a way that no member signed just now', async () => {
-    const stranger = await NodeKey.generate();
-    const ways = [
-      issueReturnUrlToken(stranger, 'http://evil.example', systemClock.now()),
+  it('rejects a return URL that was not recently signed by a member', async () => {
+    const nonMember = await NodeKey.generate();
+    const returnTokens = [
+      issueReturnUrlToken(nonMember, 'http://evil.example', systemClock.now()),
       issueReturnUrlToken(far.peer.key, farUrl, systemClock.now() - 10 * 60_000),
       issueReturnUrlToken(far.peer.key, farUrl, systemClock.now() + 10 * 60_000),
       signToken(far.peer.key, 'reachability', { nonce: 'http://evil.example' }),
       'http://evil.example',
     ];
-    for (const back of ways) {
-      const answer = await ask(`${base}/network/signed-in?back=${encodeURIComponent(back)}`, { headers: PAGE });
-      expect([answer.status, answer.headers.location, answer.headers['set-cookie']]).toEqual([
+    for (const back of returnTokens) {
+      const response = await sendRequest(`${base}/network/signed-in?back=${encodeURIComponent(back)}`, {
+        headers: PAGE,
+      });
+      expect([response.status, response.headers.location, response.headers['set-cookie']]).toEqual([
         401,
         undefined,
         undefined,
@@ -380,65 +392,65 @@ describe("the network's address", () => {
     }
   });
 
-  it("takes a signed-in browser into a node without URL under the network's own address", async () => {
+  it("proxies a signed-in browser to a node without a URL under the network's address", async () => {
     const { handOff } = await account(near, '00000000000000b2', 'homebody');
     const cookie = await signInCookie(handOff);
-    const go = await ask(`${base}/`, { headers: { ...PAGE, cookie } });
+    const go = await sendRequest(`${base}/`, { headers: { ...PAGE, cookie } });
     expect(go.headers.location).toBe(`/galaxy-node/enter?node=${near.peer.key.peerId}&to=%2F`);
-    const entered = await ask(`${base}${go.headers.location}`, { headers: { ...PAGE, cookie } });
+    const entered = await sendRequest(`${base}${go.headers.location}`, { headers: { ...PAGE, cookie } });
     expect(json(entered)).toMatchObject({ node: 'Uppsala', url: go.headers.location });
     const affinity = String(entered.headers['set-cookie']?.[0]).split(';')[0];
-    const page = await ask(`${base}/`, { headers: { ...PAGE, cookie: `${cookie}; ${affinity}` } });
+    const page = await sendRequest(`${base}/`, { headers: { ...PAGE, cookie: `${cookie}; ${affinity}` } });
     expect(json(page)).toMatchObject({ node: 'Uppsala', url: '/' });
     expect(near.seen.at(-1)?.headers.cookie).toBeUndefined();
   });
 
-  it('signs out: the cookie is gone', async () => {
-    const answer = await ask(`${base}/network/signed-out?to=/login`);
-    expect(answer.headers['set-cookie']?.[0]).toMatch(/^galaxy_network=; .*Max-Age=0/);
-    expect(answer.headers.location).toBe('/login');
+  it('clears the cookie on sign-out', async () => {
+    const response = await sendRequest(`${base}/network/signed-out?to=/login`);
+    expect(response.headers['set-cookie']?.[0]).toMatch(/^galaxy_network=; .*Max-Age=0/);
+    expect(response.headers.location).toBe('/login');
   });
 
-  it('redirects nowhere outside the network', async () => {
+  it('never redirects outside the network', async () => {
     for (const to of ['//evil.example', 'https://evil.example', '/\\evil.example', '/%09/x\n']) {
-      const answer = await ask(`${base}/network/go?to=${encodeURIComponent(to)}`);
-      expect(answer.status, to).toBe(400);
+      const response = await sendRequest(`${base}/network/go?to=${encodeURIComponent(to)}`);
+      expect(response.status, to).toBe(400);
     }
   });
 
-  it('tells a page where its home is now, only to pages of its own nodes', async () => {
+  it("reports an account's current home node, with CORS access only for the pages of members", async () => {
     await account(far, '00000000000000b3', 'follower');
     const url = `${base}/api/network/home?account=00000000000000b3&to=/histories/list`;
-    const answer = await ask(url, { headers: { origin: farUrl } });
-    expect(json(answer)).toMatchObject({
+    const response = await sendRequest(url, { headers: { origin: farUrl } });
+    expect(json(response)).toMatchObject({
       ready: true,
       node: 'Melbourne',
       url: `${base}/network/go?to=%2Fhistories%2Flist`,
       retryAfterMs: 0,
     });
-    expect(answer.headers['access-control-allow-origin']).toBe(farUrl);
-    const stranger = await ask(url, { headers: { origin: 'https://evil.example' } });
-    expect(stranger.headers['access-control-allow-origin']).toBeUndefined();
+    expect(response.headers['access-control-allow-origin']).toBe(farUrl);
+    const nonMember = await sendRequest(url, { headers: { origin: 'https://evil.example' } });
+    expect(nonMember.headers['access-control-allow-origin']).toBeUndefined();
   });
 
   it('streams 64 MiB up and down, byte for byte', async () => {
     const key = await putKey(far, '00000000000000a1');
     const body = randomBytes(64 * MiB);
-    const up = await ask(`${base}/api/up`, { method: 'POST', headers: { 'x-api-key': key }, body });
+    const up = await sendRequest(`${base}/api/up`, { method: 'POST', headers: { 'x-api-key': key }, body });
     expect(json(up)).toMatchObject({ bytes: body.length, sha: createHash('sha256').update(body).digest('hex') });
-    const down = await ask(`${base}/api/big?mib=64`, { headers: { 'x-api-key': key } });
+    const down = await sendRequest(`${base}/api/big?mib=64`, { headers: { 'x-api-key': key } });
     expect(down.body.length).toBe(64 * MiB);
     expect(down.body.equals(Buffer.alloc(64 * MiB, 7))).toBe(true);
   });
 
-  it('does not take more from a node than a slow client takes from it', async () => {
+  it('applies backpressure to the node when the client is slow', async () => {
     const key = await putKey(far, '00000000000000a1');
     far.sent = 0;
     const request = http.request(`${base}/api/big?mib=256`, { agent: false, headers: { 'x-api-key': key } });
     request.end();
     const response = await new Promise<http.IncomingMessage>((resolve) => request.once('response', resolve));
     response.pause();
-    // Nobody reads: the node comes to rest far from the end.
+    // While the client does not read, the node must stall long before the end of the body.
     let before = -1;
     await eventually(async () => {
       const settled = far.sent === before;
@@ -452,16 +464,18 @@ describe("the network's address", () => {
     await eventually(() => far.aborted === aborted + 1);
   });
 
-  it('uses streams again, and never more at once than it may', async () => {
+  it('reuses streams, and stays within the limit on concurrent streams', async () => {
     const key = await putKey(near, '00000000000000b2');
     const before = near.streams;
-    for (let n = 0; n < 20; n++) await ask(`${base}/api/n${n}`, { headers: { 'x-api-key': key } });
+    for (let n = 0; n < 20; n++) await sendRequest(`${base}/api/n${n}`, { headers: { 'x-api-key': key } });
     expect(near.streams - before).toBeLessThan(5);
-    const many = Array.from({ length: 60 }, (_, n) => ask(`${base}/api/m${n}`, { headers: { 'x-api-key': key } }));
+    const many = Array.from({ length: 60 }, (_, n) =>
+      sendRequest(`${base}/api/m${n}`, { headers: { 'x-api-key': key } }),
+    );
     expect((await Promise.all(many)).every(({ status }) => status === 200)).toBe(true);
   });
 
-  it('repeats what is safe to repeat, and says 503 for what may have been done', async () => {
+  it('retries idempotent requests, and responds 503 to a request that may have had an effect', async () => {
     const key = await putKey(near, '00000000000000b2');
     let broken = 0;
     near.onRequest = (request) => {
@@ -470,9 +484,9 @@ describe("the network's address", () => {
       request.socket.destroy();
       return true;
     };
-    expect((await ask(`${base}/api/flaky`, { headers: { 'x-api-key': key } })).status).toBe(200);
+    expect((await sendRequest(`${base}/api/flaky`, { headers: { 'x-api-key': key } })).status).toBe(200);
     broken = 0;
-    const post = await ask(`${base}/api/flaky`, {
+    const post = await sendRequest(`${base}/api/flaky`, {
       method: 'POST',
       headers: { 'x-api-key': key },
       body: Buffer.from('x'),
@@ -481,10 +495,10 @@ describe("the network's address", () => {
     expect(post.status).toBe(503);
     expect(post.headers['retry-after']).toBeDefined();
     expect(json(post)).toMatchObject({ err_code: 503001 });
-    expect(String(json(post).err_msg)).toContain('broke the connection');
+    expect(String(json(post).err_msg)).toContain('closed the connection before it responded');
   });
 
-  it('asks again while a new home does not know of its account yet, and leaves the answer to a change as it is', async () => {
+  it('retries a GET while the new home node does not know the account yet, and passes on the response to a POST', async () => {
     const key = await putKey(near, '00000000000000b2');
     let refused = 0;
     near.onRequest = (request, response) => {
@@ -494,26 +508,26 @@ describe("the network's address", () => {
       return true;
     };
     const headers = { 'x-api-key': key };
-    const answer = await ask(`${base}/api/early`, { headers });
+    const answer = await sendRequest(`${base}/api/early`, { headers });
     expect(answer).toMatchObject({ status: 200 });
     expect(json(answer)).toMatchObject({ node: 'Uppsala', url: '/api/early' });
     expect(refused).toBe(2);
     refused = 0;
-    const post = await ask(`${base}/api/early`, { method: 'POST', headers, body: Buffer.from('x') });
+    const post = await sendRequest(`${base}/api/early`, { method: 'POST', headers, body: Buffer.from('x') });
     near.onRequest = undefined;
     expect(post.status).toBe(410);
     expect(post.headers['x-galaxy-moved']).toBe(`${base}/network/go`);
     expect(refused).toBe(1);
   });
 
-  it('sends a change again that a node refused before any effect, with its whole body, and runs it once', async () => {
+  it('resends a POST with its whole body if the node rejected it without effect, and runs it once', async () => {
     const headers = { 'x-api-key': await putKey(near, '00000000000000b2') };
     const body = randomBytes(MiB);
     let refused = 0;
     near.onRequest = (request, response) => {
       if (!request.url?.startsWith('/api/change') || refused >= 2) return false;
       refused++;
-      // Once before the body has come, and once after it.
+      // Reject the first attempt before its body has arrived, and the second afterwards.
       const refuse = () =>
         response.writeHead(410, { 'x-galaxy-moved': `${base}/network/go`, 'x-galaxy-effect': 'none' }).end('{}');
       if (refused === 1) refuse();
@@ -521,18 +535,18 @@ describe("the network's address", () => {
       return true;
     };
     const before = near.seen.length;
-    const answer = await ask(`${base}/api/change`, { method: 'POST', headers, body });
+    const answer = await sendRequest(`${base}/api/change`, { method: 'POST', headers, body });
     expect(json(answer)).toMatchObject({ node: 'Uppsala', sha: createHash('sha256').update(body).digest('hex') });
     expect(near.seen.length - before).toBe(3);
     refused = 0;
-    const large = await ask(`${base}/api/change`, { method: 'POST', headers, body: Buffer.alloc(MiB + 1) });
+    const large = await sendRequest(`${base}/api/change`, { method: 'POST', headers, body: Buffer.alloc(MiB + 1) });
     near.onRequest = undefined;
     expect([large.status, refused]).toEqual([503, 1]);
     expect(Number(large.headers['retry-after'])).toBeGreaterThan(0);
     expect(json(large)).toMatchObject({ err_code: 503001 });
   });
 
-  it('lets the requests of one client address wait their turn, in a line that has an end', async () => {
+  it('queues the requests of one client address, up to a limit', async () => {
     const key = await putKey(near, '00000000000000b2');
     const held: http.ServerResponse[] = [];
     near.onRequest = (request, response) => {
@@ -541,43 +555,49 @@ describe("the network's address", () => {
       return true;
     };
     const headers = { 'x-api-key': key, ...from('203.0.113.1') };
-    const waiting = Array.from({ length: 64 }, () => ask(`${base}/api/hold`, { headers }));
+    const waiting = Array.from({ length: 64 }, () => sendRequest(`${base}/api/hold`, { headers }));
     await eventually(() => held.length === 64);
-    const inLine = Array.from({ length: QUEUED_REQUESTS_PER_CLIENT_MAX + 1 }, () =>
-      ask(`${base}/api/network/home`, { headers: from('203.0.113.1') }),
+    const queued = Array.from({ length: QUEUED_REQUESTS_PER_CLIENT_MAX + 1 }, () =>
+      sendRequest(`${base}/api/network/home`, { headers: from('203.0.113.1') }),
     );
-    const refused = await Promise.race(inLine);
+    const refused = await Promise.race(queued);
     expect(refused.status).toBe(429);
     expect(json(refused)).toMatchObject({ err_code: 429001 });
     for (const path of ['/network/go', '/api/hold']) {
-      expect((await ask(`${base}${path}`, { headers })).status, path).toBe(429);
+      expect((await sendRequest(`${base}${path}`, { headers })).status, path).toBe(429);
     }
-    expect((await ask(`${base}/api/network/home`, { headers: from('203.0.113.2') })).status).toBe(200);
+    expect((await sendRequest(`${base}/api/network/home`, { headers: from('203.0.113.2') })).status).toBe(200);
     for (const response of held) response.end('{}');
-    const answers = await Promise.all([...waiting, ...inLine]);
-    expect(answers.filter(({ status }) => status !== 200)).toEqual([refused]);
+    const responses = await Promise.all([...waiting, ...queued]);
+    expect(responses.filter(({ status }) => status !== 200)).toEqual([refused]);
     near.onRequest = undefined;
   });
 
-  it('shows the peers, and what the network is', async () => {
-    const page = await ask(`${base}/peers`, { headers: PAGE });
+  it('serves the peer list and the network status', async () => {
+    const page = await sendRequest(`${base}/peers`, { headers: PAGE });
     expect(page.headers['content-security-policy']).toContain("default-src 'none'");
     expect(page.body.toString()).toContain('/network/peers.js');
-    const list = json(await ask(`${base}/api/network/peers.json`)) as { peers: { name: string; accounts: number }[] };
+    const list = json(await sendRequest(`${base}/api/network/peers.json`)) as {
+      peers: { name: string; accounts: number }[];
+    };
     expect(list.peers.map(({ name }) => name)).toEqual(['Uppsala', 'Melbourne']);
-    expect(json(await ask(`${base}/api/network/status`))).toMatchObject({ network: 'testnet', nodes: 2, serving: 2 });
+    expect(json(await sendRequest(`${base}/api/network/status`))).toMatchObject({
+      network: 'testnet',
+      nodes: 2,
+      serving: 2,
+    });
   });
 
-  it('gives a user another home when hers is gone for good, and not before', async () => {
+  it('assigns a new home node only after the old one is declared dead', async () => {
     const key = await putKey(near, '00000000000000b2');
     const headers = { 'x-api-key': key };
-    expect(json(await ask(`${base}/api/x`, { headers }))).toMatchObject({ node: 'Uppsala' });
+    expect(json(await sendRequest(`${base}/api/x`, { headers }))).toMatchObject({ node: 'Uppsala' });
     const stop = stops.shift();
     await stop?.();
     const lostAt = performance.now();
-    const answer = await ask(`${base}/api/x`, { headers });
-    // It waited while her home was being given up, instead of failing.
-    expect(json(answer)).toMatchObject({ node: 'Melbourne' });
+    const response = await sendRequest(`${base}/api/x`, { headers });
+    // The request waited until the home node was declared dead, instead of failing.
+    expect(json(response)).toMatchObject({ node: 'Melbourne' });
     expect(performance.now() - lostAt).toBeGreaterThan(coordinator.options['liveness.deadMs'] / 2);
     const found = await callPeer(far.peer.host, coordinator.key.peerId, directoryCalls.byId, {
       account: '00000000000000b2',

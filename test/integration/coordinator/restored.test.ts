@@ -1,4 +1,4 @@
-/** A coordinator, and a node, put back from a backup. */
+/** Tests the recovery of a coordinator or node that was restored from a backup. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
@@ -28,7 +28,7 @@ import {
 import { HANG_MS } from '../../support/deadlines.js';
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
-const claimOf = (n: number) => ({
+const createClaim = (n: number) => ({
   account: n.toString(16).padStart(16, '0'),
   email: `user${n}@example.org`,
   username: `user${n}`,
@@ -59,8 +59,8 @@ const join = async (name: string): Promise<TestPeer> => {
 const row = ({ key }: TestPeer) => coordinator.peers().peers.find(({ peerId }) => peerId === key.peerId);
 const at = (peer: TestPeer) => [peer.host, coordinator.key.peerId] as const;
 
-/** As a node does: it keeps the member list that it was told, and hands it out. */
-async function keepMembers(peer: TestPeer): Promise<void> {
+/** Makes the peer fetch the current member list and serve it to others, as a real node does. */
+async function serveMemberList(peer: TestPeer): Promise<void> {
   const version = { digest: '0'.repeat(64), members: 0, revocation: 0 };
   const { tokens } = await callPeer(...at(peer), membersCall, { version });
   await serveCalls({ host: peer.host, clock: systemClock, log: silentLogger }, 'members', [
@@ -68,7 +68,7 @@ async function keepMembers(peer: TestPeer): Promise<void> {
   ]);
 }
 
-/** Back to the backup; members find it at its new addresses. */
+/** Restores the coordinator from the backup, and reconnects the peers at its new addresses. */
 async function restore(...peers: TestPeer[]): Promise<void> {
   await coordinator.stop();
   await rm(folder.path, { recursive: true });
@@ -78,9 +78,9 @@ async function restore(...peers: TestPeer[]): Promise<void> {
   for (const { host } of peers) await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(HANG_MS));
 }
 
-it('a restored coordinator learns from one member what it has forgotten, and repeats no number', async () => {
+it('a restored coordinator recovers its lost state from one member, and reuses no epoch or node number', async () => {
   const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
-  const before = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(1));
+  const before = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(1));
   await coordinator.stop();
   await cp(folder.path, `${folder.path}.backup`, { recursive: true });
   coordinator = await startCoordinator(folder.path);
@@ -89,11 +89,11 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
     await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(HANG_MS));
   }
 
-  // What the backup does not know.
+  // The following changes are not in the backup.
   const late = await join('Melbourne');
-  const since = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(2));
+  const since = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(2));
   await coordinator.revoke('Freiburg', 'stolen');
-  await keepMembers(uppsala);
+  await serveMemberList(uppsala);
   const first = await serveAsNode(uppsala, { mark: 0, starts: [] });
   const { witness, repositoryStore } = first.welcome;
   await first.stop();
@@ -110,25 +110,25 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
   expect(row(freiburg)?.state).toBe('revoked');
   expect(row(late)?.name).toBe('Melbourne');
   await eventually(() => !freiburg.host.isConnected(coordinator.key.peerId));
-  // Melbourne is known from the member list alone, and may be the home of what looks unneeded.
+  // Melbourne is known only from the member list, and may have accounts that still refer to the blob.
   const question = { graceMs: 0, blobs: [{ blob: 'old', keptAt: 0 }] };
   expect((await callPeer(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
   const { notice } = coordinator.peers();
-  expect(notice).toMatch(/restored from a backup, as Uppsala could show.* 1 open invitation was withdrawn/);
+  expect(notice).toMatch(/restored from a backup \(detected from Uppsala\).* 1 open invitation was withdrawn/);
   expect(formatPeerTable(coordinator.peers()).join('\n')).toContain(notice);
   expect(coordinator.status()).toMatchObject({ notice });
   await expect(presentInvitation(await NodeKey.generate(), open)).rejects.toMatchObject({
     code: 'join/unknown-invitation',
   });
 
-  // The account that it does not know comes back under the lease that it gave, and a new one under a higher epoch.
-  const { account } = await callPeer(...at(uppsala), directoryCalls.restore, { ...claimOf(2), lease: since.lease });
+  // An account missing from the backup is restored under its old lease; a new account gets a higher epoch.
+  const { account } = await callPeer(...at(uppsala), directoryCalls.restore, { ...createClaim(2), lease: since.lease });
   expect(account).toMatchObject({ home: uppsala.key.peerId, epoch: since.account.epoch });
-  const next = await callPeer(...at(uppsala), directoryCalls.claim, claimOf(3));
+  const next = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(3));
   expect(next.account.epoch).toBeGreaterThan(2 ** 33);
   const newcomer = await join('Oslo');
   expect(newcomer.joined.nodeNumber).toBeGreaterThan(1000);
-  // Where an account went that is still listed at its former home.
+  // A former home node reports a move that the restored directory does not have.
   const moved = { account: before.account.account, epoch: since.account.epoch + 1, home: late.key.peerId };
   await callPeer(...at(uppsala), directoryCalls.wentOn, moved);
   expect((await callPeer(...at(uppsala), directoryCalls.byId, { account: moved.account })).account).toMatchObject(
@@ -136,7 +136,7 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
   );
 });
 
-it('a member that joined after the backup is let in again when it shows its credential in the lobby', async () => {
+it('a member that joined after the backup is readmitted when it presents its credential in the lobby', async () => {
   await coordinator.stop();
   await cp(folder.path, `${folder.path}.backup`, { recursive: true });
   coordinator = await startCoordinator(folder.path);
@@ -146,44 +146,44 @@ it('a member that joined after the backup is let in again when it shows its cred
   const { peerId } = coordinator.key;
   await expect(late.host.connect(peerId, network, AbortSignal.timeout(5000))).rejects.toThrow();
   const deps = { key: late.key, gate: allowAllPeersGate, log: silentLogger, clock: systemClock };
-  const asking = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
-  await asking.start();
-  stops.push(() => asking.stop());
-  await asking.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));
+  const lobbyClient = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
+  await lobbyClient.start();
+  stops.push(() => lobbyClient.stop());
+  await lobbyClient.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));
   const { credential } = late.joined;
-  expect(await callPeer(asking, peerId, revocationStatusCall, { network: 'testnet', credential })).toEqual({
+  expect(await callPeer(lobbyClient, peerId, revocationStatusCall, { network: 'testnet', credential })).toEqual({
     revocation: null,
   });
   await late.host.connect(peerId, network, AbortSignal.timeout(HANG_MS));
   expect(row(late)?.name).toBe('Melbourne');
 });
 
-it('a start after a start is no restore, and what is of a former term was settled', () => {
-  const heard = { network: 'n', term: 2, nonce: 'b', mark: 5, nodeNumber: 7 };
+it('a restore is detected, but not on an ordinary restart or from evidence of an earlier term', () => {
+  const evidence = { network: 'n', term: 2, nonce: 'b', mark: 5, nodeNumber: 7 };
   const starts = [
     { nonce: 'a', mark: 9 },
     { nonce: 'b', mark: 6 },
     { nonce: 'c', mark: 0 },
   ];
-  expect(hasLostCoordinatorState(heard, { term: 2, starts })).toBe(false);
-  expect(hasLostCoordinatorState({ ...heard, mark: 7 }, { term: 2, starts })).toBe(true);
-  expect(hasLostCoordinatorState({ ...heard, nonce: 'd' }, { term: 2, starts })).toBe(true);
-  expect(hasLostCoordinatorState({ ...heard, nonce: 'd' }, { term: 3, starts })).toBe(false);
-  expect(hasLostCoordinatorState(heard, { term: 1, starts })).toBe(true);
+  expect(hasLostCoordinatorState(evidence, { term: 2, starts })).toBe(false);
+  expect(hasLostCoordinatorState({ ...evidence, mark: 7 }, { term: 2, starts })).toBe(true);
+  expect(hasLostCoordinatorState({ ...evidence, nonce: 'd' }, { term: 2, starts })).toBe(true);
+  expect(hasLostCoordinatorState({ ...evidence, nonce: 'd' }, { term: 3, starts })).toBe(false);
+  expect(hasLostCoordinatorState(evidence, { term: 1, starts })).toBe(true);
 });
 
-it('a node from a backup is refused at every start, until it begins anew and takes its accounts over again', async () => {
+it('a restored node is rejected at every start until it uses a new store id, and then regains its accounts', async () => {
   const peer = await join('Uppsala');
-  const { account, lease } = await callPeer(...at(peer), directoryCalls.claim, claimOf(1));
-  const lives = await serveAsNode(peer, { boot: 7, mark: 3, starts: [] });
-  await lives.stop();
+  const { account, lease } = await callPeer(...at(peer), directoryCalls.claim, createClaim(1));
+  const original = await serveAsNode(peer, { boot: 7, mark: 3, starts: [] });
+  await original.stop();
   const old = { mark: 0, starts: [{ nonce: 'ab'.repeat(8), mark: 2 }] };
   for (const boot of [8, 9, 10]) {
     const { first } = await openRegistration(peer, { ...old, boot, bootNonce: `${boot}`.padStart(16, '0') });
     expect(first).toMatchObject({ kind: 'refused', code: 'register/restored' });
   }
-  const anew = { ...old, boot: 50_000_000, bootNonce: 'ef'.repeat(8), storeId: '11'.repeat(16) };
-  const node = await serveAsNode(peer, anew);
+  const resetHello = { ...old, boot: 50_000_000, bootNonce: 'ef'.repeat(8), storeId: '11'.repeat(16) };
+  const node = await serveAsNode(peer, resetHello);
   stops.push(() => node.stop());
   const { leases } = await callPeer(...at(peer), directoryCalls.leases, {});
   expect(leases.map((one) => one.account)).toEqual([account.account]);

@@ -40,7 +40,7 @@ beforeEach(async () => {
   store = new MemoryStore();
 });
 
-async function directoryOn(on: MemoryStore): Promise<Directory> {
+async function openDirectory(on: MemoryStore): Promise<Directory> {
   const counters = new CoordinatorCounters({ store: on });
   await counters.start();
   const directory = new Directory({ store: on, clock, signer: key, counters });
@@ -49,8 +49,8 @@ async function directoryOn(on: MemoryStore): Promise<Directory> {
 }
 
 describe('the directory', () => {
-  it('gives one e-mail address, and one name, to exactly one of many who claim it at once', async () => {
-    const directory = await directoryOn(store);
+  it('grants an e-mail address or username to exactly one of many concurrent claims', async () => {
+    const directory = await openDirectory(store);
     for (const same of ['email', 'username'] as const) {
       const text = same === 'email' ? 'Same@Example.org' : 'SameName';
       const claims = Array.from({ length: 20 }, (_, n) => {
@@ -59,13 +59,13 @@ describe('the directory', () => {
       });
       const results = await Promise.allSettled(claims);
       expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-      const refusals = results.filter((result) => result.status === 'rejected').map(({ reason }) => reason.code);
-      expect(new Set(refusals)).toEqual(new Set([`directory/${same}-taken`]));
+      const rejections = results.filter((result) => result.status === 'rejected').map(({ reason }) => reason.code);
+      expect(new Set(rejections)).toEqual(new Set([`directory/${same}-taken`]));
     }
   });
 
-  it('answers a claim that is repeated as it did the first time', async () => {
-    const directory = await directoryOn(store);
+  it('returns the same result for a repeated claim', async () => {
+    const directory = await openDirectory(store);
     const first = await directory.claim(claim(1), 'a');
     expect(await directory.claim(claim(1), 'a')).toEqual(first);
     await expect(directory.claim(claim(1, { email: 'x@example.org' }), 'a')).rejects.toMatchObject({
@@ -73,9 +73,9 @@ describe('the directory', () => {
     });
   });
 
-  it('notes who claimed an account, and says so in every lease of it, wherever it goes', async () => {
+  it('records the node that claimed an account as the origin in every lease', async () => {
     const [a, b] = [await NodeKey.generate(), await NodeKey.generate()];
-    const directory = await directoryOn(store);
+    const directory = await openDirectory(store);
     const one = await directory.claim(claim(1), a.peerId);
     const moved = await directory.rehome(id(1), a.peerId, b.peerId);
     for (const [account, node] of [
@@ -87,12 +87,12 @@ describe('the directory', () => {
     }
   });
 
-  it('has everything after a restart, and gives no epoch twice', async () => {
-    const before = await directoryOn(store);
+  it('retains its state across a restart, and never reuses an epoch', async () => {
+    const before = await openDirectory(store);
     const one = await before.claim(claim(1), 'a');
     const moved = await before.rehome(id(1), 'a', 'b');
     expect(moved.epoch).toBeGreaterThan(one.epoch);
-    const after = await directoryOn(store.restart());
+    const after = await openDirectory(store.restart());
     expect(await after.find('USER1')).toEqual(moved);
     expect([after.homes('a'), after.homes('b'), after.homeOf(id(1))]).toEqual([0, 1, 'b']);
     const two = await after.claim(claim(2), 'a');
@@ -100,8 +100,8 @@ describe('the directory', () => {
     expect(one.epoch).toBe(composeEpoch(1, 1));
   });
 
-  it('promises nothing that was not written', async () => {
-    const directory = await directoryOn(store);
+  it('applies no change whose write failed', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     store.failNext = true;
     await expect(directory.claim(claim(2), 'a')).rejects.toThrow('disk is full');
@@ -112,8 +112,8 @@ describe('the directory', () => {
     expect((await directory.claim(claim(2), 'a')).epoch).toBe(composeEpoch(1, 4));
   });
 
-  it('has in memory what is on the disk, also after a write that failed and was there all the same', async () => {
-    const directory = await directoryOn(store);
+  it('matches the store after a write that reported failure but was persisted', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const changes: unknown[] = [];
     directory.onRehomed(({ account, from, to }) => changes.push([account, from, to]));
@@ -129,8 +129,8 @@ describe('the directory', () => {
     expect((await directory.claim(claim(2), 'a')).home).toBe('a');
   });
 
-  it('does nothing with an account while the disk does not say how it stands, and counts it as maybe there', async () => {
-    const directory = await directoryOn(store);
+  it('rejects operations on an account whose stored state is unknown, and counts it at both possible home nodes', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const changes: unknown[] = [];
     directory.onRehomed(({ to }) => changes.push(to));
@@ -154,8 +154,8 @@ describe('the directory', () => {
     expect([directory.homes('a'), directory.homes('b'), changes]).toEqual([0, 1, ['b']]);
   });
 
-  it('re-homes once, however many ask for it at the same moment', async () => {
-    const directory = await directoryOn(store);
+  it('re-homes an account once on concurrent requests', async () => {
+    const directory = await openDirectory(store);
     const { epoch } = await directory.claim(claim(1), 'a');
     const changes: unknown[] = [];
     directory.onRehomed((change) => changes.push(change));
@@ -165,8 +165,8 @@ describe('the directory', () => {
     expect(results[0]?.epoch).toBeGreaterThan(epoch);
   });
 
-  it('frees a name when it is changed, and keeps keys revoked for ever', async () => {
-    const directory = await directoryOn(store);
+  it('frees a name when it is changed, and revokes keys permanently', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     await directory.update(id(1), { email: 'new@example.org', username: 'USER1' });
     expect((await directory.claim(claim(2, { email: 'user1@example.org' }), 'a')).account).toBe(id(2));
@@ -188,8 +188,8 @@ describe('the directory', () => {
     });
   });
 
-  it('lists the accounts of one home in order, from any of them on', async () => {
-    const directory = await directoryOn(store);
+  it('lists the accounts of a home node in order, starting after any given account', async () => {
+    const directory = await openDirectory(store);
     for (const n of [3, 1, 2]) await directory.claim(claim(n), 'a');
     await directory.claim(claim(4), 'ab');
     const collect = async (after?: string) => {
@@ -203,8 +203,8 @@ describe('the directory', () => {
 });
 
 describe('signing in', () => {
-  it('takes the right password, and tells a wrong one no more than an unknown name', async () => {
-    const directory = await directoryOn(store);
+  it('accepts the correct password, and gives the same error for a wrong password and an unknown name', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
     const signIn = new SignInVerifier({ directory, clock });
     expect((await signIn.check('USER1@example.org', 'secret', 'node')).account).toBe(id(1));
@@ -212,8 +212,8 @@ describe('signing in', () => {
     await expect(signIn.check('nobody', 'secret', 'node')).rejects.toMatchObject({ code: 'directory/wrong-password' });
   });
 
-  it('lets somebody who guesses wait, and forgets it after a minute', async () => {
-    const directory = await directoryOn(store);
+  it('blocks attempts for a minute after too many failures', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
     const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
     for (let n = 0; n < 2; n++) await expect(signIn.check('user1', 'wrong', 'node')).rejects.toThrow();
@@ -222,11 +222,11 @@ describe('signing in', () => {
     expect((await signIn.check('user1', 'secret', 'node')).account).toBe(id(1));
   });
 
-  it('checks no more guesses that come at once than may fail, and all right passwords', async () => {
-    const directory = await directoryOn(store);
+  it('applies the failure limit to concurrent wrong passwords, and accepts all concurrent correct ones', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
     const signIn = new SignInVerifier({ directory, clock }, { failuresPerMinuteMax: 2 });
-    const atOnce = (password: string) =>
+    const checkConcurrently = (password: string) =>
       Promise.all(
         Array.from({ length: 5 }, () =>
           signIn.check('user1', password, 'node').then(
@@ -235,15 +235,15 @@ describe('signing in', () => {
           ),
         ),
       );
-    expect(await atOnce('secret')).toEqual(Array(5).fill('in'));
-    expect(await atOnce('wrong')).toEqual([
+    expect(await checkConcurrently('secret')).toEqual(Array(5).fill('in'));
+    expect(await checkConcurrently('wrong')).toEqual([
       ...Array(2).fill('directory/wrong-password'),
       ...Array(3).fill('directory/busy'),
     ]);
   });
 
-  it('does not let one node lock a name for the others, and slows the guessing of all of them', async () => {
-    const directory = await directoryOn(store);
+  it('does not let one node lock out a login on other nodes, and slows down guessing across nodes', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
     const signIn = new SignInVerifier(
       { directory, clock },
@@ -253,17 +253,17 @@ describe('signing in', () => {
     await expect(signIn.check('user1', 'secret', 'bad')).rejects.toMatchObject({ code: 'directory/busy' });
     expect((await signIn.check('user1', 'secret', 'good')).account).toBe(id(1));
     for (let n = 0; n < 2; n++) await expect(signIn.check('user1', 'wrong', 'worse')).rejects.toThrow();
-    let isThrough = false;
+    let isSettled = false;
     const slowed = signIn.check('user1', 'secret', 'good').finally(() => {
-      isThrough = true;
+      isSettled = true;
     });
     await new Promise((resolve) => setImmediate(resolve));
-    expect(isThrough).toBe(false);
+    expect(isSettled).toBe(false);
     clock.advance(20);
     expect((await slowed).account).toBe(id(1));
   });
 
-  it('refuses hashes that would cost too much to check, and other kinds', async () => {
+  it('rejects hashes that are too expensive to verify or use another algorithm', async () => {
     expect(isAcceptablePasswordHash(await hash('x', CHEAP))).toBe(true);
     expect(isAcceptablePasswordHash('$argon2id$v=19$m=4194304,t=2,p=1$c29tZXNhbHQ$aGFzaA')).toBe(false);
     expect(isAcceptablePasswordHash('$2b$10$abcdefghijklmnopqrstuv')).toBe(false);
@@ -272,8 +272,8 @@ describe('signing in', () => {
 });
 
 describe('sessions at the network address', () => {
-  it('take a hand-off once, also over a restart, and only in its minute', async () => {
-    const directory = await directoryOn(store);
+  it('accept a hand-off token once, even across a restart, and only within a minute', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
     const sessions = new Sessions({ ...deps, store }, { sessionDays: 30 });
@@ -288,8 +288,8 @@ describe('sessions at the network address', () => {
     await expect(sessions.acceptHandOff(late)).rejects.toMatchObject({ code: 'gateway/bad-token' });
   });
 
-  it('end with time, with a changed password, and were never anything but this cookie', async () => {
-    const directory = await directoryOn(store);
+  it('expire with time or a password change, and accept only a genuine session cookie', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const sessions = new Sessions({ store, clock, random: systemRandom, signer: key, directory }, { sessionDays: 1 });
     const sign = async () => (await sessions.acceptHandOff(sessions.issueHandOff(id(1)))).cookie;
@@ -308,8 +308,8 @@ describe('sessions at the network address', () => {
     expect(await sessions.account(second)).toBeUndefined();
   });
 
-  it('end with a changed password, although they began under a fast clock', async () => {
-    const directory = await directoryOn(store);
+  it('expire on a password change even if they were created while the clock was ahead', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const sessions = new Sessions({ store, clock, random: systemRandom, signer: key, directory }, { sessionDays: 1 });
     clock.jump(3_600_000);
@@ -319,8 +319,8 @@ describe('sessions at the network address', () => {
     expect(await sessions.account(cookie)).toBeUndefined();
   });
 
-  it('remember used hand-offs for as long as they could be used again, and no longer', async () => {
-    const directory = await directoryOn(store);
+  it('retain used hand-off tokens only until they expire', async () => {
+    const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
     const sessions = new Sessions({ ...deps, store }, { sessionDays: 1 });
@@ -342,7 +342,7 @@ describe('sessions at the network address', () => {
 });
 
 describe('spent tokens', () => {
-  const spentOn = async (on: MemoryStore) => {
+  const openSpentTokens = async (on: MemoryStore) => {
     const spent = new SpentTokens({ store: on, clock });
     await spent.start();
     return spent;
@@ -354,8 +354,8 @@ describe('spent tokens', () => {
     return found;
   };
 
-  it('are forgotten in the order in which they end, not in that in which they came', async () => {
-    const spent = await spentOn(store);
+  it('are deleted in order of expiry, not of arrival', async () => {
+    const spent = await openSpentTokens(store);
     for (const [name, seconds] of [
       ['c', 30],
       ['a', 10],
@@ -371,8 +371,8 @@ describe('spent tokens', () => {
     });
   });
 
-  it('that were to be forgotten with a write that failed are forgotten with the next', async () => {
-    const spent = await spentOn(store);
+  it('are deleted by the next write if their deletion failed', async () => {
+    const spent = await openSpentTokens(store);
     await spent.spend({ id: 'a', expiresAt: inSeconds(10) });
     clock.jump(10_000);
     store.failNext = true;
@@ -380,16 +380,16 @@ describe('spent tokens', () => {
     expect(await onDisk(store)).toEqual(['a']);
     await spent.spend({ id: 'c', expiresAt: inSeconds(60) });
     expect(await onDisk(store)).toEqual(['c']);
-    // Whether its write came through is not known: it is not taken again.
+    // The failed write of token b may have been persisted, so the token is not accepted again.
     await expect(spent.spend({ id: 'b', expiresAt: inSeconds(60) })).rejects.toMatchObject({
       code: 'gateway/bad-token',
     });
   });
 
-  it('are so many at most, and a crowd that is over goes in small writes', async () => {
+  it('are limited in number, and are deleted in small batches when many expire', async () => {
     const ends = inSeconds(60);
     await store.commit(Array.from({ length: 100_000 }, (_, n) => ({ ns: 'spent', key: id(n), value: String(ends) })));
-    const spent = await spentOn(store);
+    const spent = await openSpentTokens(store);
     await expect(spent.spend({ id: 'x', expiresAt: inSeconds(90) })).rejects.toMatchObject({
       code: 'gateway/too-many-sign-ins',
     });
@@ -397,7 +397,7 @@ describe('spent tokens', () => {
     await spent.spend({ id: 'y', expiresAt: inSeconds(60) });
     await spent.spend({ id: 'z', expiresAt: inSeconds(60) });
     expect(await onDisk(store)).toHaveLength(100_000 - 200 + 2);
-    await spentOn(store);
+    await openSpentTokens(store);
     expect(await onDisk(store)).toEqual(['y', 'z']);
   });
 });
@@ -442,7 +442,7 @@ describe('invitations', () => {
   const peerIds = async (count: number) =>
     Promise.all(Array.from({ length: count }, async () => (await NodeKey.generate()).peerId));
 
-  it('admit exactly one of many who present the same one at once, and that one again and again', async () => {
+  it('admit exactly one of many peers that redeem the same invitation concurrently, and let that peer repeat it', async () => {
     const { invitations, invite, members, registry } = await compose(store);
     const secret = await invite('Uppsala');
     const peers = await peerIds(8);
@@ -463,7 +463,7 @@ describe('invitations', () => {
     ).toBe(2);
   });
 
-  it('are not for a node that is a member: it keeps its name, and the invitation its use', async () => {
+  it('are rejected for an existing member, without renaming it or consuming the invitation', async () => {
     const { invitations, invite, members } = await compose(store);
     const [member, newcomer] = (await peerIds(2)) as [string, string];
     await invitations.redeem(await invite('Uppsala'), member);
@@ -490,7 +490,7 @@ describe('invitations', () => {
     await expect(invitations.withdraw('0000')).rejects.toMatchObject({ code: 'coordinator/unknown-invitation' });
   });
 
-  it('are forgotten a month after they were used or expired, and not before', async () => {
+  it('are deleted a month after they were used or expired, and not before', async () => {
     const first = await compose(store);
     const [peer, other] = (await peerIds(2)) as [string, string];
     const [used, expired] = [await first.invite('Uppsala'), await first.invite('Freiburg')];
@@ -511,7 +511,7 @@ describe('invitations', () => {
     expect(await later.invitations.list()).toEqual([]);
   });
 
-  it('are bounded, and for nobody who would be taken for the repository', async () => {
+  it("are limited in number, and cannot use the repository's name", async () => {
     const { invite } = await compose(store);
     await expect(invite('The main  repository'.replace('  ', ' '))).rejects.toMatchObject({
       code: 'coordinator/reserved-name',
@@ -521,7 +521,7 @@ describe('invitations', () => {
     await expect(invite('Uppsala')).rejects.toMatchObject({ code: 'coordinator/too-many-invitations' });
   });
 
-  it('end: expired, unknown and revoked are refused by name', async () => {
+  it('are rejected with specific errors when expired, unknown, or presented by a revoked node', async () => {
     const { invitations, invite, members } = await compose(store);
     const [peer, thief] = (await peerIds(2)) as [string, string];
     await expect(invitations.redeem('0'.repeat(32), peer)).rejects.toMatchObject({ code: 'join/unknown-invitation' });
@@ -584,7 +584,7 @@ describe('the registry', () => {
     return { ...built, peerId, state, presence };
   };
 
-  it('goes from joined over joining to serving, draining, drained, and joins again', async () => {
+  it('moves a node through joined, joining, serving, draining and drained, and back to joining', async () => {
     const { registry, peerId, state } = await withPeer();
     expect(state()).toBe('joined');
     await registry.admitted(peerId, hello(1), false);
@@ -607,7 +607,7 @@ describe('the registry', () => {
     expect(registry.get(peerId)?.record.receipt).toBeUndefined();
   });
 
-  it('knows who left from who died, also after a restart, and lists the former for a month', async () => {
+  it('distinguishes drained from dead nodes, even after a restart, and lists drained nodes for a month', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -640,7 +640,7 @@ describe('the registry', () => {
     expect(again.registry.get(peerId)?.presence).toBe('dead');
   });
 
-  it('expects back who goes away for a while until it starts again, also after a restart of its own', async () => {
+  it('retains an announced absence until the node starts again, even across a coordinator restart', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -655,12 +655,12 @@ describe('the registry', () => {
     expect(again.registry.rows()[0]).toMatchObject({ presence: 'away', awayUntilMs: until });
     await again.registry.admitted(peerId, hello(2), false);
     expect(again.registry.rows()[0]).toMatchObject({ presence: 'alive', awayUntilMs: null });
-    // Not back in time it is as lost as any.
+    // A node that does not return in time counts as dead.
     clock.advance(20 * 60_000);
     expect(registry.rows()[0]).toMatchObject({ presence: 'dead', awayUntilMs: null });
   });
 
-  it('calls a drain off when the node says so first', async () => {
+  it('returns a node to serving after it cancels its drain', async () => {
     const { registry, peerId, state } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -670,17 +670,17 @@ describe('the registry', () => {
     expect(state()).toBe('serving');
   });
 
-  it('refuses a transition that is not legal, and a revoked peer everything', async () => {
+  it('rejects illegal state transitions, and all transitions of a revoked peer', async () => {
     const { registry, members, peerId, state } = await withPeer();
-    expect(() => registry.drainedOp(peerId, '1')).toThrow('cannot go from joined to drained');
+    expect(() => registry.drainedOp(peerId, '1')).toThrow('invalid peer state transition from joined to drained');
     const revocation = { network: 'testnet', number: 1, peerId, name: 'Uppsala', reason: '' };
     await members.merge([issueRevocation(key, revocation, clock.now())]);
     expect(state()).toBe('revoked');
-    expect(() => registry.draining(peerId)).toThrow('cannot go from revoked');
+    expect(() => registry.draining(peerId)).toThrow('invalid peer state transition from revoked');
     expect(registry.admissionRecord(peerId, false)).toMatchObject({ revoked: true });
   });
 
-  it('hears silence, doubts itself first, and forgives', async () => {
+  it('detects a silent node, lets it recover, and does not blame it for a coordinator stall', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -689,7 +689,7 @@ describe('the registry', () => {
     expect(presence()).toBe('unroutable');
     registry.heard(peerId, load(2), more);
     expect(presence()).toBe('alive');
-    // The coordinator stood still for 6 s: that is its own fault.
+    // The coordinator's event loop stalls for 6 s, which must not count as the node's silence.
     clock.jump(6000);
     registry.closed('nobody');
     clock.advance(250);
@@ -699,11 +699,11 @@ describe('the registry', () => {
   });
 
   it.each([3_600_000, -3_600_000])(
-    'moves accounts of a home that died, and of no other, with the clock set by %i ms',
+    'moves accounts only from a dead home node when the wall clock is shifted by %i ms',
     async (ms) => {
       const { issueCredential } = await import('../../../protocol/trust/credential.js');
       const { registry, members } = await build(store);
-      const directory = await directoryOn(store);
+      const directory = await openDirectory(store);
       const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
       const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
       const homes = new Homes(
@@ -741,7 +741,7 @@ describe('the registry', () => {
       live(60, home, other);
       const heardAt = registry.get(home)?.lastHeardAt ?? 0;
       clock.setBy(ms);
-      // The next look at everybody comes before the next digest.
+      // Let the next liveness check run before the next digest arrives.
       clock.advance(250);
       expect([await homeNow(), registry.get(home)?.presence]).toEqual([home, 'alive']);
       expect(registry.get(home)?.lastHeardAt).toBe(heardAt + ms);
@@ -751,10 +751,10 @@ describe('the registry', () => {
     },
   );
 
-  it('hands the accounts of a leaving home to its siblings in turn, and none to another institution', async () => {
+  it('distributes the accounts of a leaving node evenly within its institution, and none outside it', async () => {
     const { issueCredential } = await import('../../../protocol/trust/credential.js');
     const { registry, members } = await build(store);
-    const directory = await directoryOn(store);
+    const directory = await openDirectory(store);
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
     const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
     const known = { missing: async () => undefined, logEntries: async () => 0 };
@@ -780,7 +780,7 @@ describe('the registry', () => {
     expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 2, 2, 0]);
   });
 
-  it('keeps a peer dead that ended its stream, fell silent, and refuses the redial after it was hung up on', async () => {
+  it('leaves a peer marked dead when it refuses a redial after being declared dead', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -793,10 +793,10 @@ describe('the registry', () => {
     expect(presence()).toBe('dead');
   });
 
-  it('shares out the users of a dead node who all ask at once, by the jobs that they bring', async () => {
+  it("distributes a dead node's users by their expected job load when they all arrive concurrently", async () => {
     const { issueCredential } = await import('../../../protocol/trust/credential.js');
     const { registry, members } = await build(store);
-    const directory = await directoryOn(store);
+    const directory = await openDirectory(store);
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 0 };
     const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
     const known = { missing: async () => undefined, logEntries: async () => 0 };
@@ -824,7 +824,7 @@ describe('the registry', () => {
     expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 11, 9]);
   });
 
-  it('gives up a peer whose redial is refused at once, and not one that answers it', async () => {
+  it('marks a peer unroutable immediately if it refuses the redial, but not if it accepts', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -840,7 +840,7 @@ describe('the registry', () => {
     expect(presence()).toBe('alive');
   });
 
-  it('remembers boots and states, not presence, over a restart', async () => {
+  it('persists boots and states across a restart, but not presence', async () => {
     const { registry, peerId } = await withPeer();
     await registry.admitted(peerId, hello(7), false);
     registry.heard(peerId, load(1), more);
@@ -854,14 +854,14 @@ describe('the registry', () => {
     expect(again.registry.get(peerId)).toMatchObject({ presence: 'away', routable: false });
   });
 
-  it('writes a new start together with its state, so that no crash leaves a drained peer with the start that ended it', async () => {
+  it('writes a new boot and its state atomically, so that a crash cannot leave a restarted peer marked drained', async () => {
     const { registry, peerId } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.draining(peerId);
     const { op, done } = registry.drainedOp(peerId, '1');
     await store.commit([op]);
     expect(done()).toBe(true);
-    // What the disk has after each write: each of them may be the last.
+    // Record the stored state after each write, because a crash may follow any of them.
     const written: unknown[] = [];
     const commit = store.commit.bind(store);
     store.commit = async (ops) => {
@@ -880,7 +880,7 @@ describe('the registry', () => {
     expect(again.registry.get(peerId)?.record.state).toBe('serving');
   });
 
-  it('admits on top of what changed while a start was being written', async () => {
+  it('preserves a state change made while an admission was being written', async () => {
     const { registry, peerId, state } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     registry.heard(peerId, load(1), more);
@@ -892,7 +892,7 @@ describe('the registry', () => {
     expect(again.registry.get(peerId)?.record.state).toBe('draining');
   });
 
-  it('counts users who were sent somewhere until they arrive or do not come', async () => {
+  it('counts users assigned to a node until they arrive or the assignment expires', async () => {
     const { registry, peerId } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
     const assigned = () => registry.routingNodes()[0]?.assigned;
@@ -908,7 +908,7 @@ describe('the registry', () => {
 });
 
 describe('locks', () => {
-  it('let one in at a time per name, in order, and everybody in the end', async () => {
+  it('admit one caller at a time per name, in order and without deadlock', async () => {
     const locks = new Locks();
     const log: string[] = [];
     const work = (name: string, names: string[]) =>

@@ -1,4 +1,4 @@
-/** The build steps that decide whether dist/ is stale, and that keep released paths importable. */
+/** Tests the build steps that detect a stale dist/ and that keep released paths importable. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -46,7 +46,7 @@ it('rejects a row whose target does not exist', () => {
   expect(forward(row)).toMatchObject({ status: 1, stderr: expect.stringContaining(row) });
 });
 
-it('takes an edited, renamed or deleted source for a change, but not a test or a generated codec', async () => {
+it('treats an edited, renamed or deleted source as a change, but not a test or a generated codec', async () => {
   const { fingerprintSources } = await import(join(packageRoot(), 'bin/build/fingerprint.mjs'));
   const isChange = (action: () => void) => {
     const before = fingerprintSources(root);

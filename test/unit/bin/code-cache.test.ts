@@ -1,4 +1,7 @@
-/** The loader of the bundles, in processes of its own: a cache holds only for the flags of the process that made it. */
+/**
+ * Tests the bundle loader in child processes, because a V8 code cache is only valid under the flags it was created
+ * with.
+ */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,14 +26,14 @@ function run(code: string): string {
   }).trim();
 }
 
-it('V8 takes the cache that the build has written', () => {
+it('V8 accepts the cache that the build has written', () => {
   writeFileSync(at('a.js'), 'exports.answer = () => 42;');
   run("cache.writeCache('a.js', v8.setFlagsFromString)");
-  const isRejected = "cache.scriptOf('a.js', cache.cacheOf('a.js')).cachedDataRejected";
+  const isRejected = "cache.compileBundle('a.js', cache.readCodeCache('a.js')).cachedDataRejected";
   expect(run(`console.log(${isRejected}, cache.load('a.js').answer())`)).toBe('false 42');
 });
 
-it('a bundle that could not be loaded is loaded at the next try', () => {
+it('a bundle that failed to load is loaded at the next attempt', () => {
   const first = "try { cache.load('late.js') } catch (error) { console.log(error.code) }";
   const second = "fs.writeFileSync('late.js', 'exports.answer = 42;'); console.log(cache.load('late.js').answer)";
   expect(run(`${first} ${second}`)).toBe('ENOENT\n42');

@@ -24,22 +24,22 @@ class Exit extends Error {
   }
 }
 
-/** The command as the program runs it; `exit` ends it there. */
+/** Runs `galaxy-node data` in this process with `process.exit` mocked, and returns its exit code and output. */
 async function galaxyNode(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const program = new Command('galaxy-node').exitOverride();
   addDataCommands(program, () => ({ options: {} as NodeOptions, folder }));
-  const said = { out: '', err: '' };
+  const output = { out: '', err: '' };
   let code: number | undefined;
   vi.spyOn(process.stdout, 'write').mockImplementation((text) => {
-    if (code === undefined) said.out += String(text);
+    if (code === undefined) output.out += String(text);
     return true;
   });
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => {
-    if (code === undefined) said.err += String(text);
+    if (code === undefined) output.err += String(text);
     return true;
   });
   vi.spyOn(process, 'exit').mockImplementation((given) => {
-    // The process ends with the first; what is said after it is the way out of this test.
+    // Only the first exit counts. Later output is caused by the exception that the mock throws.
     code ??= Number(given ?? 0);
     throw new Exit(code);
   });
@@ -50,16 +50,16 @@ async function galaxyNode(...args: string[]): Promise<{ code: number; out: strin
   } finally {
     vi.restoreAllMocks();
   }
-  return { ...said, code: code ?? -1 };
+  return { ...output, code: code ?? -1 };
 }
 
 describe('galaxy-node data', () => {
-  it('adds a line and lists it, for people and for scripts', async () => {
+  it('adds a row and lists it, as text and as JSON', async () => {
     const added = await galaxyNode(
       ...['add', 'bwa_mem_indexes', '--column', 'value=hg38', '--column', 'name=Human = hg38'],
       ...['--column', `path=${folder}`],
     );
-    expect(added.out).toBe(`bwa_mem_indexes has hg38 now (${join(folder, 'tool-data', 'bwa_mem_indexes.loc')}).\n`);
+    expect(added.out).toBe(`Added hg38 to bwa_mem_indexes (${join(folder, 'tool-data', 'bwa_mem_indexes.loc')}).\n`);
     expect(added.code).toBe(0);
     const listed = await galaxyNode('list', 'bwa_mem_indexes');
     expect(listed.out).toBe(`value\tdbkey\tname\tpath\nhg38\t?\tHuman = hg38\t${folder}\n`);
@@ -67,7 +67,7 @@ describe('galaxy-node data', () => {
     expect(json.tables).toContainEqual(expect.objectContaining({ name: 'bwa_mem_indexes', rows: 1 }));
   });
 
-  it('says when the file of a line is not there, and adds it all the same', async () => {
+  it('warns when the file of a row is missing, and adds the row anyway', async () => {
     const added = await galaxyNode('add', 'twobit', '--column', 'value=x', '--column', 'path=/nowhere/x.2bit');
     expect(added.out).toContain('There is no file /nowhere/x.2bit on this machine');
     const json = await galaxyNode('add', 'twobit', '--column', 'value=y', '--column', 'path=/nowhere', '--json');
@@ -76,18 +76,18 @@ describe('galaxy-node data', () => {
 
   it.each([
     [['add', 'nothing', '--column', 'value=x'], 'There is no data table nothing'],
-    [['add', 'twobit', '--column', 'value'], '"value" does not say what a column holds'],
+    [['add', 'twobit', '--column', 'value'], '--column expects name=value, but got "value"'],
     [['add', 'twobit', '--column', 'value=x', '--column', 'value=y'], 'The column value was given twice'],
-    [['add', 'twobit', '--column', 'value=x'], 'a path is needed'],
+    [['add', 'twobit', '--column', 'value=x'], 'the column "path" is required'],
     [['list', 'nothing'], 'There is no data table nothing'],
-  ])('%j is refused in one line', async (args, sentence) => {
+  ])('%j is rejected with a one-line error', async (args, sentence) => {
     const refused = await galaxyNode(...args);
     expect(refused.code).toBe(1);
     expect(refused.err).toContain(sentence);
     expect(refused.err.trim().split('\n')).toHaveLength(1);
   });
 
-  it('makes no folder for tables where there is no node', async () => {
+  it('fails if the data folder has no node', async () => {
     rmSync(folder, { recursive: true });
     expect(await galaxyNode('list')).toMatchObject({ code: 1, err: expect.stringContaining('There is no node in') });
   });

@@ -23,14 +23,14 @@ describe('doctor', () => {
     [{ aheadMs: 40 }, 'ok', 'agrees'],
     [{ aheadMs: 9000 }, 'warning', '9 s ahead of'],
     [{ aheadMs: -3_600_000 }, 'failed', '60 min behind'],
-    [{ folderMadeAt: now + DAY_MS }, 'failed', 'before this data folder was made'],
+    [{ folderMadeAt: now + DAY_MS }, 'failed', 'before this data folder was created'],
     [{ isSynchronised: false }, 'warning', 'not synchronised'],
     [{ isSynchronised: true }, 'ok', 'synchronised'],
-    [{}, 'unknown', 'does not tell'],
-  ])('judges a clock with %j', (seen, level, words) => {
-    const verdict = assessClock({ now, folderMadeAt: 0, aheadMs: null, isSynchronised: null, ...seen });
-    expect(verdict).toMatchObject({ level, found: expect.stringContaining(words) });
-    expect(verdict.mend === null).toBe(level === 'ok');
+    [{}, 'unknown', 'does not report'],
+  ])('assesses a clock with %j', (observed, level, expectedText) => {
+    const assessment = assessClock({ now, folderMadeAt: 0, aheadMs: null, isSynchronised: null, ...observed });
+    expect(assessment).toMatchObject({ level, found: expect.stringContaining(expectedText) });
+    expect(assessment.mend === null).toBe(level === 'ok');
   });
 
   it.each([
@@ -39,9 +39,9 @@ describe('doctor', () => {
     [{ freeBytes: 1e8 }, 'failed'],
     [{ freeFiles: 12 }, 'warning'],
     [{ freeFiles: 0 }, 'failed'],
-  ])('judges a disk with %j', (seen, level) => {
+  ])('assesses a disk with %j', (observed, level) => {
     const disk = { folder: '/data', freeBytes: 5e11, totalBytes: 1e12, freeFiles: null, minFreeBytes: 5e8 };
-    expect(assessDiskSpace({ ...disk, ...seen }).level).toBe(level);
+    expect(assessDiskSpace({ ...disk, ...observed }).level).toBe(level);
   });
 
   it.each([
@@ -49,22 +49,24 @@ describe('doctor', () => {
     [3, 'warning', /renews/],
     [-3, 'failed', /renews/],
     [-40, 'failed', /new invitation/],
-  ])('judges a credential with %i days left', (days, level, mend) => {
+  ])('assesses a credential with %i days left', (days, level, hint) => {
     expect(assessCredentialExpiry({ issuedAt: 0, expiresAt: now + days * DAY_MS }, now)).toMatchObject({
       level,
-      mend: mend && expect.stringMatching(mend),
+      mend: hint && expect.stringMatching(hint),
     });
   });
 
-  it('tells a coordinator that refuses from one that does not answer', () => {
+  it('distinguishes a coordinator that rejects the node from one that does not respond', () => {
     const network = { name: 'eu', url: '', registered: false, heardAgoMs: null, problem: null, reachable: null };
-    expect(assessCoordinatorConnection(network, 'timed out').found).toBe('It does not answer: timed out');
+    expect(assessCoordinatorConnection(network, 'timed out').found).toBe(
+      'The coordinator is not responding: timed out',
+    );
     expect(assessCoordinatorConnection({ ...network, problem: 'Revoked.' }, null).found).toBe(
-      'It refuses this node: Revoked.',
+      'The coordinator rejects this node: Revoked.',
     );
   });
 
-  it('names the living peers that are not connected, and the programs that are missing', () => {
+  it('lists live peers that are not connected, and missing programs', () => {
     const peer = { kind: 'node', state: 'serving', connected: false, onDemand: false, liveness: 'alive' } as const;
     const peers = [
       { ...peer, name: 'Lund' },
@@ -76,13 +78,13 @@ describe('doctor', () => {
     expect(assessToolRequirements(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
   });
 
-  it('speaks of the fast lane once a large file has travelled, and warns when none got through', () => {
+  it('reports on the fast transfer channel once it was attempted, and warns if it never connected', () => {
     const levelOf = (accepted: number, missed: number) =>
       assessFastChannel({ opened: { dialled: 0, accepted }, missed })?.level;
     expect([levelOf(0, 0), levelOf(0, 2), levelOf(1, 2)]).toEqual([undefined, 'warning', 'ok']);
   });
 
-  it('makes a finding of a process that does not answer', async () => {
+  it('reports an unresponsive process as a finding', async () => {
     const scratch = scratchFolder();
     const about = { kind: 'node', peerId: 'a', storeId: 'a'.repeat(32), createdAt: '2026-01-01T00:00:00Z' } as const;
     const folder = DataFolder.create(scratch.path, about).lock(about.createdAt);
@@ -90,19 +92,19 @@ describe('doctor', () => {
     try {
       folder.announceControl(folder.file('control.sock'));
       const clock = new ManualClock();
-      const patient = new ServerProbe(folder.path, clock);
-      const asked = patient.ask('status');
+      const probe = new ServerProbe(folder.path, clock);
+      const request = probe.ask('status');
       await once(silent, 'connection');
       clock.advance(20_000);
-      expect(await asked).toBeUndefined();
-      expect(patient.failure).toMatchObject({ level: 'failed', found: expect.stringContaining('has not answered') });
+      expect(await request).toBeUndefined();
+      expect(probe.failure).toMatchObject({ level: 'failed', found: expect.stringContaining('did not respond') });
     } finally {
       silent.close();
       scratch.remove();
     }
   });
 
-  it('goes on after a check that throws, and keeps its mend', async () => {
+  it("continues after a check that throws, and reports the error's hint", async () => {
     const findings = await runChecks({
       disk: () => Promise.reject(folderErrors('no-space', { folder: '/data' })),
       unused: () => undefined,

@@ -1,4 +1,7 @@
-/** What "nothing was stored" means in the story: it must see what is stored, and not see what changes by itself. */
+/**
+ * Tests the disk snapshots with which the demo verifies that nothing was stored. They must detect new data and ignore
+ * background writes.
+ */
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,77 +29,81 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const look = () => takeDiskSnapshot([join(folder, 'node')], folder);
+const snapshot = () => takeDiskSnapshot([join(folder, 'node')], folder);
 
-it('nothing changed, nothing is seen', async () => {
-  expect(diffDiskSnapshots(await look(), await look())).toEqual([]);
+it('reports no difference if nothing changed', async () => {
+  expect(diffDiskSnapshots(await snapshot(), await snapshot())).toEqual([]);
 });
 
-it('a new, a changed and a lost file are seen', async () => {
-  const before = await look();
+it('detects new, changed and deleted files', async () => {
+  const before = await snapshot();
   writeFileSync(join(folder, 'node', 'blobs', 'two'), 'more');
   writeFileSync(join(folder, 'node', 'peers.json'), '[]');
   rmSync(join(folder, 'node', 'blobs', 'one'));
-  expect(diffDiskSnapshots(before, await look()).sort()).toEqual([
-    'node/blobs/one is gone',
+  expect(diffDiskSnapshots(before, await snapshot()).sort()).toEqual([
+    'node/blobs/one was deleted',
     'node/blobs/two is new',
     'node/peers.json changed',
   ]);
 });
 
-it('one record in the store is seen, and LevelDB’s own log is not', async () => {
-  const before = await look();
+it('detects a new record in the store, and ignores LevelDB’s own log', async () => {
+  const before = await snapshot();
   appendFileSync(join(folder, 'node', 'store', 'LOG'), 'something\n');
-  expect(diffDiskSnapshots(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'invitation', key: 'x', value: 'y' }]);
-  expect(diffDiskSnapshots(before, await look())).toEqual([expect.stringMatching(/store\/\d+\.log got invitation x$/)]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([
+    expect.stringMatching(/store\/\d+\.log has new rows: invitation x$/),
+  ]);
 });
 
-it('the marks of how far a process has come are not seen', async () => {
+it('ignores the progress marks of the data folder lineage', async () => {
   const lineage = await DataFolderLineage.open(store, clock, 'a1');
   await lineage.store.commit([{ ns: 'a', key: 'b', value: 'd' }]);
-  const before = await look();
+  const before = await snapshot();
   await lineage.announce();
   await lineage.note('witness', 'of another');
-  expect(diffDiskSnapshots(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
   await lineage.stop();
 });
 
-it('the horizon of ids, which a node renews by itself, is not seen; what comes beside it is', async () => {
+it('ignores renewals of the id horizon, but detects other writes in between', async () => {
   const ids = new IdSource({ store, clock, random, log }, { namespace: 'ids', nodeNumber: undefined });
   await ids.start();
   await ids.stop();
-  const before = await look();
+  const before = await snapshot();
   for (let times = 0; times < 20; times++) {
     await ids.start();
     await ids.stop();
   }
-  expect(diffDiskSnapshots(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'member', key: 'x', value: '' }]);
   await ids.start();
   await ids.stop();
-  expect(diffDiskSnapshots(before, await look())).toHaveLength(1);
+  expect(diffDiskSnapshots(before, await snapshot())).toHaveLength(1);
 });
 
-it('what members report of themselves and who has copies is not seen, another’s row is', async () => {
-  const before = await look();
+it('ignores status rows of members and ledger rows, but detects the row of a non-member', async () => {
+  const before = await snapshot();
   await store.commit([
     { ns: 'peers', key: 'member', value: '{}' },
     { ns: 'ledger.blobs', key: 'b', value: '' },
     { ns: 'ledger.index', key: '1/000/b', value: '' },
   ]);
-  expect(diffDiskSnapshots(before, await look(), ['member'])).toEqual([]);
+  expect(diffDiskSnapshots(before, await snapshot(), ['member'])).toEqual([]);
   await store.commit([{ ns: 'peers', key: 'stranger', value: '{}' }]);
-  expect(diffDiskSnapshots(before, await look(), ['member'])).toEqual([expect.stringMatching(/got peers stranger$/)]);
+  expect(diffDiskSnapshots(before, await snapshot(), ['member'])).toEqual([
+    expect.stringMatching(/has new rows: peers stranger$/),
+  ]);
 });
 
-it('the bytes of a small blob are seen when they come, and not when they leave for its synced file', async () => {
-  const empty = await look();
+it('detects the inline content of a new small blob, and ignores its move to a synced file', async () => {
+  const empty = await snapshot();
   await store.commit([{ ns: 'blob-bytes', key: 'small', value: 'bytes' }]);
-  const before = await look();
-  expect(diffDiskSnapshots(empty, before)).toEqual([expect.stringMatching(/got blob-bytes small$/)]);
+  const before = await snapshot();
+  expect(diffDiskSnapshots(empty, before)).toEqual([expect.stringMatching(/has new rows: blob-bytes small$/)]);
   await store.commit([{ ns: 'blob-bytes', key: 'small', delete: true }]);
-  expect(diffDiskSnapshots(before, await look())).toEqual([]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([]);
   await store.commit([{ ns: 'blob', key: 'small', delete: true }]);
-  expect(diffDiskSnapshots(before, await look())).toEqual([expect.stringMatching(/got blob small$/)]);
+  expect(diffDiskSnapshots(before, await snapshot())).toEqual([expect.stringMatching(/has new rows: blob small$/)]);
 });

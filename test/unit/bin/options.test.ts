@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** As a command has it: every flag of its own is there, given or not. */
+/** Builds flags as a command receives them: each dedicated flag has a key in `overrides`, even if it was not given. */
 const flags = (set: string[], overrides: Record<string, unknown>): CommonFlags => ({ data: folder, set, overrides });
 
 describe('--set', () => {
@@ -24,7 +24,7 @@ describe('--set', () => {
     ['listen=127.0.0.9:0', 'listen', '127.0.0.9:0'],
     ['publicUrl=https://galaxy.example.org', 'publicUrl', 'https://galaxy.example.org'],
     ['logLevel=silent', 'logLevel', 'silent'],
-  ] as const)('%s holds, although the option has a flag of its own that was not given', (text, option, value) => {
+  ] as const)('%s applies when the dedicated flag for the option is not given', (text, option, value) => {
     const none = { name: undefined, listen: undefined, publicUrl: undefined, logLevel: undefined };
     expect(readOptions(NODE, flags([text], none)).options[option]).toBe(value);
     expect(renderOptions(NODE, flags([text], none), none)).toContain(`\n${option}: ${JSON.stringify(value)}\n`);
@@ -36,11 +36,11 @@ describe('--set', () => {
     expect(renderOptions(COORDINATOR, flags(['networkName=mynet'], none), none)).toContain('\nnetworkName: "mynet"\n');
   });
 
-  it('gives way to the flag that says the same thing shorter', () => {
+  it('is overridden by the dedicated flag for the option', () => {
     expect(readOptions(NODE, flags(['name=Foo'], { name: 'Bar' })).options.name).toBe('Bar');
   });
 
-  it('may say where the data is, and --data says it louder', () => {
+  it('can set the data folder, and is overridden by --data', () => {
     const elsewhere = join(folder, 'elsewhere');
     expect(readOptions(NODE, { set: [`dataFolder=${elsewhere}`] }).folder).toBe(elsewhere);
     expect(readOptions(NODE, { data: folder, set: [`dataFolder=${elsewhere}`] }).folder).toBe(folder);
@@ -48,7 +48,7 @@ describe('--set', () => {
 });
 
 describe('a public URL', () => {
-  it('may be the address that is listened on', () => {
+  it('may be the listen address', () => {
     expect(readOptions(NODE, flags(['publicUrl=listen'], {})).options.publicUrl).toBe('listen');
     expect(readOptions(NODE, flags(['publicUrl=null'], {})).options.publicUrl).toBeNull();
   });
@@ -59,7 +59,7 @@ describe('a public URL', () => {
     'https://galaxy.example.org/?a=b',
     'https://ada@galaxy.example.org',
     'https://galaxy.example.org/#x',
-  ])('%s is refused at once, because the coordinator would never take it', (text) => {
+  ])('%s is rejected immediately, because the coordinator would never accept it', (text) => {
     expect(() => readOptions(NODE, flags([`publicUrl=${text}`], {}))).toThrow(/publicUrl/);
   });
 });

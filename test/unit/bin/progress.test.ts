@@ -1,28 +1,28 @@
 import { describe, expect, it } from 'vitest';
 import { createProgressBar, ProgressFormatter } from '../../../bin/cli/progress.js';
 
-describe('progress in words', () => {
-  it('of bytes says how much, how fast and how long still', () => {
+describe('progress text', () => {
+  it('for bytes shows the amount, the rate and the remaining time', () => {
     const text = new ProgressFormatter();
     expect(text.at(0, 0, 100e6, 'bytes')).toBe('0 B of 100.0 MB');
     expect(text.at(2000, 20e6, 100e6, 'bytes')).toBe('20.0 MB of 100.0 MB, 10.0 MB/s, about 8 s left');
     expect(text.at(4000, 100e6, 100e6, 'bytes')).toBe('100.0 MB of 100.0 MB, 25.0 MB/s');
   });
 
-  it('of bytes whose end is not known claims no estimate', () => {
+  it('for bytes shows no estimate if the total is unknown', () => {
     const text = new ProgressFormatter();
     text.at(0, 0, 0, 'bytes');
     expect(text.at(1000, 5e6, 0, 'bytes')).toBe('5.0 MB of ?, 5.0 MB/s');
   });
 
-  it('of steps says which, how long it took so far, and about how long the rest takes', () => {
+  it('for steps shows the current step, the elapsed time and the remaining time', () => {
     const text = new ProgressFormatter();
     expect(text.at(0, 0, 5, 'steps')).toBe('step 1 of 5');
     expect(text.at(3000, 2, 5, 'steps')).toBe('step 3 of 5, 3 s so far, about 5 s left');
     expect(text.at(6000, 5, 5, 'steps')).toBe('done, 6 s so far');
   });
 
-  it('measures anew when a new round of work begins', () => {
+  it('resets its rate when a new round of work starts', () => {
     const text = new ProgressFormatter();
     text.at(0, 0, 100, 'bytes');
     text.at(1000, 100, 100, 'bytes');
@@ -30,8 +30,8 @@ describe('progress in words', () => {
   });
 });
 
-describe('progress where there is no terminal', () => {
-  it('says each new thing once, and the end of it', () => {
+describe('progress without a terminal', () => {
+  it('prints each new step and the completion once', () => {
     const lines: string[] = [];
     const bar = createProgressBar('joining', 'steps', { write: (text) => lines.push(text) });
     bar.update(0, 3, 'reaching the coordinator');
@@ -47,7 +47,7 @@ describe('progress where there is no terminal', () => {
     ]);
   });
 
-  it('says nothing of work that never began', () => {
+  it('prints nothing if the work never started', () => {
     const lines: string[] = [];
     createProgressBar('x', 'bytes', { write: (text) => lines.push(text) }).end();
     expect(lines).toEqual([]);

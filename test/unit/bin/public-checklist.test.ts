@@ -17,11 +17,13 @@ const READY = {
 
 function unmet(flags: object, change: Partial<PublicChecklistInput> = {}): string[] {
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: { ...READY, ...flags } });
-  const facts = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
-  return Object.entries(PUBLIC_NODE_CHECKLIST).flatMap(([name, judge]) => (judge(facts).level === 'ok' ? [] : [name]));
+  const input = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
+  return Object.entries(PUBLIC_NODE_CHECKLIST).flatMap(([name, assess]) =>
+    assess(input).level === 'ok' ? [] : [name],
+  );
 }
 
-it('a prepared node meets every point, also when users reach it only through its coordinator', () => {
+it('a prepared node passes every check, even if users reach it only through its coordinator', () => {
   expect(unmet({})).toEqual([]);
   const network = { url: 'https://network.example', coordinatorVersion: '0.3.0' };
   expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
@@ -46,7 +48,7 @@ it.each<[string, object, Partial<PublicChecklistInput>?]>([
   expect(unmet(flags, change)).toEqual([name]);
 });
 
-it('the manual lists the same points', () => {
+it('the manual lists the same checks', () => {
   const rows = readFileSync('docs/operate/public-checklist.md', 'utf8').matchAll(/^\| ([^|]+) \|/gm);
   expect(Array.from(rows, ([, name]) => name)).toEqual([
     'check',

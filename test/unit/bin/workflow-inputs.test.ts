@@ -42,7 +42,7 @@ const disk: InputFileSystem = {
 const plan = (...given: string[]) => planWorkflowInputs(definition, ['reads=r.fq', ...given], disk);
 
 describe('inputs of a workflow on the command line', () => {
-  it('are named by label, which may hold a =, or by the number of their step', () => {
+  it('are identified by label, which may contain "=", or by step number', () => {
     expect(planWorkflowInputs(definition, ['1=r.fq', 'a=b=r.fq', '6=7'], disk)).toEqual([
       { step: 0, kind: 'file', path: 'r.fq' },
       { step: 1, kind: 'file', path: 'r.fq' },
@@ -56,11 +56,11 @@ describe('inputs of a workflow on the command line', () => {
     [['lines=bed'], 'has no files'],
     [['samples=bed'], 'has no files'],
     [['reads=bed', '1=gff'], 'second datatype'],
-  ])('refuse the datatypes %j', (datatypes, reason) => {
+  ])('reject the datatypes %j', (datatypes, reason) => {
     expect(() => planWorkflowInputs(definition, ['reads=r.fq', 'lines=1'], disk, datatypes)).toThrow(reason);
   });
 
-  it('make a list of several files or of a folder, whose elements are named after them', () => {
+  it('build a list from several files or a folder, with elements named after the files', () => {
     const list = (elements: object[]) => ({ step: 2, kind: 'collection', name: 'samples', type: 'list', elements });
     expect(plan('samples=r.fq', 'samples=x/s_R1.fastq.gz')[1]).toEqual(
       list([
@@ -68,7 +68,7 @@ describe('inputs of a workflow on the command line', () => {
         { name: 's_R1', of: 'x/s_R1.fastq.gz' },
       ]),
     );
-    // Without what says their type they would be one.
+    // The extensions are retained because the names would collide without them.
     expect(plan('samples=y')[1]).toEqual(
       list([
         { name: 'a.txt', of: 'y/a.txt' },
@@ -77,49 +77,51 @@ describe('inputs of a workflow on the command line', () => {
     );
   });
 
-  it('make pairs of files that are pairs by their names', () => {
+  it('pair files by their names', () => {
     const pair = [
       { name: 'forward', of: 'x/s_R1.fastq.gz' },
       { name: 'reverse', of: 'x/s_R2.fastq.gz' },
     ];
     expect(plan('pairs=x')[1]).toMatchObject({ type: 'list:paired', elements: [{ name: 's', of: pair }] });
-    expect(() => plan('pairs=z')).toThrow('z/a_1.fq and z/b_1.fq are none by their names');
-    expect(() => plan('pairs=r.fq')).toThrow('The input "pairs" takes pairs, and got 1 files.');
+    expect(() => plan('pairs=z')).toThrow('the names z/a_1.fq and z/b_1.fq do not form a pair');
+    expect(() => plan('pairs=r.fq')).toThrow(
+      'The input "pairs" expects pairs of files, but was given an odd number (1).',
+    );
   });
 
   it.each([
-    [['lines=5'], 'The workflow also needs "reads".'],
-    [['reads'], '--input takes NAME=VALUE, not "reads"; the workflow has "reads", "a=b", "samples"'],
+    [['lines=5'], 'Required workflow inputs are missing: "reads".'],
+    [['reads'], '--input expects NAME=VALUE, but got "reads". The workflow has "reads", "a=b", "samples"'],
     [['raeds=r.fq'], 'The workflow has no input "raeds"; it has "reads", "a=b", "samples"'],
     [['reads=gone.fq'], 'There is no file gone.fq.'],
-    [['reads=x'], 'The input "reads" takes one file, and no folder.'],
-    [['reads=r.fq', 'reads=r.fq'], 'The input "reads" takes one file.'],
-    [['reads=r.fq', 'samples=empty'], 'The input "samples" got the folder empty, in which there is no file.'],
-    [['reads=r.fq', 'samples=r.fq', 'samples=r.fq'], 'got two files that are called r.fq'],
-    [['reads=r.fq', 'matrix=x'], 'takes a collection of the type list:list, which is not made of files here'],
-    [['reads=r.fq', 'lines=many'], 'the input "lines" must be a whole number, and is "many"'],
-  ])('%j is refused in one line', (given, words) => {
+    [['reads=x'], 'The input "reads" expects one file, not a folder.'],
+    [['reads=r.fq', 'reads=r.fq'], 'The input "reads" expects exactly one file.'],
+    [['reads=r.fq', 'samples=empty'], 'The input "samples" was given the folder empty, which contains no files.'],
+    [['reads=r.fq', 'samples=r.fq', 'samples=r.fq'], 'was given two files named r.fq'],
+    [['reads=r.fq', 'matrix=x'], 'expects a collection of type list:list, which this command cannot build from files'],
+    [['reads=r.fq', 'lines=many'], 'the input "lines" must be a whole number, not "many"'],
+  ])('%j is rejected with a one-line error', (given, words) => {
     expect(() => planWorkflowInputs(definition, given, disk)).toThrow(words);
   });
 });
 
-it('what a workflow needs is said in the words in which it is given', () => {
+it('the workflow check lists inputs in command-line syntax, outputs and missing tools', () => {
   expect(listWorkflowToolVersions(definition)).toEqual([{ id: 'Show beginning1', version: '1.0.2' }]);
   expect(formatWorkflowCheck({ ...summarizeWorkflowIo(definition), missing: ['x'], changes: [] })).toEqual([
     'all kinds of inputs: 9 steps',
     '  --input "reads=…"  a file',
-    '  --input "a=b=…"  a file, may be left out',
-    '  --input "samples=…"  files, may be left out',
-    '  --input "pairs=…"  files, in pairs, may be left out',
-    '  --input "matrix=…"  a collection of the type list:list, may be left out',
-    '  --input "lines=…"  integer; by default 5, may be left out',
-    'It gives: result.',
+    '  --input "a=b=…"  a file, optional',
+    '  --input "samples=…"  files, optional',
+    '  --input "pairs=…"  files, in pairs, optional',
+    '  --input "matrix=…"  a collection of the type list:list, optional',
+    '  --input "lines=…"  integer; by default 5, optional',
+    'Outputs: result.',
     'Not installed on this node: x.',
     '`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.',
   ]);
 });
 
-describe('how far an invocation is', () => {
+describe('the progress of an invocation', () => {
   const step = (order_index: number, more: object = {}) => ({
     ...{ order_index, state: 'scheduled', action: null, job_id: null, implicit_collection_jobs_id: null },
     ...{ subworkflow_invocation_id: null, outputs: {}, output_collections: {}, ...more },
@@ -127,7 +129,7 @@ describe('how far an invocation is', () => {
   const at = (state: string, steps: object[], jobs: { id: string; states: Record<string, number> }[]) =>
     computeRunProgress(definition, { state, steps } as Parameters<typeof computeRunProgress>[1], jobs);
 
-  it('counts steps whose jobs have ended, and names the one that is worked on', () => {
+  it('counts steps whose jobs have finished, and names the current step', () => {
     expect(at('ready', [step(6, { job_id: 'a' })], [{ id: 'a', states: { running: 1 } }])).toEqual({
       ...{ isOver: false, isWell: false, done: 0, total: 3, at: 'step 7 ("first")', waiting: [] },
     });
@@ -135,7 +137,7 @@ describe('how far an invocation is', () => {
     expect(paused).toMatchObject({ isOver: false, done: 1, waiting: ['step 8 ("wait")'] });
   });
 
-  it('is over when nothing goes on by itself, and well when every job was', () => {
+  it('is finished when no step can proceed, and successful if every job succeeded', () => {
     const steps = [step(6, { job_id: 'a' }), step(7), step(8, { job_id: 'b' })];
     const ends = (last: string) =>
       at('scheduled', steps, [

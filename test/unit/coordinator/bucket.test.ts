@@ -1,4 +1,4 @@
-/** Answers that a real store gives rarely, from a server that gives them on demand. The real one is in blobs/offsite.test.ts. */
+/** Tests rare S3 responses with a mock server. The bucket tests in blobs/ use a real S3 server. */
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -18,18 +18,18 @@ const LARGE_BYTES = 16 * 2 ** 20 + 1;
 const scratch = scratchFolder();
 const { signal } = new AbortController();
 const methods: (string | undefined)[] = [];
-let answer = '';
+let responseBody = '';
 let bucket: Bucket;
 
 const server = createServer((request, response) => {
   request.resume().on('end', () => {
     const query = new URL(request.url ?? '', 'http://127.0.0.1').searchParams;
     methods.push(request.method);
-    if (request.method === 'HEAD') response.setHeader('content-length', answer.length);
+    if (request.method === 'HEAD') response.setHeader('content-length', responseBody.length);
     response.writeHead(200, { 'content-type': 'application/xml', etag: '"1"' });
     if (query.has('uploads'))
       response.end('<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>');
-    else response.end(query.has('partNumber') ? '' : answer);
+    else response.end(query.has('partNumber') ? '' : responseBody);
   });
 });
 
@@ -50,21 +50,24 @@ afterAll(() => {
 it.each([
   ['an error inside', FAILURE, /InternalError/],
   ['no result', `${HEAD}<CompleteMultipartUploadResult></CompleteMultipartUploadResult>`, /did not confirm/],
-])('an upload in parts that ends in a 200 with %s has failed, and its parts are removed', async (_, body, reason) => {
-  answer = body;
-  await expect(bucket.put('a', `${scratch.path}/large`, LARGE_BYTES, signal)).rejects.toThrow(reason);
-  expect(methods.at(-1)).toBe('DELETE');
-});
+])(
+  'a multipart upload that completes with status 200 and %s fails, and its parts are removed',
+  async (_, body, reason) => {
+    responseBody = body;
+    await expect(bucket.put('a', `${scratch.path}/large`, LARGE_BYTES, signal)).rejects.toThrow(reason);
+    expect(methods.at(-1)).toBe('DELETE');
+  },
+);
 
-it('a 200 with an error inside is no stored file, no removal and no empty list; a file may have that text', async () => {
-  answer = FAILURE;
+it('status 200 with an error body fails put, remove and list, but the same text can be read as file content', async () => {
+  responseBody = FAILURE;
   await expect(bucket.put('a', `${scratch.path}/small`, 1, signal)).rejects.toThrow(/InternalError/);
   await expect(bucket.remove('a', signal)).rejects.toThrow(/InternalError/);
   await expect(bucket.list(signal)[Symbol.asyncIterator]().next()).rejects.toThrow(/InternalError/);
   expect(Buffer.from(await bucket.read('a', { start: 0, end: FAILURE.length }, signal)).toString()).toBe(FAILURE);
 });
 
-it('says how long an object is', async () => {
-  answer = 'seven b';
+it('reports the size of an object', async () => {
+  responseBody = 'seven b';
   expect(await bucket.size?.('a', signal)).toBe(7);
 });

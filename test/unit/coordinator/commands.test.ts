@@ -15,26 +15,26 @@ describe('a command to a node', () => {
   let clock: ManualClock;
   let sent: number[];
   let isOpen: boolean;
-  let isMeant: boolean;
+  let isCurrent: boolean;
   let commands: NodeCommandTracker;
 
   beforeEach(() => {
     clock = new ManualClock();
     sent = [];
     isOpen = true;
-    isMeant = true;
+    isCurrent = true;
     commands = new NodeCommandTracker({
       send: (_peer, id) => {
         if (isOpen) sent.push(id);
         return isOpen;
       },
-      isMeant: () => isMeant,
+      isMeant: () => isCurrent,
       clock,
       log: silentLogger,
     });
   });
 
-  it('that failed is shown with its cause and given again, with growing pauses, until it is done', () => {
+  it('that failed is reported with its cause and resent with backoff until it succeeds', () => {
     expect(commands.give('a', seal())).toBe(true);
     expect(commands.failures('a').count).toBe(0);
     commands.done('a', 1, 'store/full');
@@ -42,16 +42,16 @@ describe('a command to a node', () => {
       { what: 'seal', account: '00000000000000a1', code: 'store/full', attempts: 1, sinceMs: clock.now(), again: true },
     ]);
     expect(describeFailedCommands(commands.failures('a'), 'operator')).toBe(
-      'it could not be made to give up the account 00000000000000a1: store/full, 1 times; it is tried again',
+      'it failed to release the account 00000000000000a1 (store/full, attempt 1); will retry',
     );
     expect(describeFailedCommands(commands.failures('a'), 'public')).toBe(
-      'it could not be made to give up an account: store/full, 1 times; it is tried again',
+      'it failed to release an account (store/full, attempt 1); will retry',
     );
     clock.advance(999);
     expect(sent).toEqual([1]);
     clock.advance(1);
     expect(sent).toEqual([1, 2]);
-    // An answer to what was given before counts no more.
+    // A response to an earlier attempt is ignored.
     commands.done('a', 1);
     commands.done('a', 2, 'store/full');
     clock.advance(1999);
@@ -66,22 +66,22 @@ describe('a command to a node', () => {
     expect(sent).toHaveLength(3);
   });
 
-  it('is given up after ten minutes, and stays shown until the node registers anew', () => {
+  it('is abandoned after ten minutes, and is reported until the node registers again', () => {
     commands.give('a', seal());
     for (let turn = 0; turn < 3000; turn++) {
       const last = sent.at(-1) as number;
       commands.done('a', last, 'log/stopped');
       clock.advance(1000);
     }
-    const tries = sent.length;
-    expect(tries).toBeGreaterThan(8);
-    expect(tries).toBeLessThan(25);
-    expect(commands.failures('a').first[0]).toMatchObject({ attempts: tries, again: false });
+    const attempts = sent.length;
+    expect(attempts).toBeGreaterThan(8);
+    expect(attempts).toBeLessThan(25);
+    expect(commands.failures('a').first[0]).toMatchObject({ attempts, again: false });
     commands.lost('a');
     expect(commands.failures('a').count).toBe(0);
   });
 
-  it('that nobody answers counts as failed', () => {
+  it('without a response counts as failed', () => {
     commands.give('a', seal());
     clock.advance(180_000);
     expect(commands.failures('a').first[0]?.code).toBe('unanswered');
@@ -89,24 +89,24 @@ describe('a command to a node', () => {
     expect(sent).toEqual([1, 2]);
   });
 
-  it('is not repeated when it is not meant any more, or the node is gone', () => {
+  it('is not resent when it is obsolete or the node is disconnected', () => {
     commands.give('a', seal());
     commands.give('a', seal('00000000000000a2'));
     commands.done('a', 1, 'x');
     commands.done('a', 2, 'x');
-    expect(describeFailedCommands(commands.failures('a'), 'public')).toContain('(and 1 more like it)');
-    isMeant = false;
+    expect(describeFailedCommands(commands.failures('a'), 'public')).toContain('(and 1 more)');
+    isCurrent = false;
     expect(commands.failures('a').count).toBe(0);
     clock.advance(10_000);
     expect(sent).toEqual([1, 2]);
-    isMeant = true;
+    isCurrent = true;
     isOpen = false;
     expect(commands.give('a', seal())).toBe(false);
     clock.advance(3_600_000);
     expect(commands.failures('a').count).toBe(0);
   });
 
-  it('takes the place of an older one for the same account', () => {
+  it('replaces an older command for the same account', () => {
     commands.give('a', seal());
     commands.done('a', 1, 'x');
     commands.give('a', seal());

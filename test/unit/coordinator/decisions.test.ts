@@ -16,7 +16,7 @@ import { compareVersions } from '../../../protocol/wire/versions.js';
 
 const NOW = 1_700_000_000_000;
 
-describe('admission to registration', () => {
+describe('the admission of a registering node', () => {
   const request = { peerId: 'p', boot: 5, bootNonce: 'n5', storeId: 's', nowMs: NOW, version: '1.2.0' };
   const record: AdmissionRecord = {
     revoked: false,
@@ -29,7 +29,7 @@ describe('admission to registration', () => {
   const rules = { nowMs: NOW, graceMs: 1000, versionMin: '1.0.0', requireReachableUrl: false };
 
   it.each<[string, Partial<typeof request>, Partial<AdmissionRecord> | undefined, Partial<typeof rules>, string]>([
-    ['a stranger', {}, undefined, {}, 'not-a-member'],
+    ['a non-member', {}, undefined, {}, 'not-a-member'],
     ['a revoked node', {}, { revoked: true }, {}, 'revoked'],
     ['an expired credential after its grace', {}, { credentialExpiresAtMs: NOW - 1001 }, {}, 'credential-expired'],
     ['an old version', { version: '0.9.9' }, {}, {}, 'protocol-version'],
@@ -38,7 +38,7 @@ describe('admission to registration', () => {
     ['a boot number that was used', { boot: 4 }, {}, {}, 'old-boot'],
     ['a boot number from before', { boot: 3 }, {}, {}, 'old-boot'],
     ['a restored folder with the same number', { boot: 4, bootNonce: 'other' }, {}, {}, 'old-boot'],
-    ['a newer start while the other lives', {}, { live: true }, {}, 'second-boot'],
+    ['a newer start while the previous one is running', {}, { live: true }, {}, 'second-boot'],
     ['the same start with another store', { boot: 4, bootNonce: 'n4', storeId: 'x' }, {}, {}, 'other-store'],
     [
       'no reachable URL where one is needed',
@@ -47,7 +47,7 @@ describe('admission to registration', () => {
       { requireReachableUrl: true },
       'no-reachable-url',
     ],
-  ])('refuses %s', (_name, changedRequest, changedRecord, changedRules, code) => {
+  ])('rejects %s', (_name, changedRequest, changedRecord, changedRules, code) => {
     const decision = decideNodeAdmission(
       { ...request, ...changedRequest },
       changedRecord && { ...record, ...changedRecord },
@@ -71,7 +71,7 @@ describe('admission to registration', () => {
     ],
     ['a new store under a newer start', { storeId: 'new' }, {}, false],
     ['a credential in its grace', {}, { credentialExpiresAtMs: NOW - 999 }, false],
-    ['a clock within the bound', { nowMs: NOW - 60_000 }, {}, false],
+    ['a clock within the limit', { nowMs: NOW - 60_000 }, {}, false],
   ])('admits %s', (_name, changedRequest, changedRecord, resumed) => {
     expect(
       decideNodeAdmission({ ...request, ...changedRequest }, { ...record, ...changedRecord }, rules),
@@ -81,22 +81,22 @@ describe('admission to registration', () => {
     });
   });
 
-  it('goes by what a folder has behind it, as far as both sides say so', () => {
+  it('detects a restored data folder from its start history, if both sides have recorded one', () => {
     const last = { boot: 4, bootNonce: 'n4', storeId: 's', mark: 9 };
-    const judge = (starts: { nonce: string; mark: number }[] | undefined, storeId = 's', before = last) =>
+    const decide = (starts: { nonce: string; mark: number }[] | undefined, storeId = 's', before = last) =>
       decideNodeAdmission({ ...request, starts, storeId }, { ...record, last: before }, rules);
-    expect(judge([{ nonce: 'n4', mark: 9 }])).toMatchObject({ admitted: true, isNewStore: false });
+    expect(decide([{ nonce: 'n4', mark: 9 }])).toMatchObject({ admitted: true, isNewStore: false });
     for (const starts of [[], [{ nonce: 'n4', mark: 8 }], [{ nonce: 'n3', mark: 20 }]]) {
-      expect(judge(starts)).toMatchObject({ admitted: false, code: 'restored', data: { start: 'n4' } });
+      expect(decide(starts)).toMatchObject({ admitted: false, code: 'restored', data: { start: 'n4' } });
     }
-    expect(judge([], 'new')).toMatchObject({ admitted: true, isNewStore: true });
-    // An older node says nothing of it, and one that was older at its last start left nothing to compare.
-    expect(judge(undefined)).toMatchObject({ admitted: true });
+    expect(decide([], 'new')).toMatchObject({ admitted: true, isNewStore: true });
+    // An older version sends no start history, and a node upgraded since its last start has no mark to compare.
+    expect(decide(undefined)).toMatchObject({ admitted: true });
     const { mark: _, ...older } = last;
-    expect(judge([], 's', older as typeof last)).toMatchObject({ admitted: true });
+    expect(decide([], 's', older as typeof last)).toMatchObject({ admitted: true });
   });
 
-  it('compares versions by their numbers', () => {
+  it('compares versions numerically', () => {
     expect(compareVersions('1.10.0', '1.9.9')).toBe(1);
     expect(compareVersions('1.0', '1.0.0')).toBe(0);
     expect(compareVersions('0.1.0-rc1', '0.1.0')).toBe(0);
@@ -121,30 +121,34 @@ describe('presence', () => {
     ],
     ['closed, answered', { open: false, lastHeardMs: NOW - 900, closedAtMs: NOW - 800, redialed: 'answered' }, 'alive'],
     [
-      'silent, then hung up on',
+      'silent, then disconnected',
       { open: false, lastHeardMs: NOW - 6000, closedAtMs: NOW - 900, redialed: 'refused' },
       'dead',
     ],
     ['closed long ago', { open: false, lastHeardMs: NOW - 5000, closedAtMs: NOW - 5000, redialed: 'refused' }, 'dead'],
-    ['closed, as it said', { open: false, closedAtMs: NOW - 5000, lastHeardMs: NOW - 5000, awayUntil: NOW }, 'away'],
-    ['going, and still there', { open: true, lastHeardMs: NOW, awayUntil: NOW }, 'alive'],
-  ] as const)('%s', (_name, heard, presence) => {
-    const verdict = computePeerPresence(heard, NOW, rules);
-    expect(verdict.presence).toBe(presence);
-    expect(verdict.lostAtMs === undefined).toBe(presence === 'alive');
+    [
+      'closed after announcing an absence',
+      { open: false, closedAtMs: NOW - 5000, lastHeardMs: NOW - 5000, awayUntil: NOW },
+      'away',
+    ],
+    ['still connected after announcing an absence', { open: true, lastHeardMs: NOW, awayUntil: NOW }, 'alive'],
+  ] as const)('%s', (_name, contact, presence) => {
+    const result = computePeerPresence(contact, NOW, rules);
+    expect(result.presence).toBe(presence);
+    expect(result.lostAtMs === undefined).toBe(presence === 'alive');
   });
 
-  it('waits longer when the coordinator itself is late', () => {
-    const heard = { open: true, lastHeardMs: NOW - 5000 };
-    expect(computePeerPresence(heard, NOW, { ...rules, loopLateMs: 2000 }).presence).toBe('alive');
+  it("waits longer when the coordinator's event loop is lagging", () => {
+    const contact = { open: true, lastHeardMs: NOW - 5000 };
+    expect(computePeerPresence(contact, NOW, { ...rules, loopLateMs: 2000 }).presence).toBe('alive');
   });
 
-  it('never gets better by silence alone', () => {
+  it('never improves while a node stays silent', () => {
     const order = ['alive', 'unroutable', 'dead'];
     fc.assert(
       fc.property(fc.nat(20_000), fc.nat(20_000), fc.boolean(), (early, more, open) => {
-        const heard = { open, lastHeardMs: NOW, ...(open ? {} : { closedAtMs: NOW, redialed: 'refused' as const }) };
-        const at = (ms: number) => order.indexOf(computePeerPresence(heard, NOW + ms, rules).presence);
+        const contact = { open, lastHeardMs: NOW, ...(open ? {} : { closedAtMs: NOW, redialed: 'refused' as const }) };
+        const at = (ms: number) => order.indexOf(computePeerPresence(contact, NOW + ms, rules).presence);
         expect(at(early + more)).toBeGreaterThanOrEqual(at(early));
       }),
     );
@@ -162,7 +166,7 @@ const node = (peerId: string, change: Partial<RoutingNode> = {}): RoutingNode =>
   assigned: 0,
   ...change,
 });
-const question = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionInput => ({
+const rehomeInput = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionInput => ({
   nowMs: NOW,
   home: { peerId: 'a', name: 'A', state: 'serving', presence: 'dead', lostAtMs: NOW - 6000 },
   nodes: [node('a', { routable: false }), node('b'), node('c')],
@@ -173,121 +177,121 @@ const question = (change: Partial<RehomeDecisionInput> = {}): RehomeDecisionInpu
   thresholds: { deadMs: 5000, massWindowMs: 10_000, massHoldMs: 60_000, loopLateMs: 1000, startGraceMs: 15_000 },
   ...change,
 });
-const home = (change: Partial<RehomeDecisionInput['home']>) => ({ ...question().home, ...change });
+const home = (change: Partial<RehomeDecisionInput['home']>) => ({ ...rehomeInput().home, ...change });
 
-describe('a new home', () => {
-  it('is given when the old one has been out of reach for long enough', () => {
-    expect(decideRehome(question())).toMatchObject({ rehome: true, to: 'b' });
+describe('a new home node', () => {
+  it('is assigned when the old one has been unreachable for long enough', () => {
+    expect(decideRehome(rehomeInput())).toMatchObject({ rehome: true, to: 'b' });
   });
 
   it.each<[string, Partial<RehomeDecisionInput>, RegExp]>([
-    ['it answers', { home: home({ presence: 'alive', lostAtMs: undefined }) }, /answers/],
-    ['it was lost a moment ago', { home: home({ presence: 'unroutable', lostAtMs: NOW - 4999 }) }, /4999 ms only/],
-    ["the coordinator's loop is late", { self: { startedAtMs: NOW - 100_000, loopLateMs: 1001 } }, /late/],
+    ['the old one responds', { home: home({ presence: 'alive', lostAtMs: undefined }) }, /and responding/],
+    ['it was lost a moment ago', { home: home({ presence: 'unroutable', lostAtMs: NOW - 4999 }) }, /only 4999 ms/],
+    ["the coordinator's loop is late", { self: { startedAtMs: NOW - 100_000, loopLateMs: 1001 } }, /lagging/],
     ['the coordinator has just started', { self: { startedAtMs: NOW - 14_000, loopLateMs: 0 } }, /just started/],
     ['nobody else serves', { nodes: [node('b', { state: 'draining' })] }, /no other node/],
     [
       'too many fell silent together',
       { servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 9000 }, { peerId: 'c' }] },
-      /2 of 3 nodes fell silent together/,
+      /2 of 3 nodes stopped responding at the same time/,
     ],
-    ['others are being asked', { witnesses: { reach: [], lack: [], isAsking: true } }, /are asked whether/],
+    ['others are being asked', { witnesses: { reach: [], lack: [], isAsking: true } }, /are checking whether/],
     [
       'another node reaches it',
       { witnesses: { reach: ['C'], lack: ['B'], isAsking: false } },
-      /^C reaches A, and only/,
+      /^C reaches A, but the coordinator cannot/,
     ],
-  ])('is not given while %s', (_name, change, reason) => {
-    const decision = decideRehome(question(change));
+  ])('is not assigned while %s', (_name, change, reason) => {
+    const decision = decideRehome(rehomeInput(change));
     expect(decision).toMatchObject({ rehome: false, homeServes: change.home?.presence === 'alive' });
     expect(decision.reasons[0]).toMatch(reason);
   });
 
-  it('is given in networks of two and three, where one is a third or a half', () => {
-    const two = question({ servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b' }] });
+  it('is assigned after one failure in a network of two nodes, but not if no other node exists', () => {
+    const two = rehomeInput({ servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b' }] });
     expect(decideRehome(two)).toMatchObject({ rehome: true });
-    const alone = question({
+    const alone = rehomeInput({
       nodes: [node('a', { routable: false })],
       servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }],
     });
     expect(decideRehome(alone)).toMatchObject({ rehome: false, homeServes: false });
   });
 
-  it('is given after the death of two of three, when the third agrees and nothing would be missed', () => {
+  it('is assigned after two of three nodes die, if the third confirms it and no changes would be missing', () => {
     const together = {
       servers: [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 6000 }, { peerId: 'c' }],
       witnesses: { reach: [], lack: ['C'], isAsking: false },
     };
-    expect(decideRehome(question({ ...together, missing: 0 }))).toMatchObject({ rehome: true });
+    expect(decideRehome(rehomeInput({ ...together, missing: 0 }))).toMatchObject({ rehome: true });
     for (const missing of [1, undefined]) {
-      const held = decideRehome(question({ ...together, missing }));
+      const held = decideRehome(rehomeInput({ ...together, missing }));
       expect(held).toMatchObject({ rehome: false, retryAfterMs: 54_000 });
-      expect(held.reasons[0]).toMatch(/latest changes of this account are there alone/);
+      expect(held.reasons[0]).toMatch(/only A has the latest changes to this account/);
     }
     const unheard = { ...together, missing: 0, witnesses: { reach: [], lack: [], isAsking: false } };
-    expect(decideRehome(question(unheard)).reasons[0]).toMatch(/doubts itself/);
+    expect(decideRehome(rehomeInput(unheard)).reasons[0]).toMatch(/own connection may be at fault/);
   });
 
-  it('is given after a minute although others reach the old one, because users cannot be served through them', () => {
+  it('is assigned after a minute even if other nodes reach the old one, because they cannot relay its users', () => {
     const witnesses = { reach: ['B'], lack: [], isAsking: false };
-    const lost = (ms: number) => question({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
+    const lost = (ms: number) => rehomeInput({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
     expect(decideRehome(lost(59_999))).toMatchObject({ rehome: false, retryAfterMs: 1 });
     expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
   });
 
-  it('waits for a second witness that serves, for a minute at most', () => {
+  it('waits at most a minute for a second serving witness', () => {
     const witnesses = { reach: [], lack: ['B'], awaited: ['C'], isAsking: false };
-    const lost = (ms: number) => question({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
+    const lost = (ms: number) => rehomeInput({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
     expect(decideRehome(lost(6000))).toMatchObject({ rehome: false, isHold: true, retryAfterMs: 54_000 });
     expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
   });
 
-  it('is not held back by those who fell silent long before, nor for ever', () => {
+  it('is not delayed by nodes that failed much earlier, and is never delayed indefinitely', () => {
     const before = [{ peerId: 'a', lostAtMs: NOW - 6000 }, { peerId: 'b', lostAtMs: NOW - 600_000 }, { peerId: 'c' }];
-    expect(decideRehome(question({ servers: before }))).toMatchObject({ rehome: true });
+    expect(decideRehome(rehomeInput({ servers: before }))).toMatchObject({ rehome: true });
     const lostAtMs = NOW - 60_001;
-    const held = question({
+    const held = rehomeInput({
       home: home({ lostAtMs }),
       servers: [{ peerId: 'a', lostAtMs }, { peerId: 'b', lostAtMs }, { peerId: 'c' }],
     });
     expect(decideRehome(held)).toMatchObject({ rehome: true });
   });
 
-  it('is given at once when the old one was drained or revoked', () => {
+  it('is assigned immediately when the old one was drained or revoked', () => {
     for (const state of ['drained', 'revoked'] as const) {
       const self = { startedAtMs: NOW, loopLateMs: 9999 };
-      expect(decideRehome(question({ home: home({ state, presence: 'alive' }), self }))).toMatchObject({
+      expect(decideRehome(rehomeInput({ home: home({ state, presence: 'alive' }), self }))).toMatchObject({
         rehome: true,
       });
     }
   });
 });
 
-describe('a home that goes away for a while', () => {
-  it('keeps its accounts for the time in which it hands them over, unless it has gone', () => {
+describe('a home node that announces a temporary absence', () => {
+  it('retains its accounts during the handover period, unless it has already stopped', () => {
     const nodes = [node('a', { isAway: true }), node('b')];
     const decide = (presence: 'alive' | 'away', agoMs: number) =>
-      decideRehome(question({ home: home({ presence, isAway: true, awaySinceMs: NOW - agoMs }), nodes }));
+      decideRehome(rehomeInput({ home: home({ presence, isAway: true, awaySinceMs: NOW - agoMs }), nodes }));
     expect(decide('alive', 30_000)).toMatchObject({ rehome: false, homeServes: true });
     expect(decide('alive', 35_000)).toMatchObject({ rehome: true });
     expect(decide('away', 1000)).toMatchObject({ rehome: true });
   });
 
-  it('is left at once by who asks, and serves until it has gone where nobody else can', () => {
+  it('loses an account on its next request, but serves it until stopping if no other node can', () => {
     const nodes = (isAway: boolean) => [node('a', { isAway: true }), node('b', { isAway })];
     const going = home({ presence: 'alive', isAway: true });
     const self = { startedAtMs: NOW, loopLateMs: 9999 };
-    const decision = decideRehome(question({ home: going, nodes: nodes(false), self }));
+    const decision = decideRehome(rehomeInput({ home: going, nodes: nodes(false), self }));
     expect(decision).toMatchObject({ rehome: true, to: 'b' });
-    expect(decision.reasons[0]).toBe('A is away for a while');
-    const alone = question({ home: going, nodes: nodes(true) });
+    expect(decision.reasons[0]).toBe('A is temporarily away');
+    const alone = rehomeInput({ home: going, nodes: nodes(true) });
     expect(decideRehome(alone)).toMatchObject({ rehome: false, homeServes: true });
     const gone = home({ presence: 'away', isAway: true });
     expect(decideRehome({ ...alone, home: gone })).toMatchObject({ rehome: false, homeServes: false });
   });
 });
 
-describe('the way back to the preferred node', () => {
+describe('failback to the preferred node', () => {
   const uppsala = (change: Partial<Peer> = {}, state = 'serving'): Peer =>
     ({
       record: { peerId: 'u', name: 'Uppsala', state },
@@ -298,10 +302,10 @@ describe('the way back to the preferred node', () => {
     }) as unknown as Peer;
 
   it.each<[string, Peer | undefined, RegExp]>([
-    ['is no member any more', undefined, /no member/],
-    ['drains', uppsala({}, 'draining'), /does not serve/],
-    ['does not answer', uppsala({ wellSinceMs: undefined }), /does not serve/],
-    ['has just come back', uppsala({ wellSinceMs: NOW - 59_000 }), /served for 59 s only/],
+    ['is no longer a member', undefined, /no longer a member/],
+    ['drains', uppsala({}, 'draining'), /is not serving/],
+    ['does not respond', uppsala({ wellSinceMs: undefined }), /is not serving/],
+    ['has just come back', uppsala({ wellSinceMs: NOW - 59_000 }), /serving for only 59 s/],
     [
       'is full',
       uppsala({
@@ -316,41 +320,41 @@ describe('the way back to the preferred node', () => {
           sequence: 1,
         },
       }),
-      /no room/,
+      /no free space/,
     ],
     ['is overloaded', uppsala({ assigned: 1000 }), /overloaded/],
-  ])('is shut while that %s', (_name, preferred, reason) => {
+  ])('is denied while that node %s', (_name, preferred, reason) => {
     const decision = decideFailback({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });
     expect(decision.go).toBe(false);
     expect(decision.reason).toMatch(reason);
   });
 
-  it('is open when it has served for a while, and leads nowhere for who is there', () => {
-    const ask = (home: string) => decideFailback({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
-    expect(ask('f')).toMatchObject({ go: true, to: 'u' });
-    expect(ask('u')).toMatchObject({ go: false });
+  it('is allowed once that node has served for a while, unless the account is already there', () => {
+    const decide = (home: string) => decideFailback({ home, preferred: uppsala(), nowMs: NOW }, { wellMs: 60_000 });
+    expect(decide('f')).toMatchObject({ go: true, to: 'u' });
+    expect(decide('u')).toMatchObject({ go: false });
   });
 });
 
-describe('what a drain leaves behind', () => {
+describe('a drain inventory', () => {
   const blob = (id: string, bytes = 1): InventoryItem => ({ kind: 'blob', id, bytes });
 
-  it('is unsafe as long as one object lacks a copy in another domain', () => {
+  it('is unsafe while any object lacks a copy in another failure domain', () => {
     const domains: Record<string, Set<string>> = {
       a: new Set(['x', 'y']),
       b: new Set(['x']),
       c: new Set(['x', 'y', 'z']),
     };
     const items = [blob('a'), blob('b', 7), blob('c')];
-    const judged = checkInventoryCopies(items, ({ id }) => domains[id] ?? new Set(), 2);
-    expect(judged).toEqual({
+    const result = checkInventoryCopies(items, ({ id }) => domains[id] ?? new Set(), 2);
+    expect(result).toEqual({
       unsafe: [{ kind: 'blob', id: 'b', bytes: 7, reason: '1 of 2 copies were found' }],
       copiesLeast: 1,
     });
     expect(checkInventoryCopies([], () => new Set(), 2)).toEqual({ unsafe: [], copiesLeast: 2 });
   });
 
-  it('comes in order: accounts, then blobs, each by id and once', () => {
+  it('must list accounts before blobs, sorted by id and without duplicates', () => {
     const account: InventoryItem = { kind: 'account', id: '1', bytes: 0 };
     expect(findInventoryOrderError(undefined, [account, blob('a'), blob('b')])).toBeUndefined();
     expect(findInventoryOrderError(blob('a'), [blob('a')])).toMatch(/comes after/);
@@ -358,14 +362,14 @@ describe('what a drain leaves behind', () => {
     expect(findInventoryOrderError(undefined, [blob('b'), blob('a')])).toMatch(/comes after/);
   });
 
-  it('covers an account only when every segment is there as far', () => {
+  it('counts a copy of an account only if it has every segment up to the listed position', () => {
     expect(versionVectorCovers({ s1: 5, s2: 1 }, { s1: 5 })).toBe(true);
     expect(versionVectorCovers({ s1: 4 }, { s1: 5 })).toBe(false);
     expect(versionVectorCovers({}, { s1: 1 })).toBe(false);
     expect(versionVectorCovers({}, {})).toBe(true);
   });
 
-  it('gives the same lines in whatever order segments are named', () => {
+  it('has the same lines regardless of the order of segments', () => {
     const item = (vector: Record<string, number>): InventoryItem => ({ kind: 'account', id: '1', bytes: 0, vector });
     expect(formatInventoryLine(item({ b: 2, a: 1 }))).toBe(formatInventoryLine(item({ a: 1, b: 2 })));
     expect(formatInventoryLine(item({ a: 1 }))).not.toBe(formatInventoryLine(item({ a: 2 })));

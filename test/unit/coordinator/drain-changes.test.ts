@@ -1,13 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { AccountMoveRateLimiter } from '../../../coordinator/http/move-rate-limiter.js';
-import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from '../../fixtures/coordinator/drain-world.js';
+import {
+  blob,
+  DRAINING_NODE,
+  DrainWorld,
+  FREIBURG,
+  MELBOURNE,
+  rootOf,
+} from '../../fixtures/coordinator/drain-world.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const ITEMS = [blob('b')];
 const ROOT = rootOf(ITEMS);
 
-/** A comparison that stands still at the question what the repository holds. */
-async function comparing() {
+/** Starts a comparison whose query to the repository is blocked until `answer` is called. */
+async function startBlockedComparison() {
   const world = await DrainWorld.create();
   world.held.set('repository', new Set(['b']));
   let answer: () => void = () => {};
@@ -15,107 +22,110 @@ async function comparing() {
     answer = resolve;
   });
   world.hold = () => asked;
-  await world.drains.announce(LEAVER, 1);
+  await world.drains.announce(DRAINING_NODE, 1);
   await world.send(ITEMS, 10);
-  await world.drains.compare(LEAVER, ROOT, 1);
+  await world.drains.compare(DRAINING_NODE, ROOT, 1);
   await world.until(() => world.asked.length === 1);
   return { world, answer };
 }
 
-describe('an announcement while too few others serve', () => {
-  const refusal = (world: DrainWorld, copies?: number) =>
-    world.drains.announce(LEAVER, copies).then(
+describe('a drain announcement while too few other nodes serve', () => {
+  const tryAnnounce = (world: DrainWorld, copies?: number) =>
+    world.drains.announce(DRAINING_NODE, copies).then(
       () => 'accepted',
       (error: { code: string; message: string }) => [error.code, error.message],
     );
 
-  it('waits for those who served and may come back, for a minute, and is refused after that', async () => {
+  it('waits a minute for unreachable nodes that may return, and is then rejected', async () => {
     const world = await DrainWorld.create();
     world.addHolder(FREIBURG, []);
     world.away.add(FREIBURG);
     world.lostAtMs = world.clock.now();
-    expect(await refusal(world)).toEqual(['handover/others-away', expect.stringContaining(FREIBURG)]);
+    expect(await tryAnnounce(world)).toEqual(['handover/others-away', expect.stringContaining(FREIBURG)]);
     world.clock.advance(59_999);
-    expect(await refusal(world)).toContain('handover/others-away');
-    expect(await refusal(world, 1)).toBe('accepted');
+    expect(await tryAnnounce(world)).toContain('handover/others-away');
+    expect(await tryAnnounce(world, 1)).toBe('accepted');
     world.clock.advance(1);
-    expect(await refusal(world)).toContain('handover/too-few-domains');
+    expect(await tryAnnounce(world)).toContain('handover/too-few-domains');
     world.away.clear();
-    expect(await refusal(world)).toBe('accepted');
+    expect(await tryAnnounce(world)).toBe('accepted');
     await world.drains.stop();
   });
 
-  it('waits for one that has just registered, whatever the clock is set to meanwhile', async () => {
+  it('waits for a node that has just registered, regardless of wall clock changes', async () => {
     const world = await DrainWorld.create();
     world.setState(FREIBURG, 'joining');
-    expect(await refusal(world)).toEqual(['handover/others-away', expect.stringContaining(FREIBURG)]);
+    expect(await tryAnnounce(world)).toEqual(['handover/others-away', expect.stringContaining(FREIBURG)]);
     world.away.add(FREIBURG);
     world.lostAtMs = world.clock.monotonic();
     world.clock.setBy(3_600_000);
-    expect(await refusal(world)).toContain('handover/others-away');
+    expect(await tryAnnounce(world)).toContain('handover/others-away');
     world.clock.setBy(-7_200_000);
     world.clock.advance(60_000);
-    expect(await refusal(world)).toContain('handover/too-few-domains');
+    expect(await tryAnnounce(world)).toContain('handover/too-few-domains');
     await world.drains.stop();
   });
 
-  it('is refused at once when it would be refused with all of them, too', async () => {
+  it('is rejected immediately if the unreachable nodes would not be enough either', async () => {
     const world = await DrainWorld.create();
     world.lostAtMs = world.clock.now();
-    expect(await refusal(world)).toContain('handover/too-few-domains');
-    // Another machine of the leaver's own institution, and one that has left for good.
+    expect(await tryAnnounce(world)).toContain('handover/too-few-domains');
+    // Add another node of the draining node's institution, and a node that has left permanently.
     world.addHolder(FREIBURG, []);
-    Object.assign(world.records.get(FREIBURG) as object, { name: LEAVER });
+    Object.assign(world.records.get(FREIBURG) as object, { name: DRAINING_NODE });
     world.setState(MELBOURNE, 'drained');
     for (const peer of [FREIBURG, MELBOURNE]) world.away.add(peer);
-    expect(await refusal(world)).toContain('handover/too-few-domains');
+    expect(await tryAnnounce(world)).toContain('handover/too-few-domains');
     await world.drains.stop();
   });
 });
 
-describe('what changes while a drain is compared', () => {
+describe("changes during a drain's comparison", () => {
   it.each([
-    ['a new start of the node', 'handover/not-draining', async (world) => world.setState(LEAVER, 'draining', 2)],
-    ['a drain called off', 'handover/not-draining', async ({ drains }) => drains.cancel(LEAVER)],
+    ['a restart of the node', 'handover/not-draining', async (world) => world.setState(DRAINING_NODE, 'draining', 2)],
+    ['a cancellation', 'handover/not-draining', async ({ drains }) => drains.cancel(DRAINING_NODE)],
     [
-      'a drain called off and announced again',
+      'a cancellation and a new announcement',
       'handover/not-compared',
       async (world) => {
-        await world.drains.cancel(LEAVER);
-        await world.drains.announce(LEAVER, 1);
+        await world.drains.cancel(DRAINING_NODE);
+        await world.drains.announce(DRAINING_NODE, 1);
         await world.send(ITEMS, 10);
       },
     ],
     ['another inventory', 'handover/inventory-order', async (world) => world.send([blob('c')], 10)],
     [
-      'an account that came',
+      'a newly arrived account',
       'handover/accounts-left',
       async (world) => {
         world.homes = 1;
       },
     ],
-  ] as [string, string, (world: DrainWorld) => Promise<void>][])('%s gives no receipt', async (_what, code, change) => {
-    const { world, answer } = await comparing();
-    await change(world);
-    answer();
-    await expect(world.drains.receipt(LEAVER, ROOT)).rejects.toMatchObject({ code });
-    expect(world.commits).toBe(0);
-    await world.drains.stop();
-  });
+  ] as [string, string, (world: DrainWorld) => Promise<void>][])(
+    '%s prevents the receipt',
+    async (_what, code, change) => {
+      const { world, answer } = await startBlockedComparison();
+      await change(world);
+      answer();
+      await expect(world.drains.receipt(DRAINING_NODE, ROOT)).rejects.toMatchObject({ code });
+      expect(world.commits).toBe(0);
+      await world.drains.stop();
+    },
+  );
 
-  it('an unchanged drain gives one', async () => {
-    const { world, answer } = await comparing();
+  it('an unchanged drain gets a receipt', async () => {
+    const { world, answer } = await startBlockedComparison();
     answer();
     expect((await world.compared(ITEMS, 1)).state).toBe('safe');
-    expect(await world.drains.receipt(LEAVER, ROOT)).toContain('.');
+    expect(await world.drains.receipt(DRAINING_NODE, ROOT)).toContain('.');
     await world.drains.stop();
   });
 
-  it('a holder that does not answer in time does not count', async () => {
-    const { world } = await comparing();
+  it('a holder that does not respond in time does not count', async () => {
+    const { world } = await startBlockedComparison();
     world.clock.advance(15_000);
     expect(await world.compared(ITEMS, 1)).toMatchObject({ state: 'unsafe', missing: { objects: 1 } });
-    // Left in peace for a while.
+    // A holder that timed out is not queried again for a while.
     world.hold = () => Promise.resolve();
     expect((await world.compared(ITEMS, 2)).state).toBe('unsafe');
     world.clock.advance(60_000);
@@ -124,8 +134,8 @@ describe('what changes while a drain is compared', () => {
   });
 });
 
-describe('accounts moved for strangers', () => {
-  it('move once in two seconds each, and few for one client', () => {
+describe('account moves triggered by unauthenticated requests', () => {
+  it('are limited to one per account every two seconds, and limited per client', () => {
     const clock = new ManualClock();
     const moves = new AccountMoveRateLimiter({ clock });
     expect([moves.take('a', 'x'), moves.take('a', 'x'), moves.take('a', 'y')]).toEqual([true, false, false]);

@@ -10,7 +10,7 @@ import { MemoryStore } from '../../support/memory-store.js';
 const tool = (id: string, version = '1.0'): RunRequirement => ({ kind: 'tool', id, version });
 const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintRequirement(tool(id)));
 
-it('a catalog takes 8 bytes for a tool, and tells its versions apart', () => {
+it('a catalog uses 8 bytes per tool, and distinguishes tool versions', () => {
   const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
   const catalog = CapabilityCatalog.of(ids.map((id) => tool(id)));
   expect(catalog.bytes).toHaveLength(24_000);
@@ -32,7 +32,7 @@ it('a home is chosen by version, then open work, then recent work, then distance
   expect(bestFirst.map((_, rank) => chooseBestNode({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
 });
 
-// Each letter is a tool. The home has h and b, the preferred node p and b, and nobody has n.
+// Each letter is a tool. The home node has h and b, the preferred node has p and b, and no node has n.
 it.each([
   { open: 'p', time: 'at once' },
   { open: 'b', recent: 'p', time: 'at once' },
@@ -42,13 +42,16 @@ it.each([
   { open: 'hp', next: 'p', time: 'at once' },
   { open: 'p', isOld: true, time: 'at once' },
   { open: 'p', isOld: true, isPinned: true, time: 'after open work' },
-])('a hosted account returns: %j', ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
-  const of = (peer: string) => (isOld && peer === 'p' ? undefined : CapabilityCatalog.of([tool(peer), tool('b')]));
-  const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
-  expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
-});
+])(
+  'decides when an account fails back: %j',
+  ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
+    const of = (peer: string) => (isOld && peer === 'p' ? undefined : CapabilityCatalog.of([tool(peer), tool('b')]));
+    const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
+    expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
+  },
+);
 
-it('recent needs are bounded, expire, and are erased with the account', async () => {
+it('recent requirements are limited in number, expire, and are erased with the account', async () => {
   const clock = new ManualClock();
   const demands = new AccountRequirementsStore({ store: new MemoryStore(), isErased: () => false, clock });
   const many = needs(Array.from({ length: 200 }, (_, index) => `tool ${index}`));

@@ -6,7 +6,7 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
-describe('forwarding entries to their home', () => {
+describe('forwarding entries to their home node', () => {
   const clock = new ManualClock();
   const changes = new Listeners<string>();
   let store: MemoryStore;
@@ -34,7 +34,7 @@ describe('forwarding entries to their home', () => {
     return forwarding.start();
   };
   const restart = () => forwarding.stop().then(start);
-  const entriesCome = () => store.commit(forwarding.mark('ada', 'entries'));
+  const receiveEntries = () => store.commit(forwarding.mark('ada', 'entries'));
   const offers = async () => {
     for (let round = 0; round < 20; round++) {
       clock.advance(10_000);
@@ -46,21 +46,21 @@ describe('forwarding entries to their home', () => {
   beforeEach(async () => {
     [store, home, down, offered, duringOffer] = [new MemoryStore(), 'Lyon', new Set(), [], []];
     await start();
-    // A store without marks may have anything that a home lacks.
+    // Without stored marks, any account may have entries that its home node lacks, so all are offered.
     expect(await offers()).toEqual(['ada to Lyon', 'bob to Lyon']);
   });
 
   afterEach(() => forwarding.stop());
 
-  it('asks nothing about idle accounts, whoever restarts', async () => {
+  it('offers no idle account after a restart of either side', async () => {
     await restart();
     changes.tell('Lyon');
     expect(await offers()).toEqual([]);
   });
 
-  it('waits for a home that is down, across a restart', async () => {
+  it('waits for a home node that is down, across a restart', async () => {
     down.add('Lyon');
-    await entriesCome();
+    await receiveEntries();
     expect(await offers()).toEqual([]);
     await restart();
     expect(await offers()).toEqual([]);
@@ -69,19 +69,19 @@ describe('forwarding entries to their home', () => {
     expect(await offers()).toEqual(['ada to Lyon']);
   });
 
-  it('follows the account to its next home', async () => {
+  it('follows the account to its next home node', async () => {
     down.add('Lyon');
-    await entriesCome();
+    await receiveEntries();
     await offers();
     home = 'Delft';
     await store.commit(forwarding.mark('ada', 'lease'));
     expect(await offers()).toEqual(['ada to Delft']);
   });
 
-  it('goes again after a failure, and for what came meanwhile', async () => {
-    duringOffer = [() => Promise.reject(new Error('the line broke')), entriesCome];
-    await entriesCome();
-    await entriesCome();
+  it('repeats an offer after a failure, and when entries arrived during the offer', async () => {
+    duringOffer = [() => Promise.reject(new Error('the line broke')), receiveEntries];
+    await receiveEntries();
+    await receiveEntries();
     expect(await offers()).toHaveLength(3);
   });
 });

@@ -36,13 +36,13 @@ class Node {
   told = 0;
 
   write(entries: [type: string, payload: JsonObject][], { account = ACCOUNT, epoch = 1, own = true } = {}): void {
-    const made = entries.map(([type, payload]): AccountLogEntry => {
+    const created = entries.map(([type, payload]): AccountLogEntry => {
       const key = `${account}/${epoch}`;
       const seq = (this.seq.get(key) ?? 0) + 1;
       this.seq.set(key, seq);
       return { account, epoch, writer: WRITER, seq, time: '0'.repeat(16), type, version: 1, payload };
     });
-    this.listener({ account, entries: made, own });
+    this.listener({ account, entries: created, own });
   }
 
   take(max = 500): AccountHead[] {
@@ -51,15 +51,15 @@ class Node {
 }
 
 async function node(): Promise<Node> {
-  const made = new Node();
-  await made.heads.start();
-  return made;
+  const created = new Node();
+  await created.heads.start();
+  return created;
 }
 
 const dataset = (number: number): [string, JsonObject] => ['dataset.created', { id: id(number) }];
 
-describe('what waits at a dead node', () => {
-  it('is counted in things and not in entries, each once, and only what is missing elsewhere', async () => {
+describe('changes stranded on a dead node', () => {
+  it('are counted as distinct items rather than entries, and only if missing elsewhere', async () => {
     const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([['history.created', { id: id(1) }], dataset(2), ['dataset.updated', { id: id(2) }], dataset(3)]);
@@ -76,7 +76,7 @@ describe('what waits at a dead node', () => {
     expect(heads.missing(ACCOUNT, has(5)).size).toBe(0);
   });
 
-  it('is nothing when what is missing is nothing that a person would miss', async () => {
+  it('exclude entries that a user would not notice', async () => {
     const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([['job.started', { id: id(1) }]]);
@@ -84,7 +84,7 @@ describe('what waits at a dead node', () => {
     expect(heads.missing(ACCOUNT, {}).size).toBe(0);
   });
 
-  it('counts a thing once that two segments of a node name', async () => {
+  it('count an item once if two segments of the node refer to it', async () => {
     const heads = new ReportedLogHeads();
     const peer = await node();
     peer.write([dataset(1)]);
@@ -96,7 +96,7 @@ describe('what waits at a dead node', () => {
     expect(heads.missing(ACCOUNT, {}).get('freiburg')?.changes).toBe(1);
   });
 
-  it('is counted in entries when the node does not say what they are', () => {
+  it('are counted as entries if the node does not report the items', () => {
     const heads = new ReportedLogHeads();
     heads.observe('brno', [{ ...KEY, seq: 7 }]);
     const missing = heads.missing(ACCOUNT, has(3)).get('brno');
@@ -105,7 +105,7 @@ describe('what waits at a dead node', () => {
     expect(describeStrandedChanges({ name: '', changes: 1, things: undefined })).toBe('1 change');
   });
 
-  it('is told within bounds, the latest first, and the rest with the next word', async () => {
+  it('are reported within limits, preferring the latest, with the remaining accounts in the next heartbeat', async () => {
     const peer = await node();
     const many = CHANGED_ITEMS_PER_HEAD_MAX + 5;
     peer.write(Array.from({ length: many }, (_, index) => dataset(index)));
@@ -122,7 +122,7 @@ describe('what waits at a dead node', () => {
     expect(peer.take()).toEqual([]);
   });
 
-  it('is not what came from others', async () => {
+  it('exclude entries written by other nodes', async () => {
     const peer = await node();
     peer.write([dataset(1)], { own: false });
     expect(peer.take()).toEqual([]);

@@ -4,7 +4,7 @@ import { KeyedSemaphore, toDuplex } from '../../../protocol/wire/http-tunnel.js'
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 /** A stream whose remote end is the test. */
-class LooseStream implements ByteStream {
+class FakeStream implements ByteStream {
   readonly remotePeer = 'peer';
   readonly protocol = '/galaxy/http/1';
   closed = false;
@@ -41,8 +41,8 @@ class LooseStream implements ByteStream {
 }
 
 describe('a stream as a socket', () => {
-  it('pulls only while somebody reads, and ends as the remote does', async () => {
-    const stream = new LooseStream(Array.from({ length: 100 }, () => Buffer.alloc(64 * 1024, 1)));
+  it('pulls data only while it is being read, and ends with the remote stream', async () => {
+    const stream = new FakeStream(Array.from({ length: 100 }, () => Buffer.alloc(64 * 1024, 1)));
     const socket = toDuplex(stream, { clock: new ManualClock() });
     socket.read(0);
     await new Promise((resolve) => setImmediate(resolve));
@@ -52,8 +52,8 @@ describe('a stream as a socket', () => {
     expect(bytes).toBe(100 * 64 * 1024);
   });
 
-  it('waits with the next bytes until the stream has taken the last', async () => {
-    const stream = new LooseStream([]);
+  it('delays a write until the stream has accepted the previous one', async () => {
+    const stream = new FakeStream([]);
     const socket = toDuplex(stream, { clock: new ManualClock() });
     const done: number[] = [];
     socket.write('a', () => done.push(1));
@@ -67,8 +67,8 @@ describe('a stream as a socket', () => {
     expect(stream.aborted).toBeDefined();
   });
 
-  it('sends the pieces of one message as one', () => {
-    const stream = new LooseStream([]);
+  it('combines corked writes into one', () => {
+    const stream = new FakeStream([]);
     const socket = toDuplex(stream, { clock: new ManualClock() });
     socket.cork();
     for (const piece of ['head', 'body', 'end']) socket.write(piece);
@@ -76,9 +76,9 @@ describe('a stream as a socket', () => {
     expect(stream.written.map(String)).toEqual(['headbodyend']);
   });
 
-  it('tells of idleness once, counts activity, and takes a listener back', async () => {
+  it('emits one idle timeout, resets the timer on activity, and can remove the listener', async () => {
     const clock = new ManualClock();
-    const stream = new LooseStream([]);
+    const stream = new FakeStream([]);
     const socket = toDuplex(stream, { clock });
     let idle = 0;
     const onIdle = () => idle++;
@@ -100,39 +100,39 @@ describe('a stream as a socket', () => {
   });
 });
 
-describe('places', () => {
+describe('a keyed semaphore', () => {
   const never = new AbortController().signal;
 
-  it('are taken by so many at once, the rest in order, and nobody beyond the line', async () => {
-    const places = new KeyedSemaphore({ placesMax: 2, waitingMax: 2 });
-    const [a, b] = [await places.take('n', never), await places.take('n', never)];
+  it('limits concurrent holders, queues further callers in order, and rejects them when the queue is full', async () => {
+    const semaphore = new KeyedSemaphore({ placesMax: 2, waitingMax: 2 });
+    const [a, b] = [await semaphore.take('n', never), await semaphore.take('n', never)];
     const order: string[] = [];
-    const c = places.take('n', never).finally(() => order.push('c'));
-    const d = places.take('n', never).finally(() => order.push('d'));
-    await expect(places.take('n', never)).rejects.toMatchObject({ code: 'tunnel/busy' });
-    await places.take('other', never);
+    const c = semaphore.take('n', never).finally(() => order.push('c'));
+    const d = semaphore.take('n', never).finally(() => order.push('d'));
+    await expect(semaphore.take('n', never)).rejects.toMatchObject({ code: 'tunnel/busy' });
+    await semaphore.take('other', never);
     a();
     a();
-    const giveC = await c;
+    const releaseC = await c;
     expect(order).toEqual(['c']);
     b();
-    const giveD = await d;
-    expect(places.taken('n')).toBe(2);
-    giveC();
-    giveD();
-    expect(places.taken('n')).toBe(0);
+    const releaseD = await d;
+    expect(semaphore.taken('n')).toBe(2);
+    releaseC();
+    releaseD();
+    expect(semaphore.taken('n')).toBe(0);
   });
 
-  it('are left by whoever does not want to wait any more', async () => {
-    const places = new KeyedSemaphore({ placesMax: 1, waitingMax: 1 });
-    const give = await places.take('n', never);
+  it('removes an aborted caller from the queue', async () => {
+    const semaphore = new KeyedSemaphore({ placesMax: 1, waitingMax: 1 });
+    const release = await semaphore.take('n', never);
     const gone = new AbortController();
-    const waiting = places.take('n', gone.signal);
+    const waiting = semaphore.take('n', gone.signal);
     gone.abort(new Error('gone'));
     await expect(waiting).rejects.toThrow('gone');
-    const next = places.take('n', never);
-    give();
+    const next = semaphore.take('n', never);
+    release();
     (await next)();
-    expect(places.taken('n')).toBe(0);
+    expect(semaphore.taken('n')).toBe(0);
   });
 });

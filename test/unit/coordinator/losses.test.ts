@@ -1,4 +1,4 @@
-/** A repository that finds a loss while nodes are connected. */
+/** Tests a repository that detects lost files while nodes are connected. */
 import { expect, it, onTestFinished } from 'vitest';
 import { formatRepositoryDamage } from '../../../bin/coordinator-commands/repository-text.js';
 import type { DamagedBlob } from '../../../protocol/blobs/blob.js';
@@ -13,7 +13,7 @@ import {
   temporaryFolder,
 } from '../../fixtures/coordinator/support.js';
 
-it('has them register again, to be told of another store, and shows the damage', async () => {
+it('a repository loss makes nodes register again to learn the new store id, and appears in the status', async () => {
   const folder = await temporaryFolder();
   const clock = new ManualClock(systemClock.now());
   const damaged: DamagedBlob[] = [];
@@ -30,7 +30,7 @@ it('has them register again, to be told of another store, and shows the damage',
     await folder.remove();
   });
   const before = await serveAsNode(peer);
-  damaged.push({ id: 'lost', size: 5, reason: 'it is missing in the bucket' });
+  damaged.push({ id: 'lost', size: 5, reason: 'it is missing from the bucket' });
   clock.advance(2000);
   await eventually(() => before.channel.closed);
   await before.stop();

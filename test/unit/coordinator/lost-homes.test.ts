@@ -1,4 +1,4 @@
-/** Accounts whose home stays away get another without anybody asking. */
+/** Tests that the accounts of a lost home node get a new home node without any user request. */
 import { expect, it } from 'vitest';
 import { getPreferredHome } from '../../../coordinator/directory/directory.js';
 import { isLostNodeGraceExpired, type LostNodeCheckInput } from '../../../coordinator/homes/lost-homes.js';
@@ -7,21 +7,21 @@ import { peerOf } from './peer-of.js';
 
 it.each<[string, Partial<LostNodeCheckInput>, boolean]>([
   ['dead for the grace period', {}, true],
-  ['dead for less', { home: peerOf('a', {}, 71) }, false],
+  ['dead for less than the grace period', { home: peerOf('a', {}, 71) }, false],
   ['lost to the coordinator, and reached by another node', { isReached: true }, false],
   ['revoked, and reached by another node', { home: peerOf('a', { state: 'revoked' }, 0), isReached: true }, true],
-  ['there', { home: peerOf('a') }, false],
+  ['alive', { home: peerOf('a') }, false],
   ['revoked a moment ago', { home: peerOf('a', { state: 'revoked' }, 99) }, true],
   ['a little late from an announced absence', { home: peerOf('a', { awayUntil: 971 }, 0) }, false],
-  ['very late from it', { home: peerOf('a', { awayUntil: 970 }, 0) }, true],
-  ['dead to a coordinator that hears nobody', { hearsSinceMs: undefined }, false],
-  ['dead to one that has just begun to hear', { hearsSinceMs: 71 }, false],
-])('a home that is %s', (_, change, expected) => {
-  const question = { home: peerOf('a', {}, 70), hearsSinceMs: 0, nowMs: 100, now: 1000, graceMs: 30 };
-  expect(isLostNodeGraceExpired({ ...question, ...change })).toBe(expected);
+  ['very late from an announced absence', { home: peerOf('a', { awayUntil: 970 }, 0) }, true],
+  ['dead to a coordinator that reaches no node', { hearsSinceMs: undefined }, false],
+  ['dead to a coordinator that has just reconnected', { hearsSinceMs: 71 }, false],
+])('decides whether the grace period has expired for a home node that is %s', (_, change, expected) => {
+  const input = { home: peerOf('a', {}, 70), hearsSinceMs: 0, nowMs: 100, now: 1000, graceMs: 30 };
+  expect(isLostNodeGraceExpired({ ...input, ...change })).toBe(expected);
 });
 
-it('an idle user of a lost node gets another home, which makes her data safe; she still prefers her node', () =>
+it('an idle account of a lost node gets a new home node that makes its data safe, and retains its preferred node', () =>
   playScript({
     nodes: 3,
     async play(scene) {
@@ -38,7 +38,7 @@ it('an idle user of a lost node gets another home, which makes her data safe; sh
       expect(scene.homeOf(anna)).toBeUndefined();
       await world.pass(30_000);
       const other = scene.homeOf(anna);
-      if (other === undefined) throw new Error('she has no other home');
+      if (other === undefined) throw new Error('the account has no new home node');
       await scene.untilAt(anna, other);
       await scene.untilSafe(anna, other);
       const account = await world.until(world.coordinator.parts.directory.find('anna'));

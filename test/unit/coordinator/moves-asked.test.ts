@@ -13,15 +13,15 @@ const account = (of: string) => ({ account: of, home: 'gone' }) as Account;
 const KNOWN_KEY = id(0xa1) + 'f'.repeat(32);
 const madeUpKey = (of: string) => of + '0'.repeat(32);
 
-describe('who only names an account', () => {
+describe('an unauthenticated client that names accounts', () => {
   let clock: ManualClock;
-  /** For each request: whose home was asked for, and whether it might be moved. */
-  let asked: [account: string, mayMove: boolean][];
+  /** For each request: the account whose home node was resolved, and whether moving it was allowed. */
+  let resolutions: [account: string, mayMove: boolean][];
   let app: ReturnType<typeof buildCoordinatorHttpApp>;
 
   beforeEach(() => {
     clock = new ManualClock();
-    asked = [];
+    resolutions = [];
     const hash = createHash('sha256').update(KNOWN_KEY).digest('hex');
     const deps = {
       clock,
@@ -37,7 +37,7 @@ describe('who only names an account', () => {
       registry: { list: () => [], get: () => undefined },
       homes: {
         resolve: async ({ account: of }: Account, _from: unknown, mayMove = () => true) => {
-          asked.push([of, mayMove()]);
+          resolutions.push([of, mayMove()]);
           throw gatewayErrors('no-node');
         },
       },
@@ -57,24 +57,24 @@ describe('who only names an account', () => {
     );
   });
 
-  const ask = (headers: Record<string, string>, remoteAddress = '192.0.2.1', url = '/api/histories') =>
+  const sendRequest = (headers: Record<string, string>, remoteAddress = '192.0.2.1', url = '/api/histories') =>
     app.inject({ url, headers, remoteAddress });
   const basic = (n: number, from?: string) => {
     const authorization = `Basic ${Buffer.from(`user${n}:x`).toString('base64')}`;
-    return ask({ authorization }, from, '/api/authenticate/baseauth');
+    return sendRequest({ authorization }, from, '/api/authenticate/baseauth');
   };
-  const moved = () => asked.splice(0).filter(([, mayMove]) => mayMove).length;
+  const moved = () => resolutions.splice(0).filter(([, mayMove]) => mayMove).length;
 
   it.each([
-    ['a made-up key', (n: number, from?: string) => ask({ 'x-api-key': madeUpKey(id(n)) }, from)],
+    ['a made-up key', (n: number, from?: string) => sendRequest({ 'x-api-key': madeUpKey(id(n)) }, from)],
     ['the login of HTTP Basic', basic],
-  ])('by %s has only some moved in a moment, wherever the accounts are', async (_how, name) => {
+  ])('by %s can only trigger a limited number of moves at a time', async (_how, name) => {
     for (let n = 1; n <= 30; n++) expect((await name(n)).statusCode).toBe(503);
-    expect([asked.length, moved()]).toEqual([30, 20]);
-    // Another address is another asker, but an account is moved once.
+    expect([resolutions.length, moved()]).toEqual([30, 20]);
+    // A different address has its own limit, but the limit per account still applies.
     await name(1, '192.0.2.2');
     await name(31, '192.0.2.2');
-    expect(asked.splice(0)).toEqual([
+    expect(resolutions.splice(0)).toEqual([
       [id(1), false],
       [id(31), true],
     ]);
@@ -83,11 +83,11 @@ describe('who only names an account', () => {
     expect(moved()).toBe(1);
   });
 
-  it('is not her: a key that is known, and the cookie of a sign-in, have their own account moved whenever they ask', async () => {
-    for (let n = 1; n <= 30; n++) await ask({ 'x-api-key': madeUpKey(id(n)) });
-    asked.splice(0);
-    for (let n = 0; n < 25; n++) await ask({ 'x-api-key': KNOWN_KEY });
-    for (let n = 0; n < 25; n++) await ask({ cookie: 'galaxy_network=signed' });
+  it('does not block moves for requests with a known API key or a session cookie', async () => {
+    for (let n = 1; n <= 30; n++) await sendRequest({ 'x-api-key': madeUpKey(id(n)) });
+    resolutions.splice(0);
+    for (let n = 0; n < 25; n++) await sendRequest({ 'x-api-key': KNOWN_KEY });
+    for (let n = 0; n < 25; n++) await sendRequest({ cookie: 'galaxy_network=signed' });
     expect(moved()).toBe(50);
   });
 });

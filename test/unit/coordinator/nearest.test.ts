@@ -19,14 +19,14 @@ const node = (peerId: string, more: Partial<RoutingNode> = {}): RoutingNode => (
 const chosen = (report: string, ...nodes: RoutingNode[]) =>
   chooseBestNode({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
 
-describe('timings', () => {
-  it('put a node that was not timed behind those that answered, and before those that did not', () => {
+describe('measured latencies', () => {
+  it('rank an unmeasured node after nodes that responded, and before nodes that did not', () => {
     expect(chosen('b.300_c.200', node('a'), node('b'), node('c'))).toBe('c');
     expect(chosen('a.x_c.200', node('a'), node('b'), node('c', { state: 'draining' }))).toBe('b');
     expect(chosen('a.x_b.200', node('a'), node('b', { queued: 100, running: 2 }))).toBe('b');
   });
 
-  it('hold for the siblings of a timed node', () => {
+  it('also apply to other nodes of the same institution', () => {
     expect(chosen('a.90_b.5', node('a'), node('b', { users: 30 }), node('c', { name: 'b' }))).toBe('c');
   });
 
@@ -38,7 +38,7 @@ describe('timings', () => {
     { queued: 101 },
     { state: 'draining' },
     { state: 'revoked' },
-  ])('cannot lead to a node with %j', (obstacle) => {
+  ])('never select a node with %j', (obstacle) => {
     expect(chosen('a.0_b.x', node('a', obstacle), node('b'))).toBe('b');
   });
 
@@ -58,7 +58,7 @@ describe('timings', () => {
   ])('are not read from %s', (url) => expect(splitLatencyReportFromUrl(url)).toEqual({ url, reported: undefined }));
 });
 
-it("the timing page takes no markup from a link, and no directive from a node's URL", () => {
+it("the timing page allows no markup injection from a link, and no CSP injection from a node's URL", () => {
   const urls = ['https://a.example:8443/g/healthz', 'https://a;sandbox/"><img>', 'https://[2001:db8::1]/', '/ping'];
   const { body, headers } = renderLatencyProbePage(
     '/"><img>',
@@ -83,12 +83,12 @@ describe('candidates among 1000 nodes', () => {
     expect(names(ranked, { isLocated: true, seed: 77 }).join('')).toBe('01234x56');
   });
 
-  it('cover the map for a visitor without a location', () => {
+  it('are spread over the map for a client without a location', () => {
     const melbourne = { name: 'Melbourne', location: { lat: -38, lon: 145 }, isRelayed: false };
     expect(names([...nodes, melbourne], { isLocated: false, seed: 77 })).toContain('Melbourne');
   });
 
-  it("differ between visitors when nothing is located, and fit a browser's connections to one origin", () => {
+  it("differ between clients when no location is known, and fit a browser's connection limit per origin", () => {
     const plain = nodes.map(({ name }) => ({ name, location: undefined, isRelayed: true }));
     expect(new Set([1, 500].flatMap((seed) => names(plain, { isLocated: false, seed }))).size).toBe(12);
   });
@@ -116,10 +116,10 @@ describe('redirects', () => {
 
   it('to plain http are reported in an https network, even where they are allowed', () => {
     expect(findRedirectProblems([row], 'http://galaxy.example')).toEqual([]);
-    expect(findRedirectProblems([row], 'https://galaxy.example')[0]?.problem).toContain('plain http');
+    expect(findRedirectProblems([row], 'https://galaxy.example')[0]?.problem).toContain('plain HTTP');
   });
 
-  it('that fail at 1000 nodes make a short list', () => {
+  it('that fail at 1000 nodes are summarised in a short list', () => {
     const rows = Array.from({ length: 1000 }, (_, index) => ({ ...row, urlVerified: false, urlReason: `${index}` }));
     const problems = findRedirectProblems(rows, 'https://galaxy.example');
     expect(problems).toHaveLength(11);

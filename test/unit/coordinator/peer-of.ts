@@ -1,4 +1,4 @@
-/** A member as the registry shows it: serving and heard, unless it is said otherwise. */
+/** Creates a registry entry for a member, which is serving and alive by default. */
 import {
   createPeerRecord,
   createUnverifiedUrlCheck,

@@ -1,4 +1,7 @@
-/** The proxy alone: a client on a real socket, a real HTTP server as the node, and between them streams in memory. */
+/**
+ * Tests the proxy in isolation, with a real client socket, a real HTTP server as the node, and in-memory streams
+ * between them.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
@@ -57,19 +60,19 @@ async function open(node: Handler, options: { proxy?: ProxyOptions; placesMax?: 
     places,
     outcomes,
     port,
-    /** When one more request is over. */
+    /** Resolves when the next proxied request has finished. */
     over: () => new Promise<void>((resolve) => (settled = resolve)),
-    ask: (request: http.RequestOptions = {}, body?: Buffer) => ask(port, request, body),
+    ask: (request: http.RequestOptions = {}, body?: Buffer) => sendRequest(port, request, body),
   };
 }
 
-interface Answer {
+interface HttpResponse {
   status: number;
   headers: http.IncomingHttpHeaders;
   body: Buffer;
 }
 
-function ask(port: number, options: http.RequestOptions, body?: Buffer): Promise<Answer> {
+function sendRequest(port: number, options: http.RequestOptions, body?: Buffer): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const request = http.request({ port, host: '127.0.0.1', agent: false, ...options });
     request.once('error', reject);
@@ -88,7 +91,7 @@ function ask(port: number, options: http.RequestOptions, body?: Buffer): Promise
 const sha = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 
 describe('bodies', () => {
-  it('go up and come down byte for byte, with their length and without', async () => {
+  it('are transferred unchanged in both directions, with and without Content-Length', async () => {
     const down = randomBytes(5 * MIB);
     const { ask: send } = await open((request, response) => {
       const hash = createHash('sha256');
@@ -105,22 +108,22 @@ describe('bodies', () => {
       ['/length', { 'content-length': up.length }],
       ['/chunked', { 'transfer-encoding': 'chunked' }],
     ] as const) {
-      const answer = await send({ method: 'POST', path, headers }, up);
-      expect([answer.headers['x-sha'], sha(answer.body)]).toEqual([sha(up), sha(down)]);
-      expect(answer.headers['content-length']).toBe(path === '/length' ? String(down.length) : undefined);
+      const result = await send({ method: 'POST', path, headers }, up);
+      expect([result.headers['x-sha'], sha(result.body)]).toEqual([sha(up), sha(down)]);
+      expect(result.headers['content-length']).toBe(path === '/length' ? String(down.length) : undefined);
     }
   });
 
-  it('are streamed: the first part of an answer comes before the node has written the next', async () => {
-    let goOn = () => {};
+  it('are streamed: the first part of a response arrives before the node has written the next', async () => {
+    let resume = () => {};
     const { port } = await open((_request, response) => {
       response.write('first');
-      goOn = () => response.end('second');
+      resume = () => response.end('second');
     });
     const request = http.request({ port, host: '127.0.0.1', agent: false }).end();
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     expect(String((await once(response, 'data'))[0])).toBe('first');
-    goOn();
+    resume();
     expect(String((await once(response, 'data'))[0])).toBe('second');
   });
 
@@ -145,7 +148,7 @@ describe('bodies', () => {
 });
 
 describe('headers', () => {
-  it('of one hop stay on it, in both directions, and so do those that Connection names', async () => {
+  it('that are hop-by-hop or listed in Connection are removed in both directions', async () => {
     let seen: http.IncomingHttpHeaders = {};
     const { ask: send } = await open((request, response) => {
       seen = request.headers;
@@ -160,7 +163,7 @@ describe('headers', () => {
       });
       response.end();
     });
-    const answer = await send({
+    const result = await send({
       headers: {
         connection: 'close, X-Mine',
         'keep-alive': '1',
@@ -188,11 +191,11 @@ describe('headers', () => {
       cookie: 'mine=1',
       host: 'net.example',
     });
-    expect(answer.headers).toMatchObject({ 'x-kept': '1', 'set-cookie': ['a=1', 'b=2'] });
-    expect(answer.headers).not.toHaveProperty('x-hop');
-    expect(answer.headers).not.toHaveProperty('service-worker-allowed');
-    expect(answer.headers).not.toHaveProperty('proxy-authenticate');
-    expect(answer.headers['x-galaxy-node']).toBe('Uppsala%20%C3%9C');
+    expect(result.headers).toMatchObject({ 'x-kept': '1', 'set-cookie': ['a=1', 'b=2'] });
+    expect(result.headers).not.toHaveProperty('x-hop');
+    expect(result.headers).not.toHaveProperty('service-worker-allowed');
+    expect(result.headers).not.toHaveProperty('proxy-authenticate');
+    expect(result.headers['x-galaxy-node']).toBe('Uppsala%20%C3%9C');
   });
 
   it('forbid event handlers on the pages of an older node, but not in its interactive tools', async () => {
@@ -203,7 +206,7 @@ describe('headers', () => {
     expect(await policyAt('/interactivetool/ep/1/0/')).toBe(old);
   });
 
-  it('are added to those of the answer, cookies beside its own', async () => {
+  it("can be added to the response without replacing the node's cookies", async () => {
     const { ask: send } = await open((_request, response) => response.setHeader('set-cookie', 'a=1').end(), {
       proxy: { extra: { 'set-cookie': 'b=2' } },
     });
@@ -211,8 +214,8 @@ describe('headers', () => {
   });
 });
 
-describe('what happened is told apart', () => {
-  it('a node that cannot be reached has got nothing', async () => {
+describe('the proxy outcome', () => {
+  it('is "unreached" if the node is unreachable', async () => {
     const { ask: send, outcomes, network, places } = await open(() => {});
     network.cutOff('node');
     expect((await send({ method: 'POST' }, Buffer.from('x'))).body.toString()).toBe('unreached');
@@ -220,16 +223,16 @@ describe('what happened is told apart', () => {
     expect(places.taken('node')).toBe(0);
   });
 
-  it('a line that is full has got nothing either', async () => {
+  it('is "unreached" if the queue is full', async () => {
     const { ask: send, places } = await open(() => {}, { placesMax: 1 });
-    const give = await places.take('node', AbortSignal.timeout(HANG_MS));
+    const release = await places.take('node', AbortSignal.timeout(HANG_MS));
     const waiting = places.take('node', AbortSignal.timeout(HANG_MS));
     expect((await send()).body.toString()).toBe('unreached');
-    give();
+    release();
     (await waiting)();
   });
 
-  it('a node that breaks off before its answer may have done something', async () => {
+  it('is "broken" if the node disconnects before responding', async () => {
     const { ask: send, outcomes } = await open((request) => {
       request.socket.destroy();
     });
@@ -240,28 +243,25 @@ describe('what happened is told apart', () => {
   it.each([
     ['with its length', { 'content-length': '1000' }],
     ['without', {}],
-  ])(
-    'an answer that breaks off in its middle (%s) breaks off for the client, too: it never looks whole',
-    async (_what, headers) => {
-      let breakOff = () => {};
-      const { port, outcomes, places, over } = await open((_request, response) => {
-        response.writeHead(200, headers).write('half');
-        breakOff = () => response.destroy();
-      });
-      const request = http.request({ port, host: '127.0.0.1', agent: false }).end();
-      const [response] = (await once(request, 'response')) as [IncomingMessage];
-      expect(String((await once(response, 'data'))[0])).toBe('half');
-      const ended = over();
-      const broken = once(response, 'error');
-      breakOff();
-      await Promise.all([broken, ended]);
-      expect(response.complete).toBe(false);
-      expect(outcomes).toEqual([{ kind: 'answered' }]);
-      expect(places.taken('node')).toBe(0);
-    },
-  );
+  ])('is "answered" for a truncated response (%s), which the client also sees as truncated', async (_what, headers) => {
+    let breakOff = () => {};
+    const { port, outcomes, places, over } = await open((_request, response) => {
+      response.writeHead(200, headers).write('half');
+      breakOff = () => response.destroy();
+    });
+    const request = http.request({ port, host: '127.0.0.1', agent: false }).end();
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    expect(String((await once(response, 'data'))[0])).toBe('half');
+    const ended = over();
+    const broken = once(response, 'error');
+    breakOff();
+    await Promise.all([broken, ended]);
+    expect(response.complete).toBe(false);
+    expect(outcomes).toEqual([{ kind: 'answered' }]);
+    expect(places.taken('node')).toBe(0);
+  });
 
-  it('a node’s word that the account has moved is kept back when that is wanted', async () => {
+  it('is "moved" if the node reports that the account has moved and holdMoved is set', async () => {
     const moved: Handler = (_request, response) =>
       void response.writeHead(410, { 'x-galaxy-moved': 'https://net.example/network/go' }).end('moved');
     const held = await open(moved, { proxy: { holdMoved: true } });
@@ -269,25 +269,25 @@ describe('what happened is told apart', () => {
     expect(held.outcomes).toEqual([{ kind: 'moved' }]);
     const passed = await open(moved);
     expect((await passed.ask()).status).toBe(410);
-    // Only together with the header: 410 alone is Galaxy's own.
+    // A 410 without the `x-galaxy-moved` header is an ordinary Galaxy response.
     const gone = await open((_request, response) => void response.writeHead(410).end(), { proxy: { holdMoved: true } });
     expect((await gone.ask()).status).toBe(410);
   });
 });
 
-it('a second burst of requests goes over the streams of the first', async () => {
+it('a second burst of requests reuses the streams of the first', async () => {
   const burst = 40;
   const held: ServerResponse[] = [];
-  const answerTogether: Handler = (_request, response) => {
+  const respondTogether: Handler = (_request, response) => {
     if (held.push(response) === burst) for (const one of held.splice(0)) one.end('done');
   };
-  const { ask: send, network } = await open(answerTogether, { placesMax: burst });
+  const { ask: send, network } = await open(respondTogether, { placesMax: burst });
   for (let round = 0; round < 2; round++) await Promise.all(Array.from({ length: burst }, () => send()));
   expect(network.streams).toHaveLength(burst);
 });
 
-describe('who goes away', () => {
-  it('a client in the middle of an answer ends the node’s work, and gives the place back', async () => {
+describe('a client that disconnects', () => {
+  it('during the response closes the response on the node, and releases its slot', async () => {
     let closed = Promise.resolve<unknown>(undefined);
     const { port, over, places } = await open((_request, response) => {
       closed = once(response, 'close');
@@ -303,7 +303,7 @@ describe('who goes away', () => {
     expect(places.taken('node')).toBe(0);
   });
 
-  it('a client in the middle of its body breaks the node’s request off: it is never taken for whole', async () => {
+  it('during its request body aborts the request on the node, so that it never appears complete', async () => {
     const seen: string[] = [];
     let arrived = () => {};
     let aborted = () => {};
@@ -324,7 +324,7 @@ describe('who goes away', () => {
   });
 });
 
-it('a body that the node refuses before it has come is answered, however large, to who sends first and reads then', async () => {
+it('an early rejection of a large body reaches a client that only reads after sending everything', async () => {
   const { port, outcomes, places } = await open((_request, response) => {
     response.writeHead(413, { 'content-type': 'application/json' });
     response.end('{"err_code":413001}');

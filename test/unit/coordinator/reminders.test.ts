@@ -1,4 +1,4 @@
-/** An account that the directory knows from its log alone. */
+/** Tests an account that the directory has recovered from its log alone. */
 import { expect, it } from 'vitest';
 import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
 import { Directory } from '../../../coordinator/directory/directory.js';
@@ -9,7 +9,7 @@ import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js'
 const account = '1'.padStart(16, '0');
 const names = { email: 'anna@example.org', username: 'anna' };
 
-async function world() {
+async function createFixture() {
   const store = new MemoryStore();
   const signer = await NodeKey.generate();
   const directory = new Directory({
@@ -18,9 +18,9 @@ async function world() {
     signer,
     counters: new CoordinatorCounters({ store }),
   });
-  const told: unknown[] = [];
-  directory.onRehomed((change) => told.push(change));
-  /** The repository's log says so much by now. */
+  const rehomings: unknown[] = [];
+  directory.onRehomed((change) => rehomings.push(change));
+  /** Runs the recovery against a repository log that has the given password hash and API keys. */
   const readLog = (passwordHash: string, keys: { hash: string; revoked: boolean }[] = []) => {
     const view = { get: () => ({ ...names, passwordHash }), list: (kind: string) => (kind === 'key' ? keys : []) };
     const repository = { newestLease: async () => ({ epoch: 1, node: 'lost' }), accounts: { view: async () => view } };
@@ -28,17 +28,17 @@ async function world() {
     return new DirectoryRecovery(deps as unknown as DirectoryRecoveryDeps).fromLog(account);
   };
   await readLog('old', [{ hash: 'first', revoked: false }]);
-  return { directory, readLog, told };
+  return { directory, readLog, told: rehomings };
 }
 
-it('is given once to the home that its log names, which may have forgotten it too', async () => {
-  const { readLog, told } = await world();
+it('a recovered account is announced once to the home node in its log, which may have lost it too', async () => {
+  const { readLog, told } = await createFixture();
   await readLog('new');
   expect(told).toEqual([{ account, from: 'lost', to: 'lost', epoch: 1 }]);
 });
 
-it('follows the log as more of it comes, and keeps a home that it was given meanwhile', async () => {
-  const { directory, readLog } = await world();
+it('a recovered account is updated as more of its log arrives, and retains a newly assigned home node', async () => {
+  const { directory, readLog } = await createFixture();
   await directory.rehome(account, 'lost', 'next');
   await readLog('new', [
     { hash: 'first', revoked: true },
@@ -51,9 +51,9 @@ it('follows the log as more of it comes, and keeps a home that it was given mean
 it.each<[string, (directory: Directory) => Promise<unknown>]>([
   ['shown its lease', (one) => one.restore({ account, ...names, passwordHash: 'told', home: 'lost', epoch: 1 })],
   ['changed it', (one) => one.update(account, { passwordHash: 'told' })],
-])('follows it no more once a home has %s', async (_, tell) => {
-  const { directory, readLog } = await world();
-  await tell(directory);
+])('a recovered account is no longer updated from its log once a home node has %s', async (_, update) => {
+  const { directory, readLog } = await createFixture();
+  await update(directory);
   await readLog('stale');
   expect((await directory.byId(account))?.passwordHash).toBe('told');
 });

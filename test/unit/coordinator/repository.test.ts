@@ -34,7 +34,9 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-/** A member that writes to the account by its own word, and pushes what it wrote. */
+/**
+ * Creates a member that writes to the account under a self-issued lease, and can push its entries to the repository.
+ */
 async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promise<number> }> {
   const peer = await joinPeer(coordinator, { name });
   const store = await openStore(join(folder, name));
@@ -57,7 +59,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
   return { peer, push };
 }
 
-it('takes entries of epoch 0 from the node that claimed the account, and from no other member', async () => {
+it('accepts epoch 0 entries only from the node that claimed the account', async () => {
   const [uppsala, freiburg] = [await writer('Uppsala'), await writer('Freiburg')];
   const claim = { account: ACCOUNT, email: 'user@example.org', username: 'user', passwordHash: HASH };
   await callPeer(uppsala.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
@@ -65,6 +67,6 @@ it('takes entries of epoch 0 from the node that claimed the account, and from no
   expect(await uppsala.push()).toBe(1);
 });
 
-it('takes what a node wrote before it claims the account: its journal goes on', async () => {
+it('accepts entries for an account that is not claimed yet, so that the journal is not blocked', async () => {
   expect(await (await writer('Uppsala')).push()).toBe(1);
 });

@@ -51,14 +51,14 @@ const anyNodes = fc
     ),
   );
 
-describe('the nearest node', () => {
-  it('measures great circles', () => {
+describe('node selection', () => {
+  it('computes great-circle distances', () => {
     expect(greatCircleKm(UPPSALA, MELBOURNE)).toBeGreaterThan(15_000);
     expect(greatCircleKm(UPPSALA, MELBOURNE)).toBeLessThan(16_000);
     expect(greatCircleKm(UPPSALA, UPPSALA)).toBe(0);
   });
 
-  it('is the nearest one that serves, and the reasons name those that do not', () => {
+  it('chooses the nearest serving node, and gives reasons for those it skips', () => {
     const route = chooseBestNode({ client: STOCKHOLM }, three());
     expect(route.node).toBe('uppsala');
     expect(route.reasons[0]).toMatch(/^uppsala: about 3 ms away \(6\d km\)/);
@@ -68,17 +68,17 @@ describe('the nearest node', () => {
     expect(other.reasons).toContain('uppsala: it is draining');
   });
 
-  it('is the home before all others, while it serves and is not overloaded', () => {
+  it('prefers the home node while it serves and is not overloaded', () => {
     expect(chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, three()).node).toBe('melbourne');
     const dead = [...three().slice(0, 2), node('melbourne', { routable: false })];
     expect(chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, dead).node).toBe('uppsala');
     const full = [...three().slice(0, 2), node('melbourne', { queued: 1000 })];
     const route = chooseBestNode({ client: STOCKHOLM, home: 'melbourne' }, full);
     expect(route.node).toBe('uppsala');
-    expect(route.reasons).toContain('melbourne: the home, and overloaded');
+    expect(route.reasons).toContain('melbourne: it is the home node, but it is overloaded');
   });
 
-  it('does not send everybody to one neighbour when many are sent at once', () => {
+  it('spreads a burst of users over several nodes', () => {
     const nodes = three().slice(0, 2);
     const got = new Map<string, number>();
     for (let user = 0; user < 200; user++) {
@@ -91,12 +91,12 @@ describe('the nearest node', () => {
     expect(got.get('freiburg')).toBeGreaterThan(80);
   });
 
-  it('goes by load alone when the place of the visitor is unknown', () => {
+  it("uses only the load when the client's location is unknown", () => {
     const nodes = [node('a', { queued: 5, location: UPPSALA }), node('b', { queued: 1, location: MELBOURNE })];
     expect(chooseBestNode({}, nodes).node).toBe('b');
   });
 
-  it('prefers who has the log already, and a measured round trip over a guessed one', () => {
+  it('prefers a node that already has the log, and a measured round trip over an estimated one', () => {
     const nodes = [node('a', { location: UPPSALA, hasLog: false }), node('b', { location: FREIBURG, hasLog: true })];
     expect(chooseBestNode({ client: STOCKHOLM }, nodes).node).toBe('b');
     const far = [node('a', { location: UPPSALA, hasLog: false }), node('b', { location: MELBOURNE, hasLog: true })];
@@ -106,15 +106,15 @@ describe('the nearest node', () => {
     expect(chooseBestNode({ client: STOCKHOLM }, measured).node).toBe('b');
   });
 
-  it('takes the least bad one when all are overloaded, and none when none serves', () => {
+  it('chooses the least loaded node when all are overloaded, and none when none serves', () => {
     const full = three().map((one, index) => ({ ...one, queued: 1000 + index }));
     const route = chooseBestNode({}, full);
     expect(route.node).toBe('uppsala');
     expect(route.reasons).toContain('every node is overloaded');
-    expect(chooseBestNode({}, [])).toMatchObject({ node: undefined, reasons: ['no node serves'] });
+    expect(chooseBestNode({}, [])).toMatchObject({ node: undefined, reasons: ['no node is serving'] });
   });
 
-  it('is one with a full disk only when all are full, or when it is the home', () => {
+  it('chooses a node with a full disk only if all are full or it is the home node', () => {
     const [near, ...others] = three();
     const nodes = [{ ...(near as RoutingNode), isFull: true }, ...others.map((one) => ({ ...one, queued: 1000 }))];
     const route = chooseBestNode({ client: UPPSALA }, nodes);
@@ -125,7 +125,7 @@ describe('the nearest node', () => {
     expect(chooseBestNode({ client: UPPSALA }, allFull).node).toBe('uppsala');
   });
 
-  it('never is a draining, unroutable or excluded node, and is the same in any order', () => {
+  it('never chooses a draining, unroutable or excluded node, and ignores the order of nodes', () => {
     fc.assert(
       fc.property(anyNodes, fc.nat(11), fc.integer(), (nodes, which, seed) => {
         const exclude = nodes.slice(which, which + 1).map(({ peerId }) => peerId);

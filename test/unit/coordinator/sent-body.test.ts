@@ -23,7 +23,7 @@ class Node extends Writable {
   }
 }
 
-it('goes whole to the next node, what came before and what comes after the first one was left', async () => {
+it('a request body is replayed in full to the next node, including data that arrives after the switch', async () => {
   const request = incoming();
   const body = new ReplayableRequestBody(request, new ReplayBufferBudget(limits));
   const [first, second] = [new Node(), new Node()];
@@ -40,33 +40,33 @@ it('goes whole to the next node, what came before and what comes after the first
   expect([second.text, body.isWhole]).toEqual(['one two three', true]);
 });
 
-it('is kept up to a bound for each and for all together, and takes no more memory than it is counted for', async () => {
-  const share = new ReplayBufferBudget(limits);
+it('request bodies are buffered within a per-body and a total limit that count allocated memory', async () => {
+  const budget = new ReplayBufferBudget(limits);
   const bodies = [1, 2, 3].map(() => {
     const request = incoming();
-    const body = new ReplayableRequestBody(request, share);
+    const body = new ReplayableRequestBody(request, budget);
     body.sendTo(new Node());
     return { request, body };
   });
   const [large, small, late] = bodies as [(typeof bodies)[0], (typeof bodies)[0], (typeof bodies)[0]];
   for (let byte = 0; byte < 9000; byte++) large.request.write('x');
   await turn();
-  expect([large.body.isWhole, share.bytes]).toEqual([true, 10_000]);
+  expect([large.body.isWhole, budget.bytes]).toEqual([true, 10_000]);
   small.request.write('y');
   await turn();
-  expect([small.body.isWhole, share.bytes]).toEqual([false, 10_000]);
+  expect([small.body.isWhole, budget.bytes]).toEqual([false, 10_000]);
   large.request.write('x'.repeat(2000));
   await turn();
-  expect([large.body.isWhole, share.bytes]).toEqual([false, 0]);
+  expect([large.body.isWhole, budget.bytes]).toEqual([false, 0]);
   late.request.write('z');
   await turn();
-  expect([late.body.isWhole, share.bytes > 0]).toEqual([true, true]);
+  expect([late.body.isWhole, budget.bytes > 0]).toEqual([true, true]);
   late.body.release();
   late.body.release();
-  expect(share.bytes).toBe(0);
+  expect(budget.bytes).toBe(0);
 });
 
-it('is not kept at all when it says beforehand that it is too large, and can be sent once', () => {
+it('a request body whose declared length is too large is not buffered, and can be sent only once', () => {
   const body = new ReplayableRequestBody(incoming({ 'content-length': '10001' }), new ReplayBufferBudget(limits));
   expect(body.isWhole).toBe(true);
   body.sendTo(new Node());

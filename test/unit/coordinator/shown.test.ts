@@ -1,32 +1,32 @@
-/** Whom the directory names as showing something to an account, or to everybody. */
+/** Tests the listing of owners who share items with an account or publish them. */
 import { expect, it } from 'vitest';
 import { listOwnersSharingWith } from '../../../coordinator/peers/directory.js';
 import type { RecordKind } from '../../../protocol/account/kinds.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
 
-/** `things`: of each kind, each of the owner that the function names. */
-function shown(things: number, ownerOf: (thing: number) => number) {
-  const seen = { things: 0 };
+/** Simulates a log with `itemCount` shared items of each kind, whose owners are given by `ownerOf`. */
+function createSharedItems(itemCount: number, ownerOf: (item: number) => number) {
+  const seen = { items: 0 };
   const log = {
     async *listedFor(_whom: string, kind: RecordKind) {
-      for (let thing = 0; thing < things; thing += 1) {
-        seen.things += 1;
-        yield { kind, id: hex(thing), account: hex(ownerOf(thing)) };
+      for (let item = 0; item < itemCount; item += 1) {
+        seen.items += 1;
+        yield { kind, id: hex(item), account: hex(ownerOf(item)) };
       }
     },
   };
   return { seen, owners: () => listOwnersSharingWith(log, hex(1), ['history', 'workflow']) };
 }
 
-it('names each owner once, and looks at a bounded number of things however many there are', async () => {
-  const few = shown(3, (thing) => thing % 2);
+it('lists each owner once, and scans a limited number of shared items', async () => {
+  const few = createSharedItems(3, (item) => item % 2);
   expect(await few.owners()).toEqual([hex(0), hex(1)]);
-  expect(few.seen.things).toBe(6);
-  const one = shown(30_000, () => 7);
+  expect(few.seen.items).toBe(6);
+  const one = createSharedItems(30_000, () => 7);
   expect(await one.owners()).toEqual([hex(7)]);
-  expect(one.seen.things).toBe(10_000);
-  const many = shown(30_000, (thing) => thing);
+  expect(one.seen.items).toBe(10_000);
+  const many = createSharedItems(30_000, (item) => item);
   expect(await many.owners()).toHaveLength(200);
-  expect(many.seen.things).toBe(200);
+  expect(many.seen.items).toBe(200);
 });

@@ -6,31 +6,31 @@ import { chooseBestNode, type RoutingNode } from '../../../coordinator/members/r
 const HERE = { lat: 59.86, lon: 17.64 };
 const FAR = { lat: 47.99, lon: 7.85 };
 
-/** Its institution is the first letter of its PeerId. */
+/** Creates a routing candidate whose institution is the first letter of its PeerId. */
 function node(peerId: string, change: Partial<RoutingNode> = {}): RoutingNode {
   const load = { slots: 4, queued: 0, running: 0, assigned: 0 };
   return { peerId, name: peerId.charAt(0), state: 'serving', routable: true, location: HERE, ...load, ...change };
 }
 
-describe('a user who has to leave her home', () => {
+describe('a user who must leave a home node', () => {
   const leaving = { client: HERE, institution: 'u', exclude: ['u1'] };
 
-  it('goes to its sibling, though another institution is nearer, idle and has her log', () => {
+  it('moves within the institution, even if another institution is nearer, idle and has the log', () => {
     const sibling = node('u2', { location: FAR, running: 4, queued: 20, hasLog: false });
     const route = chooseBestNode(leaving, [node('u1'), node('f1', { hasLog: true }), sibling]);
     expect(route.ranked.map(({ peerId }) => peerId)).toEqual(['u2', 'f1']);
-    expect(route.reasons).toContain('u2 is a node of the same institution, which comes first');
+    expect(route.reasons).toContain('u2 is preferred because it belongs to the same institution');
   });
 
   it.each<[string, Partial<RoutingNode>]>([
-    ['does not answer', { routable: false }],
+    ['does not respond', { routable: false }],
     ['is away', { isAway: true }],
     ['is full', { isFull: true }],
     ['is overloaded', { queued: 1000 }],
-  ])('goes to another institution when the sibling %s', (_name, change) => {
+  ])("moves to another institution when the own institution's other node %s", (_name, change) => {
     const route = chooseBestNode(leaving, [node('u1'), node('u2', change), node('f1', { location: FAR })]);
     expect(route.node).toBe('f1');
-    expect(route.reasons).toContain('no other node of u answers, has room and is not overloaded');
+    expect(route.reasons).toContain('no other node of u is responding with free space and spare capacity');
   });
 
   it('is routed by cost alone, and for the same reasons, where each institution has one node', () => {
@@ -45,7 +45,7 @@ describe('a user who has to leave her home', () => {
 });
 
 describe('new users', () => {
-  it('are spread over the idle nodes of the nearest institution by their slots, and none is sent further', () => {
+  it("are spread over the nearest institution's idle nodes in proportion to their slots", () => {
     const nodes = [node('u1'), node('u2'), node('u3', { slots: 8 }), node('f1', { location: FAR })];
     for (let count = 0; count < 400; count++) {
       const { node: to } = chooseBestNode({ client: HERE }, nodes);
@@ -55,11 +55,11 @@ describe('new users', () => {
     expect(chooseBestNode({ client: HERE }, nodes).reasons[0]).toMatch(/for its users \(100\) as one of 3 nodes/);
   });
 
-  it('go to many sleeping users rather than to a queue', () => {
+  it('go to a node with many idle users rather than one with a job queue', () => {
     expect(chooseBestNode({}, [node('u1', { running: 4, queued: 1 }), node('u2', { users: 5000 })]).node).toBe('u2');
   });
 
-  it('count as visitors for two minutes at most', () => {
+  it('count as recent anonymous users for at most two minutes', () => {
     let nowMs = 59_000;
     const visitors = new RecentVisitors({ monotonic: () => nowMs });
     visitors.add('u1');

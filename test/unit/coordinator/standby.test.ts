@@ -1,4 +1,7 @@
-/** The decisions behind a standby: whose numbers are whose, how two versions of an account merge, and what counts as confirmed. */
+/**
+ * Tests standby logic: how numbers are divided between machines, how account versions merge, and what counts as
+ * confirmed.
+ */
 import { expect, it } from 'vitest';
 import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
 import { mergeCounters, nextNumberForMachine } from '../../../coordinator/directory/counters.js';
@@ -6,7 +9,7 @@ import { ChangeFeed } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
-it('gives neighbouring seats different numbers from any starting point', () => {
+it('gives consecutive coordinator machines disjoint numbers from any starting point', () => {
   for (let seat = 0; seat < 20; seat++) {
     const numbersOf = (owner: number) => Array.from({ length: 50 }, (_, last) => nextNumberForMachine(last, owner));
     expect(numbersOf(seat).filter((number, last) => number <= last || numbersOf(seat + 1).includes(number))).toEqual(
@@ -15,7 +18,7 @@ it('gives neighbouring seats different numbers from any starting point', () => {
   }
 });
 
-it('keeps the numbers that a former coordinator gave when it copies the counters', () => {
+it('retains the highest numbers that a former coordinator issued when it copies the counters', () => {
   const own = { term: 1, epoch: 9, nodeNumber: 17, revocation: 0, receipt: 9 };
   const merged = mergeCounters(
     Buffer.from(JSON.stringify(own)),
@@ -34,7 +37,7 @@ it("merges one machine's new password with the other's new name and home, in eit
   expect(mergeAccountVersions(merged, base)).toEqual(merged);
 });
 
-it('takes neither a read nor a cursor from before a reset for a confirmation', async ({ signal }) => {
+it('treats neither a read nor a cursor from before a reset as a confirmation', async ({ signal }) => {
   const feed = new ChangeFeed<string>({ clock: systemClock, random: systemRandom });
   const begun = await feed.poll({ isStored: true }, signal);
   feed.add('first');

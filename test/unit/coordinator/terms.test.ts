@@ -1,4 +1,4 @@
-/** How a restored coordinator begins a new term, and how it tells members how far it is. */
+/** Tests how a restored coordinator starts a new term, and how it reports its progress to members. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CoordinatorCounters, isCounterWrite } from '../../../coordinator/directory/counters.js';
 import { Invitations } from '../../../coordinator/directory/invitations.js';
@@ -20,7 +20,7 @@ beforeEach(async () => {
   clock = new ManualClock();
 });
 
-/** A start of the coordinator on what the disk holds. */
+/** Simulates a coordinator start on the given store. */
 async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, restoredAs?: string) {
   const lineage = await DataFolderLineage.open(disk, clock, randomHex(systemRandom, 16), isCounterWrite);
   const { store } = lineage;
@@ -43,10 +43,10 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
   return { store, lineage, counters, invitations, networkKey, terms, invite, give };
 }
 
-describe('a folder that `restore` has made', () => {
+describe('a data folder created by `restore`', () => {
   const restoredOn = (disk: MemoryStore, storeId = 'cd') => startOn(disk, false, undefined, storeId.repeat(16));
 
-  it('begins a term at its first start and at no other, before anybody is heard', async () => {
+  it('starts a new term only at its first start, before any member registers', async () => {
     const disk = new MemoryStore();
     await (await startOn(disk)).invite('Oslo');
     const restoredDisk = disk.restart();
@@ -61,7 +61,7 @@ describe('a folder that `restore` has made', () => {
     expect((await restoredOn(restoredDisk.restart(), 'ef')).terms.term).toBe(terms.term + 1);
   });
 
-  it('gives no term twice when one backup is restored twice, and no node number that it had forgotten', async () => {
+  it('reuses no term when one backup is restored twice, and no node number issued after the backup', async () => {
     const backup = new MemoryStore();
     const original = await startOn(backup.restart());
     for (let joined = 0; joined < 1500; joined++) original.counters.nextNodeNumber();
@@ -76,7 +76,7 @@ describe('a folder that `restore` has made', () => {
 });
 
 describe('a new term', () => {
-  it('is one write: one that fails changes nothing, and the next member that is heard has it done', async () => {
+  it('is written atomically, and a failed write is retried when the next member registers', async () => {
     const disk = new MemoryStore();
     const before = await startOn(disk);
     for (const name of ['Oslo', 'Bergen']) await before.invite(name);
@@ -85,7 +85,7 @@ describe('a new term', () => {
     await before.give();
     const witness = before.terms.witness();
 
-    for (const givesMeanwhile of [false, true]) {
+    for (const issuesEpochMeanwhile of [false, true]) {
       const restoredDisk = backup.restart();
       const { terms, invitations, give } = await startOn(restoredDisk);
       restoredDisk.failNext = true;
@@ -93,7 +93,7 @@ describe('a new term', () => {
       const died = await startOn(restoredDisk.restart());
       expect([died.terms.term, died.terms.notice(), (await died.invitations.list()).length]).toEqual([1, null, 2]);
 
-      if (givesMeanwhile) await give();
+      if (issuesEpochMeanwhile) await give();
       let writes = 0;
       const commit = restoredDisk.commit.bind(restoredDisk);
       restoredDisk.commit = (ops) => {
@@ -106,15 +106,15 @@ describe('a new term', () => {
       for (const one of [terms, after.terms]) {
         expect([one.term, one.notice()]).toEqual([2, expect.objectContaining({ said: 'Uppsala', invitations: 2 })]);
       }
-      // No number of the new term is given twice.
-      expect(after.counters.epoch).toBe(givesMeanwhile ? 1 : 0);
-      // What is settled is not begun again.
+      // No epoch of the new term is issued twice.
+      expect(after.counters.epoch).toBe(issuesEpochMeanwhile ? 1 : 0);
+      // The same progress token does not start another term.
       await after.terms.hear(witness, 'Freiburg');
       expect(after.terms.term).toBe(2);
     }
   });
 
-  it('is not begun after a thousand starts that welcomed nobody', async () => {
+  it('is not started after a thousand restarts during which no member registered', async () => {
     const disk = new MemoryStore();
     const first = await startOn(disk);
     await first.terms.announce();
@@ -127,7 +127,7 @@ describe('a new term', () => {
   });
 });
 
-it('made anew from its key alone, it gives no number before a member has come, and none that may have been given', async () => {
+it('a coordinator recreated from its key issues no number until a member registers, and never reuses one', async () => {
   const networkKey = randomHex(systemRandom, 32);
   const before = await startOn(new MemoryStore(), false, networkKey);
   const restoredOften = 7;
@@ -142,41 +142,41 @@ it('made anew from its key alone, it gives no number before a member has come, a
   const { terms, invite, give, counters, networkKey: recalled } = await startOn(disk, true);
   await expect(invite('Oslo')).rejects.toMatchObject({ code: 'coordinator/unheard' });
   await expect(async () => give()).rejects.toMatchObject({ code: 'coordinator/unheard' });
-  expect(() => recalled.hex).toThrow('made anew from its key');
+  expect(() => recalled.hex).toThrow('recreated from its key');
 
   await terms.hear(witness, 'Uppsala');
   expect(recalled.hex).toBe(networkKey);
-  // Whoever was told of a later term, and is away, cannot have been told of this one.
+  // The new term must exceed any term that an absent member may have seen.
   expect(terms.term).toBeGreaterThan(10_000);
   expect(counters.nextNodeNumber().number).toBeGreaterThan(1000);
   await invite('Oslo');
   expect((await startOn(disk.restart(), true)).counters.isUnheard).toBe(false);
 });
 
-it('tells everybody how far it is once a minute, and soon when a number was given', async () => {
+it('the coordinator broadcasts its progress once a minute, and sooner after issuing a number', async () => {
   const { terms, store, give } = await startOn(new MemoryStore());
   const work = () => store.commit([{ ns: 'blobs', key: 'b', value: 'x' }]);
-  const told: number[] = [];
-  const live = async (seconds: number, act: () => Promise<void>) => {
+  const marks: number[] = [];
+  const countBroadcasts = async (seconds: number, act: () => Promise<void>) => {
     for (let second = 0; second < seconds; second++) {
       await act();
       clock.advance(1000);
       await new Promise((resolve) => setImmediate(resolve));
       const news = terms.news();
       if (news !== undefined)
-        told.push(verifyCoordinatorProgressToken(news, { network: 'testnet', coordinator: key.peerId }).mark);
+        marks.push(verifyCoordinatorProgressToken(news, { network: 'testnet', coordinator: key.peerId }).mark);
     }
-    return told.splice(0).length;
+    return marks.splice(0).length;
   };
-  // Nobody is there yet, and nobody must know of a start that is not on the disk.
-  expect(await live(100, give)).toBe(0);
+  // Nothing is broadcast until the start has been persisted by `announce`.
+  expect(await countBroadcasts(100, give)).toBe(0);
   await terms.announce();
-  expect(await live(300, work)).toBeLessThanOrEqual(5);
-  expect(await live(60, work)).toBe(1);
+  expect(await countBroadcasts(300, work)).toBeLessThanOrEqual(5);
+  expect(await countBroadcasts(60, work)).toBe(1);
   clock.advance(10_000);
   await give();
-  expect(await live(1, async () => {})).toBe(1);
-  expect(await live(60, give)).toBe(12);
-  await live(70, async () => {});
-  expect(await live(300, async () => {})).toBe(0);
+  expect(await countBroadcasts(1, async () => {})).toBe(1);
+  expect(await countBroadcasts(60, give)).toBe(12);
+  await countBroadcasts(70, async () => {});
+  expect(await countBroadcasts(300, async () => {})).toBe(0);
 });

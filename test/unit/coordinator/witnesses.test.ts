@@ -6,12 +6,12 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
-describe('who else reaches a node that is lost', () => {
+describe('indirect probing of a lost node', () => {
   const clock = new ManualClock();
   const peers = new Map<string, Peer>();
   const listeners = new Set<(peer: Peer) => void>();
-  let asked: string[];
-  let says: Record<string, boolean | 'nothing' | undefined>;
+  let queried: string[];
+  let responses: Record<string, boolean | 'nothing' | undefined>;
   let witnesses: IndirectProber;
 
   const put = (peerId: string, change: Partial<Peer> = {}) => {
@@ -28,14 +28,14 @@ describe('who else reaches a node that is lost', () => {
 
   beforeEach(async () => {
     peers.clear();
-    asked = [];
-    says = {};
+    queried = [];
+    responses = {};
     witnesses = new IndirectProber({
       ask: async (witness, _, signal) => {
-        asked.push(witness);
-        const word = says[witness];
-        if (word === undefined) throw new Error('it does not know this question');
-        return word === 'nothing' ? raceWithAbortSignal(new Promise<boolean>(() => {}), signal) : word;
+        queried.push(witness);
+        const response = responses[witness];
+        if (response === undefined) throw new Error('it does not know this question');
+        return response === 'nothing' ? raceWithAbortSignal(new Promise<boolean>(() => {}), signal) : response;
       },
       registry: {
         get: (peerId) => peers.get(peerId),
@@ -53,34 +53,34 @@ describe('who else reaches a node that is lost', () => {
   });
   afterEach(() => witnesses.stop());
 
-  it('two are asked as soon as it is lost, those that follow its log first', async () => {
-    says = { b: false, e: true };
+  it('queries two witnesses immediately, preferring its log partners', async () => {
+    responses = { b: false, e: true };
     lose('a');
-    expect(asked).toEqual(['e', 'b']);
+    expect(queried).toEqual(['e', 'b']);
     await settled();
     expect(witnesses.about('a')).toEqual({ reach: ['E'], lack: ['B'], isAsking: false });
-    expect(asked).toHaveLength(2);
+    expect(queried).toHaveLength(2);
   });
 
-  it('one that cannot say is replaced by another, and none is needed for an end', async () => {
-    says = { c: false };
+  it('replaces a witness that cannot probe, and finishes even if none can', async () => {
+    responses = { c: false };
     lose('a');
     expect(witnesses.about('a').isAsking).toBe(true);
     await settled();
     expect(witnesses.about('a')).toEqual({ reach: [], lack: ['C'], isAsking: false });
-    says = {};
+    responses = {};
     lose('b');
     await settled();
     expect(witnesses.about('b')).toEqual({ reach: [], lack: [], isAsking: false });
   });
 
-  it('they are asked again after a while, and anew when it is lost again', async () => {
-    says = { b: true, e: true };
+  it('repeats the probes periodically, and starts over when the node is lost again', async () => {
+    responses = { b: true, e: true };
     lose('a');
     await settled();
-    says = { b: false, e: false };
+    responses = { b: false, e: false };
     clock.advance(5000);
-    // What was said before counts until the new words are there.
+    // The previous results apply until the new ones arrive.
     expect(witnesses.about('a')).toMatchObject({ reach: ['E', 'B'], isAsking: false });
     await settled();
     expect(witnesses.about('a').lack).toEqual(['E', 'B']);
@@ -89,16 +89,16 @@ describe('who else reaches a node that is lost', () => {
     expect(witnesses.about('a').isAsking).toBe(true);
   });
 
-  it('two machines of one institution are two witnesses', async () => {
+  it('counts two nodes of one institution as two witnesses', async () => {
     put('b', { record: { peerId: 'b', name: 'E', state: 'serving' } as Peer['record'] });
-    says = { e: true, b: false };
+    responses = { e: true, b: false };
     lose('a');
     await settled();
     expect(witnesses.about('a')).toMatchObject({ reach: ['E'], lack: ['E'] });
   });
 
-  it('those that serve and do not answer are awaited, until they are lost themselves', async () => {
-    says = { b: 'nothing', c: 'nothing', d: 'nothing', e: 'nothing' };
+  it('waits for serving witnesses that do not respond, until they are lost themselves', async () => {
+    responses = { b: 'nothing', c: 'nothing', d: 'nothing', e: 'nothing' };
     lose('a');
     for (let round = 0; round < 2; round++) {
       clock.advance(2500);
@@ -110,19 +110,19 @@ describe('who else reaches a node that is lost', () => {
     expect(witnesses.about('a').awaited).toBeUndefined();
   });
 
-  it('a user who comes late finds fresh words', async () => {
-    says = { b: false, e: false };
+  it('refreshes its results without waiting for a user request', async () => {
+    responses = { b: false, e: false };
     lose('a');
     await settled();
-    says = { b: true, e: true };
+    responses = { b: true, e: true };
     clock.advance(5000);
     await settled();
     expect(witnesses.about('a').reach).toEqual(['E', 'B']);
   });
 
-  it('many losses at once are spread over those that serve', () => {
-    says = { a: false, b: false, c: false, d: false };
+  it('spreads the probes for simultaneous losses over the serving nodes', () => {
+    responses = { a: false, b: false, c: false, d: false };
     for (const peerId of ['x', 'y']) put(peerId, { presence: 'unroutable', routable: false, lostAtMs: 1 });
-    expect(asked).toEqual(['a', 'b', 'c', 'd']);
+    expect(queried).toEqual(['a', 'b', 'c', 'd']);
   });
 });

@@ -1,4 +1,4 @@
-/** docs/reference/api.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
+/** Checks that the support state of each Galaxy endpoint in docs/reference/api.md matches the node's routes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EMPTY_LIST_ENDPOINTS } from '../../../node/api/site/unimplemented.js';
 import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
@@ -6,7 +6,7 @@ import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js'
 import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
 
 const FILE = 'docs/reference/api.md';
-const HOW = 'run `UPDATE_DOCS=1 npx vitest run test/unit/docs/api.test.ts`';
+const UPDATE_HINT = 'run `UPDATE_DOCS=1 npx vitest run test/unit/docs/api.test.ts`';
 const ALWAYS_EMPTY = 'always an empty list';
 
 type State = 'supported' | 'partial' | 'absent';
@@ -16,8 +16,8 @@ interface Row {
   remark: string;
 }
 
-/** What is written by hand: state and remark of each endpoint. */
-function written(): Map<string, Row> {
+/** Reads the hand-written state and remark of each endpoint from the document. */
+function readDocumentedRows(): Map<string, Row> {
   const rows = section(FILE, 'endpoints').matchAll(/^\| `([^`]+)` \| (supported|partial|absent) \|(.*)\|$/gm);
   return new Map(
     [...rows].map(([, name, state, remark]) => [
@@ -27,14 +27,16 @@ function written(): Map<string, Row> {
   );
 }
 
-/** What the list has to say: the routes decide whether an endpoint is there, a person what lacks. */
-function judge(endpoint: Endpoint, routes: readonly Endpoint[], row: Row | undefined): Row {
+/**
+ * Returns the expected row for an endpoint. The routes determine whether it exists; remarks on gaps are hand-written.
+ */
+function getExpectedRow(endpoint: Endpoint, routes: readonly Endpoint[], row: Row | undefined): Row {
   if (routesFor(endpoint, routes).length > 0) {
     if (EMPTY_LIST_ENDPOINTS.includes(endpoint.path)) return { state: 'partial', remark: ALWAYS_EMPTY };
     if (!row || row.state === 'absent' || row.remark === ALWAYS_EMPTY) return { state: 'supported', remark: '' };
     return row;
   }
-  // A route that takes all that is below it does not tell what it knows.
+  // A wildcard route does not reveal which paths it handles, so trust the documented row.
   if (row && routes.some((route) => isBelow(endpoint, route))) return row;
   return { state: 'absent', remark: row?.state === 'absent' ? row.remark : '' };
 }
@@ -54,38 +56,40 @@ describe('docs/reference/api.md', () => {
   });
   afterAll(closeTestApis);
 
-  it('has a line for each endpoint of Galaxy, which says what the routes say', () => {
+  it('has a row for each Galaxy endpoint that matches the routes', () => {
     expect(endpoints.length).toBeGreaterThan(400);
-    const rows = written();
-    const judged = endpoints.map((endpoint) => ({
+    const rows = readDocumentedRows();
+    const expected = endpoints.map((endpoint) => ({
       endpoint,
       name: nameOf(endpoint),
-      row: judge(endpoint, routes, rows.get(nameOf(endpoint))),
+      row: getExpectedRow(endpoint, routes, rows.get(nameOf(endpoint))),
     }));
     const parts = [...new Set(endpoints.map(resourceOf))].sort().flatMap((resource) => [
       `### ${resource}`,
       table(
         ['endpoint', 'state', 'remark'],
-        judged
+        expected
           .filter(({ endpoint }) => resourceOf(endpoint) === resource)
           .map(({ name, row }) => [`\`${name}\``, row.state, row.remark]),
       ),
     ]);
     if (process.env.UPDATE_DOCS !== '1') {
-      const wrong = judged
+      const wrong = expected
         .filter(({ name, row }) => rows.get(name)?.state !== row.state)
         .map(({ name, row }) => `${name} is ${row.state}, not ${rows.get(name)?.state ?? 'listed'}`);
-      expect(wrong, HOW).toEqual([]);
+      expect(wrong, UPDATE_HINT).toEqual([]);
     }
     expectSection(FILE, 'endpoints', parts.join('\n\n'));
   });
 
-  it('says of everything partial what lacks', () => {
-    const silent = [...written()].filter(([, { state, remark }]) => state === 'partial' && remark === '');
-    expect(silent.map(([name]) => name)).toEqual([]);
+  it('explains what is missing from each partial endpoint', () => {
+    const unexplained = [...readDocumentedRows()].filter(
+      ([, { state, remark }]) => state === 'partial' && remark === '',
+    );
+    expect(unexplained.map(([name]) => name)).toEqual([]);
   });
 
-  it('names every other route, too', () => {
+  it('also lists all other routes', () => {
     const typed = new Set(endpoints.flatMap((endpoint) => routesFor(endpoint, routes)));
     const remarks = new Map(
       [...section(FILE, 'other routes').matchAll(/^\| `([^`]+)` \|(.*)\|$/gm)].map(([, name, remark]) => [

@@ -1,6 +1,6 @@
 /**
- * Every error of both programs, with the file that declares it, read from the source: to import all these files takes half
- * a minute of a busy machine.
+ * Lists the errors of both programs by parsing the source, because importing all declaring files can take half a
+ * minute.
  */
 import ts from 'typescript';
 import type { ErrorSpec } from '../../../protocol/runtime/errors.js';
@@ -19,24 +19,27 @@ function declaringFiles(): string[] {
     .filter((file) => file !== DEFINITION && /\bdefineErrors\(/.test(textOf(file)));
 }
 
-/** In order of their codes. */
+/** Returns all declared errors, sorted by code. */
 export function catalogue(): DeclaredError[] {
   const found = declaringFiles().flatMap((file) => errorsIn(file).map((error) => ({ ...error, file })));
   return found.sort((a, b) => (a.code < b.code ? -1 : 1));
 }
 
-/** What a file's calls of `defineErrors` say. Throws when that is not written out in plain texts. */
+/**
+ * Returns the errors that a file declares with `defineErrors`.
+ * @throws if a declaration does not consist of literals
+ */
 export function errorsIn(file: string, text = textOf(file)): Omit<DeclaredError, 'file'>[] {
   const source = ts.createSourceFile(file, text, ts.ScriptTarget.ES2023, true);
   const errors: Omit<DeclaredError, 'file'>[] = [];
-  const refuse = (): never => {
-    throw new Error(`${file}: write errors out in plain texts, so that they are found by their codes`);
+  const fail = (): never => {
+    throw new Error(`${file}: declare errors with string literals, so that they can be found by their codes`);
   };
-  const literal = (value?: ts.Node): string => (value && ts.isStringLiteralLike(value) ? value.text : refuse());
+  const literal = (value?: ts.Node): string => (value && ts.isStringLiteralLike(value) ? value.text : fail());
   const properties = (value?: ts.Node): [string, ts.Expression][] => {
-    if (!value || !ts.isObjectLiteralExpression(value)) return refuse();
+    if (!value || !ts.isObjectLiteralExpression(value)) return fail();
     return value.properties.map((one) => {
-      if (!ts.isPropertyAssignment(one)) return refuse();
+      if (!ts.isPropertyAssignment(one)) return fail();
       return [ts.isStringLiteral(one.name) ? one.name.text : one.name.getText(source), one.initializer];
     });
   };

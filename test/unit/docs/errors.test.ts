@@ -11,9 +11,9 @@ function render(errors: readonly DeclaredError[]): string {
     const files = [...new Set(members.map(({ file }) => file))].sort();
     parts.push(
       `## ${area}`,
-      `Declared in ${files.map((file) => `[\`${file}\`](../${file})`).join(' and ')}.`,
+      `Declared in ${files.map((file) => `[\`${file}\`](../../${file})`).join(' and ')}.`,
       table(
-        ['code', 'kind', 'what it says', 'what to do'],
+        ['code', 'kind', 'message', 'hint'],
         members.map(({ code, kind, say, mend }) => [`\`${code}\``, kind, cell(say), cell(mend)]),
       ),
     );
@@ -28,12 +28,12 @@ function areaOf({ code }: DeclaredError): string {
 describe('docs/reference/errors.md', () => {
   const errors = catalogue();
 
-  it('is made of every error that the programs declare', () => {
+  it('is generated from all errors that the programs declare', () => {
     expect(errors.length).toBeGreaterThan(100);
     expectSection(FILE, 'errors', render(errors));
   });
 
-  it('names no error that is gone, and lacks none', () => {
+  it('has no obsolete or missing errors', () => {
     const written = [...section(FILE, 'errors').matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1] as string);
     const declared = errors.map(({ code }) => code);
     expect(
@@ -46,15 +46,17 @@ describe('docs/reference/errors.md', () => {
     ).toEqual([]);
   });
 
-  it('every declaration is written out, so that it can be found by its code', () => {
+  it('requires literal declarations, so that each error can be found by its code', () => {
     const spec = "{ kind: 'internal', say: 'No.', mend: '' }";
     expect(errorsIn('a.ts', `defineErrors('a', { 'b': ${spec} })`)).toMatchObject([{ code: 'a/b', say: 'No.' }]);
     for (const hidden of ['SPECS', '{ ...SPECS }', '{ b: SPEC }', `{ b: { kind: 'internal', say: SAY, mend: '' } }`]) {
-      expect(() => errorsIn('a.ts', `defineErrors('a', ${hidden})`)).toThrow('a.ts: write errors out');
+      expect(() => errorsIn('a.ts', `defineErrors('a', ${hidden})`)).toThrow(
+        'a.ts: declare errors with string literals',
+      );
     }
   });
 
-  it('every error says something in a sentence', () => {
+  it('has a complete sentence for every error', () => {
     expect(
       errors.filter(({ say }) => !/^(?:--|[A-Z"{]).*[.?!})]$/.test(say)).map(({ code, say }) => `${code}: ${say}`),
     ).toEqual([]);

@@ -16,14 +16,14 @@ const documents = [
   ...filesBelow('test/data', '.md'),
 ];
 
-/** Text without code, where a bracket is no link. */
+/** Returns a document's text without code blocks and spans, in which brackets are not links. */
 function prose(file: string): string {
   return textOf(file)
     .replace(/^( *)(```|~~~)[\s\S]*?^\1\2/gm, '')
     .replace(/`[^`\n]*`/g, 'x');
 }
 
-/** As forges make anchors of headings. */
+/** Returns the anchors that GitHub and similar sites generate for a document's headings. */
 function anchors(file: string): Set<string> {
   const text = textOf(file).replace(/^( *)(```|~~~)[\s\S]*?^\1\2/gm, '');
   return new Set(
@@ -49,13 +49,13 @@ const links: Link[] = documents.flatMap((file) =>
   })),
 );
 
-describe('what the documents point to', () => {
-  it('there are documents and links to look at', () => {
+describe('references in the documentation', () => {
+  it('there are documents and links to check', () => {
     expect(documents.length).toBeGreaterThan(15);
     expect(links.length).toBeGreaterThan(50);
   });
 
-  it('every relative link leads to a file of the repository, and to a heading that is there', () => {
+  it('every relative link points to an existing file and heading', () => {
     const broken = links
       .filter(({ target }) => !/^[a-z]+:/.test(target))
       .filter(({ file, target }) => {
@@ -68,14 +68,14 @@ describe('what the documents point to', () => {
     expect(broken).toEqual([]);
   });
 
-  it('lists every page in an index', () => {
+  it('every page is listed in an index', () => {
     const indexed = links
       .filter(({ file }) => /^docs\/.*README\.md$/.test(file))
       .map(({ file, target }) => join(dirname(file), target.replace(/#.*/, '')));
     expect(filesBelow('docs', '.md').filter((page) => !indexed.includes(page))).toEqual(['docs/README.md']);
   });
 
-  it('has every page and heading that a message or comment names', () => {
+  it('every page and heading that a message or comment names exists', () => {
     const sources = ['bin', 'coordinator', 'node', 'protocol'].flatMap((folder) => filesBelow(folder, '.ts'));
     const broken = [...sources, ...filesBelow('docs', '.yml'), ...filesBelow('docs', '.conf')].flatMap((file) =>
       [...textOf(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
@@ -85,7 +85,7 @@ describe('what the documents point to', () => {
     expect(broken).toEqual([]);
   });
 
-  it('a source file that is named in backquotes is there', () => {
+  it('every source file named in backticks exists', () => {
     const named = documents
       .filter((file) => !file.startsWith('docs/design/decisions/'))
       .flatMap((file) =>
@@ -102,10 +102,10 @@ describe('what the documents point to', () => {
   });
 });
 
-describe('the commands that are named', () => {
+describe('commands mentioned in the documentation', () => {
   const programs = [createNodeProgram(), createCoordinatorProgram()].map((program) => buildCommandTree(program, {}));
 
-  /** The words after the program's name, where it is written as a command: on a line of its own or in backquotes. */
+  /** Returns the words after each use of the program's name as a command, at the start of a line or in backticks. */
   function named(text: string, program: string): string[][] {
     const found = text.matchAll(
       new RegExp(`(?:\`|^\\s*(?:\\$ |ExecStart=\\S*/|ExecStop=\\S*/)?)${program} ([a-z][\\w -]*)`, 'gm'),
@@ -154,9 +154,9 @@ describe('the commands that are named', () => {
   });
 });
 
-describe('what must not be in a document', () => {
-  // `/root/login` is a page of every Galaxy.
-  it('no path of one machine, no registry, no address that is somebody else’s', () => {
+describe('forbidden content in the documentation', () => {
+  // `/root/login` is exempt because it is a Galaxy URL path, not a file path.
+  it('there are no machine-specific paths, registry hosts or internal host names', () => {
     const wrong = documents.flatMap((file) =>
       [
         ...textOf(file).matchAll(
@@ -167,7 +167,7 @@ describe('what must not be in a document', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('examples name addresses that are kept for examples', () => {
+  it('examples use only loopback and documentation IP addresses', () => {
     const wrong = documents.flatMap((file) =>
       [...textOf(file).matchAll(/\b(\d{1,3}(?:\.\d{1,3}){3})\b/g)]
         .map((match) => match[1] as string)

@@ -1,4 +1,4 @@
-/** The protocol's pages have every call and field that the schemas have. */
+/** Checks that the protocol documentation covers every call and field in the schemas. */
 import { describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { PROTOCOLS } from '../../../protocol/wire/limits.js';
@@ -7,7 +7,7 @@ import { definitions } from '../../fixtures/fuzz/calls.js';
 import { shapesOf } from './shapes.js';
 
 const PAGE = 'docs/design/protocol/messages.md';
-/** The pages of protocols that have none under their own name. */
+/** Documentation pages for the protocols that have no page under their own name. */
 const PAGES: Record<string, string[]> = { members: ['register', 'membership'] };
 
 const { calls, channels } = await definitions();

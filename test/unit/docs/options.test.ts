@@ -8,12 +8,12 @@ const FILE = 'docs/reference/options.md';
 
 function render(specs: OptionSpecs, prefix: string): string {
   return table(
-    ['option', 'default', 'environment', 'a change holds', 'what it does'],
+    ['option', 'default', 'environment', 'takes effect', 'description'],
     Object.entries(specs).map(([name, { default: value, doc, secret, live }]) => [
       `\`${name}\``,
       `\`${cell(JSON.stringify(value))}\``,
       `\`${toEnvironmentVariableName(prefix, name)}\``,
-      live ? 'at once' : 'after a restart',
+      live ? 'immediately' : 'after a restart',
       cell(doc) + (secret ? ' Never shown by `config show`.' : ''),
     ]),
   );
@@ -23,13 +23,13 @@ describe('the options in docs/reference/options.md', () => {
   it.each([
     ['options of a node', NODE_OPTIONS, NODE_ENVIRONMENT_PREFIX],
     ['options of a coordinator', COORDINATOR_OPTIONS, COORDINATOR_ENVIRONMENT_PREFIX],
-  ] as const)('the %s are those that the program takes', (name, specs, prefix) => {
+  ] as const)('the %s match the program', (name, specs, prefix) => {
     expectSection(FILE, name, render(specs as OptionSpecs, prefix));
     const rows = section(FILE, name).split('\n').slice(2);
     expect(rows).toHaveLength(Object.keys(specs).length);
   });
 
-  it('every option says what it does', () => {
+  it('every option has a description', () => {
     const all: OptionSpecs = { ...NODE_OPTIONS, ...COORDINATOR_OPTIONS };
     expect(Object.entries(all).filter(([, { doc }]) => !/\w.*\.$/.test(doc))).toEqual([]);
   });

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ROOT, textOf } from '../../fixtures/docs/markdown.js';
 
-const NAMED = /\[[\w-]+\]\(\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
+const NAMED = /\[[\w-]+\]\(\.\.\/\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
 
-it('each promise names tests that are there, by their sentences', () => {
+it('each guarantee refers to existing tests by their titles', () => {
   const rows = textOf('docs/design/guarantees.md')
     .split('\n')
     .filter((line) => /^\| (?!promise)/.test(line));
@@ -13,9 +13,9 @@ it('each promise names tests that are there, by their sentences', () => {
   for (const row of rows) {
     const named = [...row.matchAll(NAMED)];
     expect(named.length > 0 || row.includes('`npm run bench'), row).toBe(true);
-    for (const [, file = '', sentence] of named) {
+    for (const [, file = '', title] of named) {
       expect(existsSync(join(ROOT, file)), file).toBe(true);
-      if (sentence !== undefined) expect(textOf(file), file).toContain(sentence);
+      if (title !== undefined) expect(textOf(file), file).toContain(title);
     }
   }
 });

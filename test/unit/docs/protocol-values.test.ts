@@ -1,4 +1,6 @@
-/** Other implementations rely on these values, so they are read from the page and never rewritten by UPDATE_DOCS. */
+/**
+ * Checks the protocol's published test vectors. Other implementations rely on them, so UPDATE_DOCS never rewrites them.
+ */
 import assert from 'node:assert/strict';
 import { blake3 } from '@noble/hashes/blake3.js';
 import { describe, expect, it } from 'vitest';
@@ -37,8 +39,8 @@ function value(name: string): string {
 
 const bytesOf = (name: string) => Buffer.from(value(name).replaceAll(' ', ''), 'hex');
 
-/** A source that answers with these bytes, in which no frame is longer than 127. */
-function answering(bytes: Buffer): BlobStream {
+/** Returns a stream that responds with the given bytes. Each frame must be at most 127 bytes long. */
+function createResponseStream(bytes: Buffer): BlobStream {
   let at = 0;
   const readRaw = async (length: number) => {
     at += length;
@@ -74,7 +76,7 @@ describe('the test values of docs/design/protocol/README.md', () => {
     expect(idOf(manifestOf(bytes))).toBe(value(`${name} id`));
   });
 
-  it('have the bytes of a get', async () => {
+  it('have the wire bytes of a get request and its response', async () => {
     const id = value('small id');
     expect(frame(BlobRequest.encode({ get: { id, manifest: true, start: 0, count: 2 } }))).toEqual(
       bytesOf('get request'),
@@ -83,10 +85,10 @@ describe('the test values of docs/design/protocol/README.md', () => {
     const reply = frame(BlobGetReply.encode({ size: 6, count: 1 }));
     const piece = frame(BlobPiece.encode({ item: 0, chunk: 0 }));
     expect(Buffer.concat([reply, bytesOf('small manifest'), piece, BLOBS.small])).toEqual(bytesOf('get answer'));
-    expect(await readBlob(answering(bytesOf('get answer')), id)).toEqual(BLOBS.small);
+    expect(await readBlob(createResponseStream(bytesOf('get answer')), id)).toEqual(BLOBS.small);
   });
 
-  it('stand beside the field numbers that blob.proto has', () => {
+  it('are documented with the field numbers of blob.proto', () => {
     const proto = textOf('protocol/wire/messages/blob.proto')
       .replace(/\/\/.*| \[jstype.*\]/g, '')
       .replace(/\s+/g, ' ');
@@ -97,15 +99,15 @@ describe('the test values of docs/design/protocol/README.md', () => {
 });
 
 describe('the second client', () => {
-  it('refuses the manifest of another blob, and a changed chunk', async () => {
-    const answer = bytesOf('get answer');
-    await expect(readBlob(answering(answer), value('large id'))).rejects.toThrow('another blob');
-    await expect(readBlob(answering(answer.fill(0, answer.length - 1)), value('small id'))).rejects.toThrow(
-      'wrong bytes',
-    );
+  it('rejects the manifest of another blob, and a modified chunk', async () => {
+    const response = bytesOf('get answer');
+    await expect(readBlob(createResponseStream(response), value('large id'))).rejects.toThrow('another blob');
+    await expect(
+      readBlob(createResponseStream(response.fill(0, response.length - 1)), value('small id')),
+    ).rejects.toThrow('wrong bytes');
   });
 
-  it('refuses a credential that the coordinator did not sign', async () => {
+  it('rejects a credential that the coordinator did not sign', async () => {
     const invitation = await readInvitation(value('invitation'));
     const { token } = issueCredential(member, subject, ISSUED_AT);
     await expect(readCredential(token, invitation)).rejects.toThrow("not the coordinator's");
@@ -113,7 +115,7 @@ describe('the second client', () => {
     await expect(readCredential(renamed, invitation)).rejects.toThrow('signature');
   });
 
-  it('imports nothing of the project', () => {
+  it('imports nothing from the project', () => {
     for (const file of filesBelow('test/conformance/second-client', '.ts'))
       expect(textOf(file), file).not.toContain('../');
   });

@@ -15,7 +15,7 @@ const NAMED = {
 };
 const NAMES = new Map<unknown, string>(Object.entries(NAMED).map(([name, schema]) => [schema, name]));
 
-/** The shapes that a schema allows: one, or one for each member of a union. */
+/** Formats a schema in the short notation. Returns one string, or one per member of a union. */
 export function shapesOf(schema: z.ZodType): string[] {
   const json = z.toJSONSchema(schema, {
     io: 'input',

@@ -1,6 +1,7 @@
 /**
- * What docs/reference/wrappers.md says is supported and refused is what the code does: each name is tried on the code that reads it.
- * A name that is refused as "not supported" is refused; anything else that the code says means that it knows the name.
+ * Checks the lists of supported and unsupported features in docs/reference/wrappers.md by passing each name to its
+ * parser. Only `toolbox/unsupported` counts as unsupported; any other domain error means that the parser knows the
+ * name.
  */
 import { describe, expect, it } from 'vitest';
 import { listSupportedAssertions } from '../../../node/commands/tool-test/assertions.js';
@@ -25,7 +26,7 @@ const FILE = 'docs/reference/wrappers.md';
 
 const xml = (text: string) => parseXml(text, 'tool.xml');
 
-function isRefused(work: () => unknown): boolean {
+function isUnsupported(work: () => unknown): boolean {
   try {
     work();
     return false;
@@ -35,35 +36,39 @@ function isRefused(work: () => unknown): boolean {
   }
 }
 
-/** All names: the supported ones with what is said of them, and those that are refused. */
-function held(
+/**
+ * Defines the tests for one section of the document, given its supported names with descriptions and its unsupported
+ * names.
+ */
+function testSection(
   section: string,
-  said: Record<string, string>,
-  refused: readonly string[],
-  tries: (name: string) => unknown,
+  descriptions: Record<string, string>,
+  unsupported: readonly string[],
+  parse: (name: string) => unknown,
 ): void {
-  it.each(Object.keys(said))('%s is supported', (name) => {
-    expect(isRefused(() => tries(name))).toBe(false);
+  it.each(Object.keys(descriptions))('%s is supported', (name) => {
+    expect(isUnsupported(() => parse(name))).toBe(false);
   });
-  it.each([...refused])('%s is refused by name', (name) => {
-    expect(isRefused(() => tries(name))).toBe(true);
+  it.each([...unsupported])('%s is rejected as unsupported', (name) => {
+    expect(isUnsupported(() => parse(name))).toBe(true);
   });
-  it('the document says so', () => {
-    const rows = Object.entries(said).map(([name, what]) => [`\`${name}\``, what]);
-    const not = refused.length === 0 ? '' : `\n\nRefused: ${refused.map((name) => `\`${name}\``).join(', ')}.`;
-    expectSection(FILE, section, `${table(['name', 'what it does'], rows)}${not}`);
+  it('the document is up to date', () => {
+    const rows = Object.entries(descriptions).map(([name, what]) => [`\`${name}\``, what]);
+    const not =
+      unsupported.length === 0 ? '' : `\n\nNot supported: ${unsupported.map((name) => `\`${name}\``).join(', ')}.`;
+    expectSection(FILE, section, `${table(['name', 'description'], rows)}${not}`);
   });
 }
 
-/** The type makes this list whole: a type of parameter without its line does not compile. */
+/** Descriptions of the parameter types. The record type makes a missing entry a compile error. */
 const PARAMETERS: Record<ToolParameter['type'], string> = {
-  data: 'a dataset; `multiple` takes several, and lists; mapped over when given a list where one is wanted',
+  data: 'a dataset; with `multiple`, several datasets or a list; a list given for a single dataset is mapped over',
   data_collection: 'a list, pair or nested collection of the types in `collection_type`',
-  text: 'a line, or more with `area`; suggestions by `<option>`',
+  text: 'a line of text, or several with `area`; suggestions from `<option>`',
   integer: 'a whole number with `min` and `max`',
   float: 'a number with `min` and `max`',
   boolean: 'yes or no, printed as `truevalue` or `falsevalue`',
-  select: 'one or several (`multiple`) of `<option>`s, or of `<options>` from elsewhere',
+  select: 'one or several (`multiple`) of `<option>`s, or of dynamic `<options>`',
   hidden: 'a fixed text',
   data_column: 'a column of the dataset in `data_ref`',
   color: 'a colour',
@@ -73,14 +78,14 @@ const PARAMETERS: Record<ToolParameter['type'], string> = {
   baseurl: 'a text',
   hidden_data: 'a dataset that the form does not show',
   genomebuild: 'a public or custom genome build, or one of the table `__dbkeys__`',
-  drill_down: 'choices within choices',
+  drill_down: 'hierarchical options',
   group_tag: 'a `group:` tag of the collection in `data_ref`',
   rules: 'rules of the Rule Builder over the collection in `data_ref`',
 };
 const GROUPS = ['conditional', 'repeat', 'section'];
 
 describe('parameter types', () => {
-  held('parameter types', PARAMETERS, ['file', 'ftpfile', 'library_data', 'directory_uri'], (type) => {
+  testSection('parameter types', PARAMETERS, ['file', 'ftpfile', 'library_data', 'directory_uri'], (type) => {
     const group = GROUPS.includes(type);
     return parseInputs(
       xml(group ? `<inputs><${type} name="a"/></inputs>` : `<inputs><param name="a" type="${type}"/></inputs>`),
@@ -96,14 +101,14 @@ const VALIDATORS: Record<string, string> = {
   length: '`min`, `max` characters',
   in_range: '`min`, `max`, `exclude_min`, `exclude_max`',
   expression: 'a Python expression over `value`, evaluated by the interpreter of the templates',
-  empty_field: 'something was typed',
-  no_options: 'there is something to choose',
+  empty_field: 'the field is not empty',
+  no_options: 'at least one option is available',
   value_in_data_table: 'the value is in a data table',
   value_not_in_data_table: 'the value is not in a data table',
   unspecified_build: 'the dataset has a genome build',
   dataset_ok_validator: 'the dataset is ok',
   empty_dataset: 'the dataset is not empty',
-  empty_extra_files_path: 'it has further files',
+  empty_extra_files_path: 'the dataset has extra files',
   metadata: 'the metadata in `check` are set',
   dataset_metadata_equal: 'a metadata field has a given value',
   dataset_metadata_in_range: 'a metadata field is between `min` and `max`',
@@ -112,14 +117,14 @@ const VALIDATORS: Record<string, string> = {
 };
 
 describe('validators', () => {
-  held('validators', VALIDATORS, ['dataset_metadata_in_file'], (type) =>
+  testSection('validators', VALIDATORS, ['dataset_metadata_in_file'], (type) =>
     parseValidator(xml(`<validator type="${type}">value</validator>`)),
   );
 });
 
 const FILTERS: Record<string, string> = {
-  data_meta: 'rows by a metadatum of a dataset, or its values as rows',
-  param_value: 'rows by the value of another parameter',
+  data_meta: 'rows that match a metadata field of a dataset, or the values of that field',
+  param_value: 'rows that match the value of another parameter',
   static_value: 'rows with a value in a column',
   regexp: 'rows whose column matches',
   unique_value: 'each value of a column once',
@@ -128,19 +133,19 @@ const FILTERS: Record<string, string> = {
   add_value: 'adds a row',
   remove_value: 'removes rows',
   sort_by: 'order by a column',
-  data_table: 'rows that a data table has, or has not',
+  data_table: 'rows that are, or are not, in a data table',
 };
 
 describe('filters of options', () => {
-  held('filters', FILTERS, [], (type) => parseOptionFilter(xml(`<filter type="${type}"/>`)));
+  testSection('filters', FILTERS, [], (type) => parseOptionFilter(xml(`<filter type="${type}"/>`)));
 });
 
 describe('sources of options', () => {
-  held(
+  testSection(
     'sources of options',
     {
       from_data_table: 'rows of a data table of the node',
-      from_dataset: 'lines of a dataset of the user',
+      from_dataset: "lines of a user's dataset",
       from_file: 'lines of a file in `tool-data`',
       from_url:
         'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes',
@@ -154,13 +159,14 @@ const OUTPUTS: Record<string, string> = {
   '<data>':
     '`format`, `format_source`, `metadata_source`, `from_work_dir`, `label`, `hidden`, `auto_format`, `default_identifier_source`, `precreate_directory`',
   '<collection>':
-    '`type`, `type_source` or `structured_like`, with `inherit_format`; elements written out or discovered',
+    '`type`, `type_source` or `structured_like`, with `inherit_format`; elements are declared or discovered',
   '<output type="data">': 'as `<data>`',
   '<output type="collection">': 'as `<collection>`',
-  '<data><filter>': 'the output is made when all hold: Python expressions over the parameters',
-  '<data><change_format>': 'another format by a parameter, or by an attribute of an input (`input_dataset`)',
-  '<data><discover_datasets>': 'files that the run left become datasets',
-  '<data><actions>': 'format and metadata by rules, see below',
+  '<data><filter>': 'Python expressions over the parameters; the output is created only if all are true',
+  '<data><change_format>':
+    'changes the format depending on a parameter, or on an attribute of an input (`input_dataset`)',
+  '<data><discover_datasets>': 'files that the job wrote become datasets',
+  '<data><actions>': 'rules that set the format and metadata; see below',
 };
 
 function outputXml(name: string): XmlElement {
@@ -170,9 +176,12 @@ function outputXml(name: string): XmlElement {
   return xml(`<outputs><${outer} name="a"${more}>${inner === undefined ? '' : `<${inner}/>`}</${kind}></outputs>`);
 }
 
-describe('what stands in <outputs>', () => {
-  held('outputs', OUTPUTS, ['<output type="integer">', '<output type="text">', '<output type="boolean">'], (name) =>
-    parseOutputs(outputXml(name), { check: true, trimFromWorkDir: true } as never),
+describe('children of <outputs>', () => {
+  testSection(
+    'outputs',
+    OUTPUTS,
+    ['<output type="integer">', '<output type="text">', '<output type="boolean">'],
+    (name) => parseOutputs(outputXml(name), { check: true, trimFromWorkDir: true } as never),
   );
 });
 
@@ -187,7 +196,7 @@ const PATTERNS: Record<string, string> = {
 };
 
 describe('patterns of <discover_datasets>', () => {
-  held('patterns', PATTERNS, [], (pattern) =>
+  testSection('patterns', PATTERNS, [], (pattern) =>
     parseDiscoverDatasets(xml(`<discover_datasets pattern="${pattern.replaceAll('<', '&lt;')}"/>`), {
       format: 'txt',
     } as never),
@@ -195,7 +204,7 @@ describe('patterns of <discover_datasets>', () => {
 });
 
 const ACTIONS: Record<string, string> = {
-  '<action type="metadata">': 'sets a metadatum: a `default`, or an `<option>`',
+  '<action type="metadata">': 'sets a metadata field from a `default`, or an `<option>`',
   '<action type="format">': 'sets the format',
   '<option type="from_param">': 'a parameter, or an attribute of its dataset',
   '<option type="from_data_table">':
@@ -205,13 +214,13 @@ const ACTIONS: Record<string, string> = {
     [
       [
         'param_value',
-        'rows by a parameter; `compare` is `eq`, `neq`, `gt`, `gte`, `lt`, `lte`, `startswith`, `endswith`, `in` or `re_search`',
+        'rows that match a parameter; `compare` is `eq`, `neq`, `gt`, `gte`, `lt`, `lte`, `startswith`, `endswith`, `in` or `re_search`',
       ],
-      ['metadata_value', 'rows by a metadata field of an input'],
+      ['metadata_value', 'rows that match a metadata field of an input'],
       ['boolean', 'rows whose column is true after `cast`'],
-      ['insert_column', 'a column more'],
-      ['column_strip', 'blanks or characters off the ends'],
-      ['column_replace', 'one text for another'],
+      ['insert_column', 'adds a column'],
+      ['column_strip', 'strips white space or given characters from both ends'],
+      ['column_replace', 'replaces text in a column'],
       ['string_function', '`lower`, `upper`, `strip`'],
       ['multiple_splitter', 'one row for each part'],
     ].map(([name, what]) => [`<filter type="${name}">`, what ?? '']),
@@ -228,52 +237,52 @@ function actionXml(name: string): XmlElement {
 }
 
 describe('actions of outputs', () => {
-  held('actions', ACTIONS, ['<option type="other">', '<filter type="other">'], (name) =>
+  testSection('actions', ACTIONS, ['<option type="other">', '<filter type="other">'], (name) =>
     parseOutputActions(actionXml(name), { check: true, python: 3 }),
   );
 });
 
-describe('elements and attributes that are refused', () => {
-  const REFUSED: Record<string, string> = {
+describe('unsupported elements and attributes', () => {
+  const UNSUPPORTED: Record<string, string> = {
     '<code>': 'a hook that does more than [the node supports](#code-files)',
-    '<action>': 'Python of the wrapper inside the server',
-    '<type>': 'the same',
-    '<expression>': 'outside an [expression tool](#expression-tools): JavaScript of a wrapper',
-    '<entry_points>': 'outside an [interactive tool](#interactive-tools): a way in to a job',
-    '<request_param_translation>': 'outside a data source: what another site says in its own words',
-    '<credentials>': 'secrets for tools; optional ones are left out with a note',
+    '<action>': 'a custom Python action that runs inside the server',
+    '<type>': 'a custom Python tool class that runs inside the server',
+    '<expression>': 'outside an [expression tool](#expression-tools): JavaScript in a wrapper',
+    '<entry_points>': 'outside an [interactive tool](#interactive-tools): network access to a running job',
+    '<request_param_translation>': 'outside a data source: translation of the request parameters from another site',
+    '<credentials>': 'secrets for tools; optional ones are ignored with a note',
     'tool_type="other"': 'any type but the default, `expression`, `data_source`, `interactive` and `manage_data`',
     'detect_errors="other"': 'anything but `default`, `exit_code`, `aggressive`',
-    'inject=': 'a secret of the user in the environment of a job; only an interactive tool is told its own path',
+    'inject=': 'user secrets in the job environment; only the path of an interactive tool can be injected',
   };
-  const whole = (attributes: string, inside: string, command = '<command>x</command>') =>
+  const parseTool = (attributes: string, inside: string, command = '<command>x</command>') =>
     readTool(
       { root: xml(`<tool id="a" name="A" version="1" ${attributes}>${command}${inside}</tool>`), templates: new Map() },
       { file: 'tool.xml', check: true },
     );
-  const tries: Record<string, () => unknown> = {
+  const parse: Record<string, () => unknown> = {
     '<credentials>': () => parseRequirements(xml('<requirements><credentials name="a"/></requirements>'), []),
-    'tool_type="other"': () => whole('tool_type="other"', ''),
-    'detect_errors="other"': () => whole('', '', '<command detect_errors="other">x</command>'),
+    'tool_type="other"': () => parseTool('tool_type="other"', ''),
+    'detect_errors="other"': () => parseTool('', '', '<command detect_errors="other">x</command>'),
     'inject=': () =>
-      whole('', '<environment_variables><environment_variable name="A" inject="api_key"/></environment_variables>'),
+      parseTool('', '<environment_variables><environment_variable name="A" inject="api_key"/></environment_variables>'),
   };
 
-  it.each(Object.keys(REFUSED))('%s is refused by name', (name) => {
-    const attempt = tries[name] ?? (() => whole('', name.replace('>', '/>')));
-    expect(isRefused(attempt)).toBe(true);
+  it.each(Object.keys(UNSUPPORTED))('%s is rejected as unsupported', (name) => {
+    const attempt = parse[name] ?? (() => parseTool('', name.replace('>', '/>')));
+    expect(isUnsupported(attempt)).toBe(true);
   });
 
-  it('the document says so', () => {
-    const rows = Object.entries(REFUSED).map(([name, why]) => [`\`${name}\``, why]);
-    expectSection(FILE, 'refused', table(['what', 'what it would be'], rows));
+  it('the document is up to date', () => {
+    const rows = Object.entries(UNSUPPORTED).map(([name, why]) => [`\`${name}\``, why]);
+    expectSection(FILE, 'refused', table(['element or attribute', 'unsupported use'], rows));
   });
 });
 
-describe('lists that are data', () => {
+describe('lists generated from the code', () => {
   it('the profiles', () => {
     const rows = PROFILE_CHANGES.map(({ since, what }) => [since, cell(what)]);
-    const text = `${table(['since', 'what it means'], rows)}\n\nWithout a profile: ${OLDEST_PROFILE}. Newer than ${NEWEST_PROFILE}: refused.`;
+    const text = `${table(['since', 'change'], rows)}\n\nWithout a profile: ${OLDEST_PROFILE}. Newer than ${NEWEST_PROFILE}: not supported.`;
     expectSection(FILE, 'profiles', text);
   });
 
@@ -287,7 +296,7 @@ describe('lists that are data', () => {
     expectSection(FILE, 'comparisons', TEST_COMPARISON_MODES.map((name) => `\`${name}\``).join(' · '));
   });
 
-  it('the data tables that are there without a configuration', () => {
+  it('the data tables that exist without configuration', () => {
     const tables = createDataTables({ folder: '/nowhere' });
     const rows = tables.names().map((name) => {
       const columns = [...(tables.definition(name)?.columns ?? [])];
@@ -301,6 +310,6 @@ describe('lists that are data', () => {
       ];
     });
     expect(rows.length).toBeGreaterThan(10);
-    expectSection(FILE, 'data tables', table(['table', 'columns of a line'], rows));
+    expectSection(FILE, 'data tables', table(['table', 'columns'], rows));
   });
 });

@@ -8,7 +8,7 @@ const root = resolve(import.meta.dirname, '../../..');
 interface Import {
   from: string;
   to: string;
-  /** A type-only import, which the compiler removes. */
+  /** Whether the import is type-only, so that the compiler removes it. */
   isType: boolean;
 }
 
@@ -67,7 +67,7 @@ const LAYERS: Record<string, string[][]> = {
   ],
 };
 
-/** A longer folder listing no longer shows the design at a glance. */
+/** Maximum number of entries in a main folder. A longer listing no longer shows the design at a glance. */
 const ENTRIES_MAX = 30;
 
 /** Adapters connect a program to HTTP and to its peers. By the layers, only app/ and the files above it import them. */
@@ -79,7 +79,10 @@ const ADAPTERS = [
   'coordinator/peers',
   'coordinator/dashboard',
 ];
-/** The imports of adapters by bin/: doctor finds the web client, the demo's dishonest member joins, and a table needs a type. */
+/**
+ * The permitted imports of adapters by bin/: doctor finds the web client, the demo's corrupting peer joins, and a table
+ * needs a type.
+ */
 const BIN_TO_ADAPTER = [
   'bin/doctor/node.ts → node/web/client-installer.ts',
   'bin/demo/corrupting-peer.ts → node/peers/join.ts',
@@ -136,11 +139,11 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
     'yaml',
     [
       'node/formats/yaml.ts',
-      // These read a small text and expand no aliases.
+      // These files read a small text and expand no aliases.
       'node/formats/datatypes/sniffing/documents.ts',
       'node/toolbox/user-tool/user-tool-cache.ts',
       'node/toolbox/user-tool/yaml-source.ts',
-      // These read administrators' files.
+      // These files only read YAML that administrators provide.
       'bin/',
       'node/data/tours/tour.ts',
       'node/jobs/routing/source.ts',
@@ -188,12 +191,13 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ],
 ];
 
-/**
- * Calls whose cost depends on their input without a limit, and the files that may make them. The rule covers the folders that
- * handle requests. A listed file counts its input first, or reads only what the node or its administrator wrote.
- */
+/** The folders that handle requests, in which the calls in `UNBOUNDED_CALLS` are restricted. */
 const REQUEST_FOLDERS =
   /^(node\/(api|web|data|formats|workflows|jobs\/(collection-ops|submit|upload)|toolbox\/(parameters|user-tool))|coordinator\/http)\//;
+/**
+ * Calls whose cost grows with their input without a limit, each with its safe replacement and the files that may still
+ * use it. A listed file measures its input first, or reads only what the node or its administrator wrote.
+ */
 const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
   [
     'parseUserJson',
@@ -201,8 +205,8 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     [
       'node/api/users/favorites.ts',
       'node/data/bulk/changes.ts',
-      'node/formats/datatypes/upload-warnings.ts',
       'node/formats/datatypes/sniffing/sample.ts',
+      'node/formats/datatypes/upload-warnings.ts',
       'node/toolbox/parameters/dataset-validator.ts',
       'node/workflows/invocations/when.ts',
       'node/workflows/read.ts',
@@ -210,13 +214,13 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
     ],
   ],
   [
-    'BoundedPattern',
+    'StepLimitedRegex',
     /\bRegExp\(/,
     ['node/formats/datatypes/sniffing/markup.ts', 'node/toolbox/parameters/parameter-schema.ts'],
   ],
-  ['check', /\.error\??\.issues\b/, []],
+  ['validateWithSchema', /\.error\??\.issues\b/, []],
   [
-    'unpack',
+    'decompressFile',
     /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
     ['node/formats/archives/decompress.ts', 'node/workflows/versions.ts'],
   ],
@@ -286,7 +290,7 @@ const files = allSources.filter((file) => file.endsWith('.ts') && !file.endsWith
 const top = (path: string) => path.split('/')[0] as string;
 const entryOf = (path: string) => path.split('/')[1] as string;
 const isLegacy = (path: string) => entryOf(path) === 'legacy.ts';
-/** Hidden files, such as an editor's, are not part of the layout. */
+/** Lists a folder's entries without hidden files, such as an editor's, which are not part of the layout. */
 const entriesIn = (folder: string) => readdirSync(join(root, folder)).filter((name) => !name.startsWith('.'));
 const arrow = ({ from, to }: Import) => `${from} → ${to}`;
 const show = (list: Import[]) => list.map(arrow);
@@ -421,8 +425,9 @@ describe('dependency rules', () => {
 
   it('node, coordinator and protocol use the injected clock', () => {
     const inside = files.filter((file) => top(file) !== 'bin' && !file.startsWith('protocol/runtime/'));
-    // `deadline` of clock.ts uses real time, and exists for external programs.
-    const real = /\bAbortSignal\.timeout\(|\bperformance\.now\(|\bnew Date\(\)|(?<!\.)\bdeadline\(|'(?:node:)?timers/;
+    // `createTimeoutSignal` in clock.ts uses real time, and exists for external programs.
+    const real =
+      /\bAbortSignal\.timeout\(|\bperformance\.now\(|\bnew Date\(\)|(?<!\.)\bcreateTimeoutSignal\(|'(?:node:)?timers/;
     expect(inside.filter((file) => real.test(textOf(file)))).toEqual([]);
     expect(inside.filter((file) => /\bsystemClock\b/.test(textOf(file))).sort()).toEqual([...REAL_TIME].sort());
   });

@@ -1,4 +1,7 @@
-/** Calls that only programs written against earlier releases make. The expected values come from those releases' sources. */
+/**
+ * Tests deprecated calls that only programs written against earlier releases make. The expected values come from those
+ * releases' sources.
+ */
 import { afterAll, expect, it } from 'vitest';
 import { datasetErrors } from '../../../node/data/datasets/errors.js';
 import { jobErrors } from '../../../node/jobs/errors.js';

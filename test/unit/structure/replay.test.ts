@@ -1,4 +1,4 @@
-/** The comparison and the records that test/e2e/replay.test.ts depends on. */
+/** Tests the response comparison and the recorded requests that test/e2e/replay.test.ts depends on. */
 import { expect, it } from 'vitest';
 import { textOf } from '../../fixtures/docs/markdown.js';
 import { breakingChanges, outcomeOf } from '../../support/replay/outcomes.js';
@@ -34,7 +34,7 @@ it('the comparison allows new fields, other values and ids, and newly supported 
   expect(breakingChanges(json({}, 501), json([]), false)).toEqual([]);
 });
 
-it('a scenario expands its alternatives, and refuses an unknown clause', () => {
+it('a scenario expands its alternatives, and rejects an unknown clause', () => {
   const steps = parseScenario('# comment\nowner <GET|PUT> /a<|/b>\n  | save x=id\n');
   expect(steps.map(({ method, path }) => `${method} ${path}`)).toEqual(['GET /a', 'GET /a/b', 'PUT /a', 'PUT /a/b']);
   expect(() => parseScenario('owner GET /a | keep x=id')).toThrow('not a step');

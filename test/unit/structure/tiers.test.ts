@@ -1,4 +1,4 @@
-/** No test can be forgotten: each file is in one tier, each tier is a stage, and CI runs every stage. */
+/** Checks that no test is left out: each file is in one tier, each tier is a stage, and CI runs every stage. */
 import { describe, expect, it } from 'vitest';
 import { filesBelow, textOf } from '../../fixtures/docs/markdown.js';
 import { runStage } from '../../support/stages/run-stage.js';

@@ -1,4 +1,4 @@
-/** Which versions share a network, and who is told to upgrade when they cannot. */
+/** Tests which versions can share a network, and which side is told to upgrade when they cannot. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatPeerVersionSkew } from '../../../bin/shared-commands/peers-behind.js';
 import { findVersionIncompatibility } from '../../../coordinator/members/versions.js';
@@ -20,7 +20,7 @@ const SECOND = { version: '0.2.0', oldest: '0.1.0' };
 const THIRD = { version: '0.3.0', oldest: '0.2.0' };
 
 describe('versions in one network', () => {
-  it('neighbours work together, whichever is the coordinator', () => {
+  it('consecutive versions are compatible, whichever is the coordinator', () => {
     for (const other of [FIRST, SECOND, THIRD]) {
       expect([findVersionIncompatibility(other, SECOND), findVersionIncompatibility(SECOND, other)]).toEqual([
         undefined,
@@ -39,7 +39,7 @@ describe('versions in one network', () => {
     });
   });
 
-  it('a node says whether it or its coordinator is behind', () => {
+  it('a node reports whether it or its coordinator is older', () => {
     expect(formatVersionMismatch('0.9.0', '0.10.0')).toEqual([
       expect.stringMatching(/^This node is behind: it runs 0\.9\.0/),
     ]);
@@ -47,7 +47,7 @@ describe('versions in one network', () => {
     expect([formatVersionMismatch('0.2.0', '0.2.0'), formatVersionMismatch('0.2.0', undefined)]).toEqual([[], []]);
   });
 
-  it('nobody is behind who has left, was revoked or never came, and ten are named at most', () => {
+  it('the list of older nodes excludes drained, revoked and never registered ones, and names at most ten', () => {
     const peer = { name: 'Oslo', version: '0.1.0', state: 'serving', presence: 'alive' };
     const others = [{ presence: 'left' }, { state: 'revoked' }, { version: '' }].map((one) => ({ ...peer, ...one }));
     expect(formatPeerVersionSkew('0.2.0', others)).toEqual([]);
@@ -75,11 +75,11 @@ describe('a coordinator', () => {
     await folder.remove();
   });
 
-  it('refuses to be joined by a version that it cannot work with, and the invitation stays good', async () => {
+  it('rejects a join from an incompatible version without consuming the invitation', async () => {
     const { line } = await coordinator.invite({ name: 'Later' });
     const far = { version: '99.0.0', oldest: '98.0.0' };
     await expect(presentInvitation(await NodeKey.generate(), line, null, far)).rejects.toThrow(
-      `The coordinator runs version ${packageVersion()}; this node needs it at 98.0.0 or later.`,
+      `The coordinator runs version ${packageVersion()}; this node requires 98.0.0 or later.`,
     );
     expect(await presentInvitation(await NodeKey.generate(), line)).toMatchObject({ name: 'Later' });
   });
@@ -89,7 +89,7 @@ describe('a coordinator', () => {
     expect((await openRegistration(oslo)).first).toMatchObject({ kind: 'welcome', version: packageVersion() });
     expect((await openRegistration(turku, { version: '99.0.0', oldest: packageVersion() })).first).toMatchObject({
       code: 'register/member-version',
-      message: `Oslo runs version 0.1.0; this node needs its peers at ${packageVersion()} or later.`,
+      message: `Oslo runs version 0.1.0; this node requires its peers to run ${packageVersion()} or later.`,
     });
     const behind = coordinator.peers().peers.filter(({ isBehind }) => isBehind);
     expect(behind.map(({ name }) => name)).toEqual(['Oslo']);

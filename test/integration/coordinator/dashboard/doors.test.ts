@@ -1,10 +1,10 @@
-/** Who gets into the operator's page, over real HTTP. */
+/** Tests access control of the operator dashboard over real HTTP. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { OPERATOR_COOKIE } from '../../../../coordinator/dashboard/guard.js';
 import { stripNetworkCookies } from '../../../../protocol/wire/http-proxy.js';
 import { SimulatedNetwork } from '../../../support/simulated-network.js';
 
-describe("the operator's page at the network's address", () => {
+describe("the operator dashboard at the network's address", () => {
   let network: SimulatedNetwork;
   let node = '';
   beforeAll(async () => {
@@ -26,13 +26,13 @@ describe("the operator's page at the network's address", () => {
 
   async function signIn(cookie = '') {
     const secret = network.doors.page.link().url.split('#sign-in=')[1];
-    const answer = await send('POST session', { 'x-operator-key': 'none', cookie }, { secret });
-    const setCookie = answer.headers.get('set-cookie') ?? '';
-    const { key } = (await answer.json()) as { key: string };
+    const response = await send('POST session', { 'x-operator-key': 'none', cookie }, { secret });
+    const setCookie = response.headers.get('set-cookie') ?? '';
+    const { key } = (await response.json()) as { key: string };
     return { secret, setCookie, headers: { cookie: setCookie.split(';')[0] ?? '', 'x-operator-key': key } };
   }
 
-  it('gives a narrow cookie that no node sees, once for each link', async () => {
+  it('issues one path-scoped cookie per sign-in link, and never forwards it to nodes', async () => {
     const { secret, setCookie, headers } = await signIn();
     expect(setCookie).toMatch(/; Path=\/operator\/api; HttpOnly; SameSite=Strict; Max-Age=604800; Secure$/);
     expect(stripNetworkCookies(`a=b; ${headers.cookie}`)).toBe('a=b');
@@ -48,15 +48,20 @@ describe("the operator's page at the network's address", () => {
     ),
     ...['routing', 'invitations', 'nodes/a/revoke', 'receipts/verify', 'game-day'].map((path) => `POST ${path}`),
     ...['session', 'invitations/a', 'game-day'].map((path) => `DELETE ${path}`),
-  ])('refuses %s without both secrets, and from another site', async (call) => {
+  ])('rejects %s without both secrets, or from another site', async (call) => {
     const { headers } = await signIn();
-    const tries = [{}, { cookie: headers.cookie }, { ...headers, cookie: '' }, { ...headers, 'x-operator-key': 'x' }];
-    for (const tried of tries) expect((await send(call, tried as Record<string, string>)).status).toBe(401);
+    const attempts = [
+      {},
+      { cookie: headers.cookie },
+      { ...headers, cookie: '' },
+      { ...headers, 'x-operator-key': 'x' },
+    ];
+    for (const attempt of attempts) expect((await send(call, attempt as Record<string, string>)).status).toBe(401);
     expect((await send(call, { ...headers, 'sec-fetch-site': 'same-site' })).status).toBe(403);
   });
 
   it.each([
-    ['POST invitations', '{"name', 400, 'it is not JSON'],
+    ['POST invitations', '{"name', 400, 'the body is not valid JSON'],
     ['POST invitations', { name: 'a\u0007' }, 400, 'control characters'],
     ['POST invitations', { name: 'a', at: '91,0' }, 400, 'latitude'],
     ['POST nodes/Uppsala/revoke', { name: 'Upsala', reason: 'x' }, 400, 'Type "Uppsala"'],
@@ -65,14 +70,17 @@ describe("the operator's page at the network's address", () => {
     ['GET events?limit=0', undefined, 400, 'limit'],
     ['GET reports/tools', undefined, 404, 'no report "tools"'],
     ['GET receipts/7', undefined, 404, 'no receipt 7'],
-    ['GET ../assets/..%2F..%2Fbin%2Fdemo.js', undefined, 404, 'nothing at this address'],
-    ['POST other', {}, 404, 'nothing at this address'],
-  ])('answers %s with %j in one line', async (call, body, status, words) => {
-    const answer = await send(call, (await signIn()).headers, body);
-    expect([answer.status, await answer.json()]).toMatchObject([status, { message: expect.stringContaining(words) }]);
+    ['GET ../assets/..%2F..%2Fbin%2Fdemo.js', undefined, 404, 'no page at this address'],
+    ['POST other', {}, 404, 'no page at this address'],
+  ])('responds to %s with body %j with a one-line error', async (call, body, status, expectedText) => {
+    const response = await send(call, (await signIn()).headers, body);
+    expect([response.status, await response.json()]).toMatchObject([
+      status,
+      { message: expect.stringContaining(expectedText) },
+    ]);
   });
 
-  it('keeps the first tab signed in when a second one signs in, takes no planted cookie, and signs both out', async () => {
+  it('shares a session between two tabs, ignores a planted cookie, and signs both tabs out', async () => {
     const first = (await signIn(`${OPERATOR_COOKIE}=planted`)).headers;
     const second = (await signIn(first.cookie)).headers;
     expect([second.cookie, first.cookie.includes('planted')]).toEqual([first.cookie, false]);
@@ -80,7 +88,7 @@ describe("the operator's page at the network's address", () => {
     expect((await send('GET events', second)).status).toBe(401);
   });
 
-  it('ends the feed of a session that is signed out', async () => {
+  it('closes the feed of a session that is signed out', async () => {
     const { headers } = await signIn();
     const feed = await send('GET feed', headers);
     expect(feed.headers.get('x-accel-buffering')).toBe('no');
@@ -90,21 +98,21 @@ describe("the operator's page at the network's address", () => {
     expect((await send('GET events', headers)).status).toBe(401);
   });
 
-  it('lets no service worker in at the root', async () => {
-    const answer = await fetch(`${network.doors.http.address}/worker.js?a/b`, {
+  it('rejects a service worker at the root path', async () => {
+    const response = await fetch(`${network.doors.http.address}/worker.js?a/b`, {
       headers: { 'service-worker': 'script' },
     });
-    expect(answer.status).toBe(403);
+    expect(response.status).toBe(403);
   });
 });
 
 it.each([
-  [{ 'dashboard.listen': '127.0.0.1:0' }, 'an address of its own'],
-  [{ 'dashboard.enabled': false }, 'switched off'],
-])("with %j the network's address has only the public list", async (options, words) => {
+  [{ 'dashboard.listen': '127.0.0.1:0' }, 'served at a separate address'],
+  [{ 'dashboard.enabled': false }, 'is disabled'],
+])("with %j the network's address serves only the public peer list", async (options, expectedText) => {
   const network = await SimulatedNetwork.start({ options });
   onTestFinished(network.stop);
   const { address } = network.doors.http;
-  expect(await (await fetch(`${address}/operator/api/session`, { method: 'POST' })).text()).toContain(words);
+  expect(await (await fetch(`${address}/operator/api/session`, { method: 'POST' })).text()).toContain(expectedText);
   expect((await fetch(`${address}/peers`)).status).toBe(200);
 });

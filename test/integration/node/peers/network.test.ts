@@ -34,7 +34,7 @@ afterEach(async () => {
   await Promise.all(folders.splice(0).map((folder) => rm(folder, { recursive: true, force: true })));
 });
 
-interface Made {
+interface TestMember {
   network: NodePeerNetwork;
   key: NodeKey;
   leases: HeldLeases;
@@ -42,20 +42,25 @@ interface Made {
   blobs: BlobStore;
 }
 
-async function member(papers: Papers, name: string, addresses: string[] = [], tokens: string[] = []): Promise<Made> {
+async function startMember(
+  issuer: Papers,
+  name: string,
+  addresses: string[] = [],
+  tokens: string[] = [],
+): Promise<TestMember> {
   const folder = await mkdtemp(join(tmpdir(), 'network-'));
   folders.push(folder);
   const key = await NodeKey.generate();
   const store = new MemoryStore();
   const leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
-  const { peerId: coordinator } = papers.coordinator;
+  const { peerId: coordinator } = issuer.coordinator;
   const trust = createSegmentAuthenticator({ signer: key, coordinator: () => coordinator });
   const log = await openAccountLog({ store, clock, random, log: silentLogger, leases, trust }, { folder: '' });
   const blobs = await openBlobStore(
     { store, clock, log: silentLogger, random },
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
-  const credential = papers.credential(key, name, clock.now());
+  const credential = issuer.credential(key, name, clock.now());
   const record: NetworkRecord = {
     network: NETWORK,
     coordinator,
@@ -120,40 +125,40 @@ async function member(papers: Papers, name: string, addresses: string[] = [], to
   return { network, key, leases, log, blobs };
 }
 
-/** Looks again at every change of the member list or of a connection. */
-function until(made: Made, test: () => boolean): Promise<void> {
+/** Resolves when `test` is true. Re-evaluates it whenever the member list or a connection changes. */
+function until(started: TestMember, test: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     const limit = AbortSignal.timeout(HANG_MS);
     const done = (end: () => void) => {
       for (const release of releases) release();
       end();
     };
-    const look = () => {
+    const check = () => {
       if (test()) done(resolve);
     };
     const releases = [
-      made.network.members.onChange(look),
-      // After the host's own bookkeeping.
-      made.network.host.onPeer(() => setImmediate(look)),
+      started.network.members.onChange(check),
+      // Defer the check until the host has updated its own connection state.
+      started.network.host.onPeer(() => setImmediate(check)),
       () => limit.removeEventListener('abort', late),
     ];
-    const late = () => done(() => reject(new Error('it did not come to pass')));
+    const late = () => done(() => reject(new Error('the condition never became true')));
     limit.addEventListener('abort', late);
-    look();
+    check();
   });
 }
 
-const tokenOf = (made: Made) => made.network.members.get(made.key.peerId)?.token as string;
+const tokenOf = (started: TestMember) => started.network.members.get(started.key.peerId)?.token as string;
 
 describe('a node in its network', () => {
-  it('finds the others, brings member lists in line, and cuts off whom a revocation shut out', async () => {
-    const papers = await Papers.create();
-    const a = await member(papers, 'Uppsala');
-    const b = await member(papers, 'Freiburg', [], [tokenOf(a)]);
-    const c = await member(papers, 'Melbourne', [], [tokenOf(a), tokenOf(b)]);
+  it('discovers other nodes, synchronises member lists, and disconnects a revoked member', async () => {
+    const issuer = await Papers.create();
+    const a = await startMember(issuer, 'Uppsala');
+    const b = await startMember(issuer, 'Freiburg', [], [tokenOf(a)]);
+    const c = await startMember(issuer, 'Melbourne', [], [tokenOf(a), tokenOf(b)]);
     await a.network.members.merge([tokenOf(b)]);
     await b.network.members.merge([tokenOf(c)]);
-    // A does not know C: B tells it when they meet.
+    // A does not know C yet, and learns of it from B when they connect.
     a.network.peers.update([statusOf(b.key.peerId, { addresses: b.network.host.addresses() })]);
     await until(a, () => a.network.members.get(c.key.peerId) !== undefined);
     expect(a.network.host.isConnected(b.key.peerId)).toBe(true);
@@ -164,7 +169,7 @@ describe('a node in its network', () => {
     await until(b, () => b.network.host.isConnected(c.key.peerId));
     await until(a, () => a.network.host.isConnected(c.key.peerId));
 
-    await b.network.members.merge([papers.revocation(c.key, clock.now())]);
+    await b.network.members.merge([issuer.revocation(c.key, clock.now())]);
     await until(b, () => !b.network.host.isConnected(c.key.peerId));
     await until(c, () => !c.network.host.isConnected(b.key.peerId));
     expect(b.network.host.isConnected(a.key.peerId)).toBe(true);
@@ -174,43 +179,44 @@ describe('a node in its network', () => {
     ).rejects.toMatchObject({ code: expect.stringMatching(/^host\//) });
   });
 
-  it('knows without the coordinator who is there: one stops, one dies', async () => {
-    const papers = await Papers.create();
-    const made: Made[] = [];
+  it('detects a stopped and a crashed node without the coordinator', async () => {
+    const issuer = await Papers.create();
+    const started: TestMember[] = [];
     for (const name of ['Uppsala', 'Freiburg', 'Melbourne', 'Lisbon']) {
-      made.push(await member(papers, name, [], made.map(tokenOf)));
+      started.push(await startMember(issuer, name, [], started.map(tokenOf)));
     }
-    const [a, b, c, d] = made as [Made, Made, Made, Made];
-    const meet = (one: Made) => {
-      const others = made.filter((other) => other !== one);
+    const [a, b, c, d] = started as [TestMember, TestMember, TestMember, TestMember];
+    const meet = (one: TestMember) => {
+      const others = started.filter((other) => other !== one);
       one.network.peers.update(
         others.map(({ key, network }) => statusOf(key.peerId, { addresses: network.host.addresses() })),
       );
     };
-    for (const one of made) await one.network.members.merge(made.map(tokenOf));
-    for (const one of made) meet(one);
-    const sees = (one: Made, other: Made, liveness: string) =>
+    for (const one of started) await one.network.members.merge(started.map(tokenOf));
+    for (const one of started) meet(one);
+    const waitForLiveness = (one: TestMember, other: TestMember, liveness: string) =>
       new Promise<void>((resolve) => {
-        const look = () => {
+        const check = () => {
           if (one.network.peers.liveness(other.key.peerId) !== liveness) return;
           release();
           resolve();
         };
-        const release = one.network.peers.onChange(look);
-        look();
+        const release = one.network.peers.onChange(check);
+        check();
       });
-    const heard = (one: Made, other: Made) =>
+    const waitForAnnouncement = (one: TestMember, other: TestMember) =>
       new Promise<void>((resolve) => {
-        const look = () => {
+        const check = () => {
           if (one.network.detection.get(other.key.peerId)?.announcement === undefined) return;
           release();
           resolve();
         };
-        const release = one.network.detection.onChange(look);
-        look();
+        const release = one.network.detection.onChange(check);
+        check();
       });
-    // Nobody has said so but the members themselves.
-    for (const one of made) await Promise.all(made.filter((other) => other !== one).map((other) => heard(one, other)));
+    // There is no coordinator, so all status comes from the members' own announcements.
+    for (const one of started)
+      await Promise.all(started.filter((other) => other !== one).map((other) => waitForAnnouncement(one, other)));
     expect(a.network.registration.registered).toBe(false);
     expect(a.network.peers.status(b.key.peerId)).toMatchObject({
       state: 'serving',
@@ -219,18 +225,18 @@ describe('a node in its network', () => {
     });
 
     await d.network.stop();
-    await Promise.all([a, b, c].map((one) => sees(one, d, 'left')));
-    // A process that dies says nothing.
+    await Promise.all([a, b, c].map((one) => waitForLiveness(one, d, 'left')));
+    // Stop only the host, because a crashed process sends no leave announcement.
     await c.network.host.stop();
-    await Promise.all([a, b].map((one) => sees(one, c, 'dead')));
+    await Promise.all([a, b].map((one) => waitForLiveness(one, c, 'dead')));
     expect(a.network.peers.status(c.key.peerId)?.routable).toBe(false);
     expect(a.network.peers.liveness(b.key.peerId)).toBe('alive');
   });
 
-  it('keeps no lease for another account or another node, whatever an answer says', async () => {
-    const papers = await Papers.create();
-    const coordinator = await hosts.start({ key: papers.coordinator });
-    const a = await member(papers, 'Uppsala');
+  it('rejects a lease that was issued for another account or node', async () => {
+    const issuer = await Papers.create();
+    const coordinator = await hosts.start({ key: issuer.coordinator });
+    const a = await startMember(issuer, 'Uppsala');
     const account = '00000000000000a1';
     const hash = 'x'.repeat(60);
     let lease = '';
@@ -244,8 +250,8 @@ describe('a node in its network', () => {
     await a.network.host.connect(coordinator.peerId, coordinator.addresses(), AbortSignal.timeout(HANG_MS));
     const claim = () => a.network.directory.claim({ account, email: 'a@b.se', username: 'abc', passwordHash: hash });
     const issue = (change: object) =>
-      issueLease(papers.coordinator, { account, epoch: 3, node: a.key.peerId, ...change }, clock.now());
-    lease = issue({ node: papers.coordinator.peerId });
+      issueLease(issuer.coordinator, { account, epoch: 3, node: a.key.peerId, ...change }, clock.now());
+    lease = issue({ node: issuer.coordinator.peerId });
     await expect(claim()).rejects.toMatchObject({ code: 'trust/other-lease' });
     lease = issue({ account: '00000000000000a2' });
     await expect(claim()).rejects.toMatchObject({ code: 'trust/other-lease' });

@@ -1,4 +1,4 @@
-/** Downloads from a real FTP server. */
+/** Tests downloads from a real FTP server. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeEach, expect, vi } from 'vitest';
@@ -26,12 +26,12 @@ it('fetches binary and empty files, with and without a login, from a server that
   expect(await downloaded(`${url}/empty`)).toHaveLength(0);
 });
 
-it('names the reason of a failure, without the password', async () => {
+it('reports the reason for a failure without revealing the password', async () => {
   const { url } = await serve();
   await expect(downloaded(`${url}/none`)).rejects.toThrow('550 No such file');
-  await expect(downloaded(`${url}/März 1/`)).rejects.toThrow('names a folder');
+  await expect(downloaded(`${url}/März 1/`)).rejects.toThrow('points to a folder');
   await expect(downloaded(`${url}/data%0D%0ANOOP`)).rejects.toThrow('control character');
-  await expect(downloaded(`${url}/data`, { bytesMax: 10 })).rejects.toThrow('larger than');
+  await expect(downloaded(`${url}/data`, { bytesMax: 10 })).rejects.toThrow("exceeds this node's size limit");
   await expect(downloaded(`${url.replace('//', '//ada:wrong@')}/data`)).rejects.toThrow(
     /^127.0.0.1:\d+\/data could not be fetched: its server answered 530 Authentication failed.$/,
   );
@@ -45,7 +45,7 @@ it('resumes a truncated transfer that the server reports as complete', async () 
 
 it('does not join the parts of a file that has changed', async () => {
   const { url } = await serve({ cutAfter: 200_000, changesFile: true });
-  await expect(downloaded(`${url}/data`)).rejects.toThrow('changed while it was fetched');
+  await expect(downloaded(`${url}/data`)).rejects.toThrow('changed during the download');
 });
 
 it('fails a truncated transfer that cannot be resumed', async () => {
@@ -66,7 +66,7 @@ it('works without extensions, and ignores the host in a PASV reply', async () =>
   });
   await expectData(`${url}/data`);
   expect(connected).not.toHaveBeenCalled();
-  await expect(downloaded(`${url}/data`, { bytesMax: 10 })).rejects.toThrow('larger than');
+  await expect(downloaded(`${url}/data`, { bytesMax: 10 })).rejects.toThrow("exceeds this node's size limit");
 });
 
 it('applies the address rules to a link and to a redirect', async () => {

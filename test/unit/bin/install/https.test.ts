@@ -28,7 +28,7 @@ describe('a domain', () => {
     'a.test\n',
     'a.test:80',
     'a.test:70000',
-  ])('%j is refused', (text) => expect(() => parseDomain(text)).toThrow('is not a host name'));
+  ])('%j is rejected', (text) => expect(() => parseDomain(text)).toThrow('is not a host name'));
 });
 
 describe('a Caddyfile', () => {
@@ -98,7 +98,7 @@ describe('the plan for an existing coordinator', () => {
     expect(install({ domain: 'b.test' }).site).not.toContain('network.test');
   });
 
-  it('refuses settings that it could not honour', () => {
+  it('rejects settings that it cannot honour', () => {
     const { install, write } = machine({ networkName: 'first' });
     const domain = 'a.test';
     expect(() => install({ domain, network: 'second' })).toThrow('already named first');

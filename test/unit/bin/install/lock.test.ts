@@ -1,4 +1,7 @@
-/** What makes an installation get the tested versions, without a warning: see docs/design/decisions/039-installing.md. */
+/**
+ * Tests that an installation gets the tested dependency versions without warnings. See
+ * docs/design/decisions/039-installing.md.
+ */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -10,18 +13,18 @@ const { satisfies } = createRequire(import.meta.url)('semver') as {
   satisfies(version: string, range: string): boolean;
 };
 
-describe('the lock', () => {
-  const refusing = (packages: typeof RUNTIME, version: string) =>
+describe('the lockfile', () => {
+  const listIncompatible = (packages: typeof RUNTIME, version: string) =>
     packages.filter(([, { engines }]) => !satisfies(version, engines?.node ?? '*')).map(([path]) => path);
 
-  it.each(['20.19.0', '22.0.0', '24.0.0'])('has nothing for an installation that refuses Node.js %s', (version) => {
-    expect(refusing(RUNTIME, version)).toEqual([]);
+  it.each(['20.19.0', '22.0.0', '24.0.0'])('has no runtime dependency that excludes Node.js %s', (version) => {
+    expect(listIncompatible(RUNTIME, version)).toEqual([]);
   });
 
-  it.each(['20.19.0', '22.12.0', '24.0.0'])('has nothing for a build that refuses Node.js %s', (version) => {
-    // npm leaves out an optional package that refuses, and says nothing.
+  it.each(['20.19.0', '22.12.0', '24.0.0'])('has no build dependency that excludes Node.js %s', (version) => {
+    // npm silently skips an optional package whose `engines` do not match.
     const needed = Object.entries(LOCK).filter(([, { optional }]) => !optional);
-    expect(refusing(needed, version)).toEqual([]);
+    expect(listIncompatible(needed, version)).toEqual([]);
   });
 
   it('is the only one, and names no registry', () => {
@@ -30,15 +33,15 @@ describe('the lock', () => {
     expect(wrong.map(([path]) => path)).toEqual([]);
   });
 
-  it('leaves npm no choice: what is not packed with the package is asked for by its exact version', () => {
+  it('pins every dependency that is not bundled to an exact version', () => {
     const isExact = (name: string, range?: string) => LOCK[`node_modules/${name}`]?.version === range;
-    // A range is settled by the package's own exact dependency, but not by a packed one: npm then adds a second copy.
-    const isSettled = (name: string) =>
+    // Our own exact dependency pins a transitive range, unless it is bundled: npm then installs a second copy.
+    const isPinned = (name: string) =>
       isExact(name, LOCK['']?.dependencies?.[name]) && !LOCK[`node_modules/${name}`]?.inBundle;
-    const open = Object.entries(LOCK)
+    const unpinned = Object.entries(LOCK)
       .filter(([, { dev, inBundle }]) => !dev && !inBundle)
       .flatMap(([, one]) => Object.entries({ ...one.dependencies, ...one.optionalDependencies }))
-      .filter(([name, range]) => !isExact(name, range) && !isSettled(name));
-    expect(open).toEqual([]);
+      .filter(([name, range]) => !isExact(name, range) && !isPinned(name));
+    expect(unpinned).toEqual([]);
   });
 });

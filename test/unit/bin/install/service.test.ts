@@ -15,15 +15,15 @@ import { scratchFolder } from '../../../support/processes.js';
 
 const service = { ...getServiceDefaults('node'), command: ['/usr/bin/galaxy-node'] };
 
-describe('a unit', () => {
-  it('gives back the user and the folder that it was written with, also with a space', () => {
+describe('a systemd unit', () => {
+  it('round-trips its user and folder, including a folder with a space', () => {
     expect(parseSystemdUnit([renderSystemdUnit({ ...service, folder: '/srv/my galaxy' })])).toEqual({
       user: 'galaxy-node',
       folder: '/srv/my galaxy',
     });
   });
 
-  it('is read as an administrator writes it', () => {
+  it('is parsed when an administrator has written it by hand', () => {
     const text =
       '[Service]\nUser = galaxy\n#ExecStart=/bin/x --data /old\nExecStart=/bin/x start \\\n  --data=/srv/g --config /etc/g.yml\n';
     expect(parseSystemdUnit([text])).toEqual({ user: 'galaxy', folder: '/srv/g', config: '/etc/g.yml' });
@@ -31,21 +31,21 @@ describe('a unit', () => {
     expect(parseSystemdUnit(['ExecStart=/bin/x start'])).toBeUndefined();
   });
 
-  it.each(['/srv/a\nUser=root', '/srv/100%', '/srv/$HOME', '/srv/"a"'])('refuses the path %j', (folder) => {
-    expect(() => renderSystemdUnit({ ...service, folder })).toThrow(/cannot stand in a systemd unit/);
+  it.each(['/srv/a\nUser=root', '/srv/100%', '/srv/$HOME', '/srv/"a"'])('rejects the path %j', (folder) => {
+    expect(() => renderSystemdUnit({ ...service, folder })).toThrow(/cannot be used in a systemd unit/);
   });
 
-  it.each(['', 'root', 'a b', '-x', '0', 'a\nb'])('refuses the user %j', (user) => {
+  it.each(['', 'root', 'a b', '-x', '0', 'a\nb'])('rejects the user %j', (user) => {
     expect(() => renderSysusersEntry({ kind: 'node', user })).toThrow(/cannot be the user/);
   });
 
-  it('lets a node find the npm beside a Node.js that is not on the usual PATH', () => {
+  it('lets a node find npm next to a Node.js that is not on the usual PATH', () => {
     expect(renderSystemdUnit({ ...service, programsFolder: '/opt/node/bin' })).toContain(
       '\nEnvironment=PATH=/opt/node/bin:/usr/local/sbin:',
     );
   });
 
-  it('in /etc hides that of the package, and a drop-in changes both', () => {
+  it("in /etc overrides the package's unit, and a drop-in overrides both", () => {
     const root = scratchFolder();
     onTestFinished(root.remove);
     const folderAfter = (path: string, text: string) => {
@@ -72,9 +72,12 @@ it.each([
   ['start', false, true, false],
   ['init', false, true, true],
   ['init', false, false, false],
-])('%s, with a folder of its own: %s, before init: %s, means the service: %s', (command, hasOwn, awaitsInit, means) => {
-  expect(shouldUseServiceFolder({ command, hasOwn, awaitsInit })).toBe(means);
-});
+])(
+  "%s (caller has a data folder: %s, service awaits init: %s) uses the service's folder: %s",
+  (command, hasOwn, awaitsInit, expected) => {
+    expect(shouldUseServiceFolder({ command, hasOwn, awaitsInit })).toBe(expected);
+  },
+);
 
 describe('the Debian package', () => {
   it.each([
@@ -82,15 +85,15 @@ describe('the Debian package', () => {
     ['stop', '', 'away\nstop\n', 0],
     ['nothing', '', 'away\nstop\n', 1],
     ['away', '/bin/false', '', 1],
-  ])('ends a node that knows %s by a command, under the policy %j', (known, policy, asked, status) => {
+  ])('stops a node that supports the command %s, subject to the policy %j', (known, policy, commands, status) => {
     const { path: cwd, remove } = scratchFolder();
     onTestFinished(remove);
     writeFileSync(join(cwd, 'node'), `#!/bin/sh\necho $1; [ $1 = ${known} ] && touch ended`, { mode: 0o755 });
     const script = `systemctl() { [ ! -e ended ]; }\n${STOP_NODE_SHELL_FUNCTION}end_node ./node '${policy}'`;
-    expect(spawnSync('sh', ['-c', script], { cwd, encoding: 'utf8' })).toMatchObject({ stdout: asked, status });
+    expect(spawnSync('sh', ['-c', script], { cwd, encoding: 'utf8' })).toMatchObject({ stdout: commands, status });
   });
 
-  it('restarts no node by a signal, and has scripts that the shell can read', () => {
+  it('never restarts a node by signal, and has syntactically valid shell scripts', () => {
     expect(MAINTAINER_SCRIPTS.postinst).not.toMatch(/restart.*galaxy-node/);
     for (const input of Object.values(MAINTAINER_SCRIPTS)) expect(spawnSync('sh', ['-n'], { input }).status).toBe(0);
   });

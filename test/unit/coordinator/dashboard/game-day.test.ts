@@ -1,4 +1,7 @@
-/** A game day finds broken promises too, and a node fails only when it may. The e2e test plays one on real processes. */
+/**
+ * Tests that a game day (failure drill) detects broken guarantees, and that a node injects only permitted faults. An
+ * end-to-end test runs a game day on real processes.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../../coordinator/members/peer.js';
 import { GameDayDataAudit } from '../../../../coordinator/watch/audit.js';
@@ -22,8 +25,8 @@ it.each<[Partial<GameDayObservations>, string]>([
     { nowMs: 9, noticedMs: 1, accounts: 0, files: 0, isOver: true },
     'kept, not tested, not tested, not tested, not tested',
   ],
-])('having seen %j, the grades are: %s', (change, verdicts) => {
-  const seen: GameDayObservations = {
+])('grades the observations %j as: %s', (change, expected) => {
+  const observations: GameDayObservations = {
     nowMs: 1000,
     isOver: false,
     cutMs: undefined,
@@ -32,8 +35,8 @@ it.each<[Partial<GameDayObservations>, string]>([
     moved: 0,
     ...change,
   };
-  const grades = gradeGameDay(seen, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
-  expect(grades.map(({ verdict }) => verdict).join(', ')).toBe(verdicts);
+  const grades = gradeGameDay(observations, { noticeMs: 5, rehomeMs: 15, catchUpMs: 60, repairMs: 100 });
+  expect(grades.map(({ verdict }) => verdict).join(', ')).toBe(expected);
 });
 
 it('the audit finds a lost file, a missing copy, a short log and entries that were not merged', async () => {
@@ -58,7 +61,7 @@ it('the audit finds a lost file, a missing copy, a short log and entries that we
     },
     { node: 'a', copies: 2 },
   );
-  const look = async () => [
+  const inspect = async () => [
     await audit.lookAtFiles(signal),
     await audit.lackingLogs(signal),
     await audit.unmerged(signal),
@@ -66,13 +69,13 @@ it('the audit finds a lost file, a missing copy, a short log and entries that we
   await audit.note(signal);
   expect([...audit.files.keys()]).toEqual(['safe']);
   home = 'b';
-  expect(await look()).toEqual([{ lost: 0, short: 1 }, 1, 1]);
+  expect(await inspect()).toEqual([{ lost: 0, short: 1 }, 1, 1]);
   Object.assign(files, { c: ['safe'] });
   Object.assign(logs, { b: 5 });
-  expect(await look()).toEqual([{ lost: 0, short: 0 }, 0, 1]);
+  expect(await inspect()).toEqual([{ lost: 0, short: 0 }, 0, 1]);
   Object.assign(files, { b: [], c: [], repository: [] });
   Object.assign(logs, { b: 9 });
-  expect(await look()).toEqual([{ lost: 1, short: 1 }, 0, 0]);
+  expect(await inspect()).toEqual([{ lost: 1, short: 1 }, 0, 0]);
 });
 
 describe('a node on a game day', () => {
@@ -89,21 +92,21 @@ describe('a node on a game day', () => {
       onPeer: () => () => {},
     });
     const ask = async (peer: string, fault: InjectedFault) => {
-      const answer = await handle({ fault }, { peer, signal: new AbortController().signal });
+      const response = await handle({ fault }, { peer, signal: new AbortController().signal });
       clock.advance(FAULT_DELAY_MS);
-      return [answer, done];
+      return [response, done];
     };
     return { clock, ask, gate: faults.around(allowAllPeersGate) };
   }
 
-  it('fails only when its option allows it, and only for the coordinator', async () => {
+  it('injects a fault only if its option allows that and the coordinator requests it', async () => {
     expect(await node(false).ask('c', { kind: 'kill' })).toEqual([{ isAgreed: false }, []]);
     expect(await node(false).ask('c', { kind: 'cut', seconds: 5 })).toEqual([{ isAgreed: false }, []]);
     expect(await node(true).ask('b', { kind: 'kill' })).toEqual([{ isAgreed: false }, []]);
     expect(await node(true).ask('c', { kind: 'kill' })).toEqual([{ isAgreed: true }, ['died']]);
   });
 
-  it('ends a cut by itself', async () => {
+  it('ends an injected disconnection automatically', async () => {
     const { clock, ask, gate } = node(true);
     expect(await ask('c', { kind: 'cut', seconds: 5 })).toEqual([{ isAgreed: true }, ['c', 'b']]);
     clock.advance(4999);

@@ -1,4 +1,4 @@
-/** The parts behind the operator's page, with time in the test's hands. */
+/** Tests the services behind the operator dashboard, with a manual clock. */
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import {
@@ -29,7 +29,7 @@ import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { ManualClock, MemoryStore } from '../../../fixtures/coordinator/support.js';
 
 describe('the feed', () => {
-  function world() {
+  function createFixture() {
     const clock = new ManualClock();
     const row = (peerId: string): NodeRow => {
       const peer = {
@@ -55,22 +55,22 @@ describe('the feed', () => {
     };
     const feed = new DashboardFeed({ look, ways: () => [], clock });
     const open = (highWaterMark = 1e6) => {
-      const line = new PassThrough({ highWaterMark });
-      feed.add(line, () => true);
-      return line;
+      const stream = new PassThrough({ highWaterMark });
+      feed.add(stream, () => true);
+      return stream;
     };
     return { clock, state, row, feed, open };
   }
-  const last = (line: PassThrough): DashboardFeedUpdate =>
-    JSON.parse(String(line.read()).trim().split('data: ').at(-1) ?? '');
+  const last = (stream: PassThrough): DashboardFeedUpdate =>
+    JSON.parse(String(stream.read()).trim().split('data: ').at(-1) ?? '');
 
   it('sends everything first, and then only the fields that changed', () => {
-    const { clock, state, row, open } = world();
-    const line = open();
-    expect(last(line)).toMatchObject({ isWhole: true, nodes: state.nodes, summary: { network: 'n' } });
+    const { clock, state, row, open } = createFixture();
+    const stream = open();
+    expect(last(stream)).toMatchObject({ isWhole: true, nodes: state.nodes, summary: { network: 'n' } });
     state.nodes = [{ ...row('a'), running: 3, lastHeardMs: 77, isBehind: true }];
     clock.advance(FEED_UPDATE_INTERVAL_MS);
-    expect(last(line)).toEqual({
+    expect(last(stream)).toEqual({
       now: clock.now(),
       isWhole: false,
       nodes: [{ peerId: 'a', running: 3, isBehind: true }],
@@ -78,8 +78,8 @@ describe('the feed', () => {
     });
   });
 
-  it('piles nothing up for a slow page, gives it everything when it reads again, and drops one that never does', async () => {
-    const { clock, state, open } = world();
+  it('buffers nothing for a slow client, sends it a full update when it resumes, and drops a stalled client', async () => {
+    const { clock, state, open } = createFixture();
     const [slow, stuck] = [open(1), open(1)];
     const held = stuck.writableLength;
     clock.advance(5 * FEED_UPDATE_INTERVAL_MS);
@@ -98,32 +98,32 @@ describe('the feed', () => {
     expect(state.looks).toBe(looks);
   });
 
-  it('has a bound on pages', () => {
-    const { feed, open } = world();
+  it('limits the number of clients', () => {
+    const { feed, open } = createFixture();
     for (let page = 0; page < FEED_CLIENTS_MAX; page++) open();
-    expect(() => feed.assertRoom()).toThrow('open 64 times');
+    expect(() => feed.assertRoom()).toThrow('open in 64 browser tabs');
   });
 });
 
-it('links and sessions expire, the oldest session makes room, and the store holds no secret', async () => {
+it('links and sessions expire, the oldest session is evicted, and the store holds no secret', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const sessions = new OperatorSessions({ store, clock, random });
   const late = sessions.newLink();
   clock.advance(OPERATOR_LINK_LIFETIME_MS);
   await expect(sessions.signIn(late.secret)).rejects.toMatchObject({ code: 'dashboard/bad-link' });
-  const made: { cookie: string; key: string }[] = [];
+  const created: { cookie: string; key: string }[] = [];
   for (let count = 0; count <= OPERATOR_SESSIONS_MAX; count++)
-    made.push(await sessions.signIn(sessions.newLink().secret));
+    created.push(await sessions.signIn(sessions.newLink().secret));
   const again = new OperatorSessions({ store: store.restart(), clock, random });
   await again.start();
-  const valid = () => made.map(({ cookie, key }) => again.find(cookie, key) !== undefined);
+  const valid = () => created.map(({ cookie, key }) => again.find(cookie, key) !== undefined);
   expect(valid()).toEqual([false, ...Array(OPERATOR_SESSIONS_MAX).fill(true)]);
-  expect([...store.data].join()).not.toMatch(new RegExp(made.flatMap(Object.values).join('|')));
+  expect([...store.data].join()).not.toMatch(new RegExp(created.flatMap(Object.values).join('|')));
   clock.advance(OPERATOR_SESSION_LIFETIME_MS);
   expect(valid()).not.toContain(true);
 });
 
-it('the event log keeps the newest events over a restart, and pages through those of a node', async () => {
+it('the event log retains the newest events across a restart, and pages through those of a node', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
   const events = new EventLog({ store, clock, log }, { eventsMax: 10 });
   for (let at = 1; at <= 25; at++)
@@ -140,7 +140,7 @@ it('the event log keeps the newest events over a restart, and pages through thos
   expect(again.find({ limit: 2, text: 'event 1', before: 17 })).toMatchObject({ events: [{ id: 16 }], hasMore: false });
 });
 
-it('the load history keeps the highest value of a step, leaves gaps, and forgets what is too old', () => {
+it('the load history records the maximum per interval, leaves gaps, and drops old values', () => {
   const loads = new LoadHistory();
   const start = 1_800_000_000_000;
   for (const [ms, running] of [
@@ -154,19 +154,19 @@ it('the load history keeps the highest value of a step, leaves gaps, and forgets
   expect(loads.of('a', 'day', start + 3_600_000).running).toContain(5);
 });
 
-it('ways count visitors and not requests, by coarse places, and fade', () => {
+it('traffic flows count distinct clients by coarse location, and expire', () => {
   const clock = new ManualClock();
-  const ways = new TrafficFlowCounter(clock);
+  const flows = new TrafficFlowCounter(clock);
   for (let request = 0; request < 2000; request++)
-    ways.add(`192.0.2.${request % 200}`, { lat: 59.33, lon: 18.07 }, 'a');
-  const [way, ...others] = ways.list();
-  expect([way, others]).toEqual([{ from: { lat: 57.5, lon: 17.5 }, to: 'a', visitors: expect.any(Number) }, []]);
-  expect(Math.abs((way?.visitors ?? 0) - 200)).toBeLessThan(20);
+    flows.add(`192.0.2.${request % 200}`, { lat: 59.33, lon: 18.07 }, 'a');
+  const [flow, ...others] = flows.list();
+  expect([flow, others]).toEqual([{ from: { lat: 57.5, lon: 17.5 }, to: 'a', visitors: expect.any(Number) }, []]);
+  expect(Math.abs((flow?.visitors ?? 0) - 200)).toBeLessThan(20);
   clock.advance(3_600_000);
-  expect(ways.list()).toEqual([]);
+  expect(flows.list()).toEqual([]);
 });
 
-it('a drain is estimated by its slowest step, and not at all while a step stands still', () => {
+it("a drain's remaining time is that of its slowest step, and unknown while a step is stalled", () => {
   const looks = [
     { atMs: 0, accounts: 10, bytes: 0, jobs: 0 },
     { atMs: 10_000, accounts: 8, bytes: 1000, jobs: 0 },

@@ -12,11 +12,11 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-const USUAL = { bytesMax: 2 ** 30, spare: 2 ** 30, ageMs: 0, isPaused: false, leaves: false, rate: 0 };
+const DEFAULTS = { bytesMax: 2 ** 30, spare: 2 ** 30, ageMs: 0, isPaused: false, leaves: false, rate: 0 };
 const SIZES = { old: 10, huge: PREFETCH_FILE_BYTES_MAX + 1, deleted: 10, middle: 10, new: 10 };
 
-function setUp(given: Partial<typeof USUAL>) {
-  const { bytesMax, spare, ageMs, isPaused, rate } = { ...USUAL, ...given };
+function setUp(given: Partial<typeof DEFAULTS>) {
+  const { bytesMax, spare, ageMs, isPaused, rate } = { ...DEFAULTS, ...given };
   const clock = new ManualClock();
   const writtenAt = clock.now() - ageMs;
   const datasets = Object.entries(SIZES).map(([id, size], hid) => ({
@@ -61,14 +61,14 @@ function setUp(given: Partial<typeof USUAL>) {
   return { prefetch, fetched, datasets, allowance, erase, pass };
 }
 
-it.each<[string, Partial<typeof USUAL>, string[]]>([
-  ['takes the newest files first, and none that is huge or deleted', {}, ['new', 'middle', 'old']],
-  ['keeps to its budget', { bytesMax: 25 }, ['new', 'middle']],
+it.each<[string, Partial<typeof DEFAULTS>, string[]]>([
+  ['fetches the newest files first, and none that is huge or deleted', {}, ['new', 'middle', 'old']],
+  ['stays within its budget', { bytesMax: 25 }, ['new', 'middle']],
   ['leaves the reserve of the disk free', { spare: 15 }, ['new']],
-  ['keeps to the rate of repairs', { rate: 1 }, ['new']],
+  ['obeys the repair rate limit', { rate: 1 }, ['new']],
   ['skips a history without recent changes', { ageMs: PREFETCH_AGE_MS + 1 }, []],
   ['does nothing while replication is paused', { isPaused: true }, []],
-  ['ends when the account leaves', { leaves: true }, []],
+  ['stops when the account leaves', { leaves: true }, []],
 ])('prefetching %s', async (_title, given, expected) => {
   const { prefetch, fetched, pass } = setUp(given);
   await prefetch.adopted('ada');
@@ -78,25 +78,25 @@ it.each<[string, Partial<typeof USUAL>, string[]]>([
   expect(fetched).toEqual(expected);
 });
 
-it.each<[string, (world: ReturnType<typeof setUp>) => unknown, string[]]>([
-  ['ends when the account is erased', ({ erase }) => erase('ada'), ['new']],
+it.each<[string, (fixture: ReturnType<typeof setUp>) => unknown, string[]]>([
+  ['stops when the account is erased', ({ erase }) => erase('ada'), ['new']],
   ['continues when another account is erased', ({ erase }) => erase('bob'), ['new', 'middle', 'old']],
   [
     'skips a dataset that is purged',
     ({ datasets }) => Object.assign(datasets[0] ?? {}, { purged: true }),
     ['new', 'middle'],
   ],
-])('a prefetch under way %s', async (_title, change, expected) => {
-  const world = setUp({ rate: 10 });
-  await world.prefetch.adopted('ada');
-  await world.pass(0);
-  change(world);
-  await world.pass(2000, 2000);
-  await world.prefetch.stop();
-  expect(world.fetched).toEqual(expected);
+])('a prefetch in progress %s', async (_title, change, expected) => {
+  const fixture = setUp({ rate: 10 });
+  await fixture.prefetch.adopted('ada');
+  await fixture.pass(0);
+  change(fixture);
+  await fixture.pass(2000, 2000);
+  await fixture.prefetch.stop();
+  expect(fixture.fetched).toEqual(expected);
 });
 
-it('prefetching leaves a turn for a repair that waits for the same allowance', async () => {
+it('prefetching yields to a repair that waits for the same rate limiter', async () => {
   const { prefetch, allowance, pass } = setUp({ rate: 10 });
   await prefetch.adopted('ada');
   await pass(0);

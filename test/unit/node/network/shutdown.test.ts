@@ -1,4 +1,4 @@
-/** What SIGTERM does, as docs/operate/draining.md and the description of `network.onTerminate` specify it. */
+/** Tests the handling of SIGTERM, as specified in docs/operate/draining.md and by `network.onTerminate`. */
 import { describe, expect, it } from 'vitest';
 import { chooseSigtermAction, type SigtermContext } from '../../../../node/network/shutdown.js';
 
@@ -13,7 +13,7 @@ const MEMBER: SigtermContext = {
 describe('SIGTERM', () => {
   it.each<[string, Partial<SigtermContext>, string]>([
     ['stops a standalone node, whatever is configured', { isMember: false, configured: 'drain' }, 'stop'],
-    ['sends a member away by default', {}, 'away'],
+    ['shuts a member down temporarily by default', {}, 'away'],
     ['drains a member whose folder has no default', { folderDefault: undefined }, 'drain'],
     ['prefers the option to the default of the folder', { configured: 'drain' }, 'drain'],
     ['follows the option in a folder without a default', { configured: 'away', folderDefault: undefined }, 'away'],

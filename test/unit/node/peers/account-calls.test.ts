@@ -8,25 +8,25 @@ import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
 const ANNA = '00000000000000a1';
-const LEFT = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
+const LANDING_UUID = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
 const LANDING: LandingContent = { runs: 'tool', target: 'cat1', state: { queries: [] } };
 const hosts = new Hosts();
 
 afterEach(() => hosts.stop());
 
-it('a new password is chosen at another node by its home alone, and a landing request is found where it was left', async () => {
+it('password resets are forwarded to the home node, and a landing request is found on the node that stores it', async () => {
   const [home, other] = [await hosts.start(), await hosts.start()];
   await other.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
-  const did: string[][] = [];
+  const actions: string[][] = [];
   let isHome = true;
   const calls = (host: typeof home) =>
     new AccountCalls({
       host,
       passwords: {
-        mailTo: async (account) => void did.push(['mail', account]),
+        mailTo: async (account) => void actions.push(['mail', account]),
         choose: async (link, password) => {
           if (link !== 'good') throw accountErrors('bad-link');
-          did.push(['choose', password]);
+          actions.push(['choose', password]);
           return { account: ANNA, home: home.peerId, here: true, handOff: 'a.b.c' };
         },
       },
@@ -34,7 +34,7 @@ it('a new password is chosen at another node by its home alone, and a landing re
       visitors: { takeIn: () => Promise.reject(new Error('nobody was a visitor')) },
       courier: { pull: () => Promise.reject(new Error('nobody was a visitor')) },
       landings: {
-        answer: async ({ uuid, claim }) => (uuid === LEFT && claim?.secret === 'ours' ? LANDING : undefined),
+        answer: async ({ uuid, claim }) => (uuid === LANDING_UUID && claim?.secret === 'ours' ? LANDING : undefined),
       },
       member: (node) => (node === 7 ? home.peerId : undefined),
       homeOf: async () => home.peerId,
@@ -43,17 +43,17 @@ it('a new password is chosen at another node by its home alone, and a landing re
       log: silentLogger,
     });
   await calls(home).serve();
-  const here = calls(other);
-  await here.sendLink(ANNA);
-  expect(await here.choose(ANNA, 'good', 'a new one')).toEqual({ home: home.peerId, handOff: 'a.b.c' });
-  await expect(here.choose(ANNA, 'used', 'a new one')).rejects.toMatchObject({ code: 'accounts/bad-link' });
-  const question = { uuid: LEFT, runs: 'tool', account: ANNA, claim: { secret: 'ours' } } as const;
-  expect(await here.landing(7, question)).toEqual(LANDING);
-  expect(await here.landing(7, { ...question, claim: undefined })).toBeUndefined();
-  expect(await here.landing(8, question)).toBeUndefined();
+  const client = calls(other);
+  await client.sendLink(ANNA);
+  expect(await client.choose(ANNA, 'good', 'a new one')).toEqual({ home: home.peerId, handOff: 'a.b.c' });
+  await expect(client.choose(ANNA, 'used', 'a new one')).rejects.toMatchObject({ code: 'accounts/bad-link' });
+  const query = { uuid: LANDING_UUID, runs: 'tool', account: ANNA, claim: { secret: 'ours' } } as const;
+  expect(await client.landing(7, query)).toEqual(LANDING);
+  expect(await client.landing(7, { ...query, claim: undefined })).toBeUndefined();
+  expect(await client.landing(8, query)).toBeUndefined();
   isHome = false;
-  await expect(here.choose(ANNA, 'good', 'a new one')).rejects.toMatchObject({ code: 'accounts/elsewhere' });
-  expect(did).toEqual([
+  await expect(client.choose(ANNA, 'good', 'a new one')).rejects.toMatchObject({ code: 'accounts/elsewhere' });
+  expect(actions).toEqual([
     ['mail', ANNA],
     ['choose', 'a new one'],
   ]);

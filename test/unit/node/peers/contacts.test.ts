@@ -18,7 +18,7 @@ class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 
   readonly connected = new Set<string>();
   readonly dialled: string[] = [];
   readonly down = new Set<string>();
-  /** Machines that are off: a dial ends by its deadline. */
+  /** Peers whose machines are off, so that a dial only ends by timeout. */
   readonly silent = new Set<string>();
   private listener: (event: { peer: string; connected: boolean }) => void = () => {};
 
@@ -62,7 +62,7 @@ describe('a node among three hundred', () => {
   const signal = new AbortController().signal;
   const members = (): DialableMember[] =>
     peers.map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
-  const stranger = () => peers.find((peer) => !contacts.contacts.has(peer)) as string;
+  const nonContact = () => peers.find((peer) => !contacts.contacts.has(peer)) as string;
   const anyContact = () => [...contacts.contacts][0] as string;
 
   beforeEach(async () => {
@@ -84,8 +84,8 @@ describe('a node among three hundred', () => {
   });
   afterEach(() => contacts.stop());
 
-  it('keeps fifty connections, dials another member when something is sent there, and ends that when it is idle', async () => {
-    const other = stranger();
+  it('maintains fifty connections, dials other members on demand, and closes those connections when idle', async () => {
+    const other = nonContact();
     expect(contacts.canReach(other)).toBe(true);
     const reaching = dialOnDemand(host as unknown as Host, () => contacts);
     const stream = await reaching.openStream(other, '/galaxy/blob/1', signal);
@@ -95,14 +95,14 @@ describe('a node among three hundred', () => {
     Object.assign(stream, { closed: true });
     while (host.connected.has(other)) clock.advance(10_000);
     expect(host.connected.size).toBe(50);
-    // Made again by the other side, it is a contact's.
+    // A connection opened by the other side is that peer's contact connection, so it stays open.
     host.turn(other, true);
     clock.advance(3_600_000);
     expect(host.connected.has(other)).toBe(true);
   });
 
-  it('counts on nobody whom it could not dial just now, and on him again later', async () => {
-    const other = stranger();
+  it('treats a member as unreachable for a while after a failed dial', async () => {
+    const other = nonContact();
     host.down.add(other);
     await expect(contacts.reach(other, signal)).rejects.toThrow('no way');
     expect(contacts.canReach(other)).toBe(false);
@@ -110,7 +110,7 @@ describe('a node among three hundred', () => {
     expect(contacts.canReach(other)).toBe(true);
   });
 
-  it('says once that a contact was lost, and whether somebody refused in its place', async () => {
+  it('reports a lost contact once, and whether the connection was refused', async () => {
     const lost: LostContact[] = [];
     contacts.onLost((one) => lost.push(one));
     const contact = anyContact();
@@ -123,12 +123,12 @@ describe('a node among three hundred', () => {
     await driveUntil(clock, () => host.dialled.length > before + 3);
     expect(lost).toEqual([{ peer: contact, isRefused: true }]);
     expect(contacts.canReach(contact)).toBe(false);
-    // Somebody else stands in for it.
+    // Another member is added as a replacement contact.
     expect(contacts.contacts.size).toBe(51);
   });
 
-  it('counts on a member whose idle connection has ended, and ends the next one that it makes itself too', async () => {
-    const other = stranger();
+  it('treats a member as reachable after an idle disconnect, and also closes the next on-demand connection', async () => {
+    const other = nonContact();
     for (let round = 0; round < 2; round++) {
       await contacts.reach(other, signal);
       for (let second = 0; second < 400 && host.connected.has(other); second++) clock.advance(1000);
@@ -139,8 +139,8 @@ describe('a node among three hundred', () => {
     expect(contacts.canReach(other)).toBe(true);
   });
 
-  it('takes one failed dial for one, however many waited for it, and says when the next may be tried', async () => {
-    const other = stranger();
+  it('counts one failure for a dial shared by many callers, and notifies when a retry is allowed', async () => {
+    const other = nonContact();
     host.down.add(other);
     await Promise.allSettled(Array.from({ length: 10 }, () => contacts.reach(other, signal)));
     const before = changes;
@@ -149,14 +149,14 @@ describe('a node among three hundred', () => {
     expect(changes).toBe(before + 1);
   });
 
-  it('finds out that a machine is off although the caller did not wait for it', async () => {
-    const other = stranger();
+  it('detects an offline machine even if the caller aborted the dial', async () => {
+    const other = nonContact();
     host.silent.add(other);
     await expect(contacts.reach(other, AbortSignal.abort(new Error('impatient')))).rejects.toThrow('impatient');
     await driveUntil(clock, () => !contacts.canReach(other));
   });
 
-  it('notices a death at once while thirty machines that are off are dialled', async () => {
+  it('detects a dead contact immediately while dials to thirty offline machines are pending', async () => {
     const lost: LostContact[] = [];
     contacts.onLost((one) => lost.push(one));
     const all = [...contacts.contacts];

@@ -10,7 +10,7 @@ import { ManualClock } from '../../../support/manual-clock.js';
 
 type Subscribed = Parameters<Host['subscribe']>;
 
-/** Gossip that says what was published, and hands on what the test says others did. */
+/** A fake gossip host that records published messages, and lets the test deliver messages from other peers. */
 class FakeGossip implements Pick<Host, 'subscribe' | 'publish' | 'peerId'> {
   subscribed: Subscribed | undefined;
   readonly published: Uint8Array[] = [];
@@ -28,12 +28,12 @@ class FakeGossip implements Pick<Host, 'subscribe' | 'publish' | 'peerId'> {
     this.published.push(bytes);
   }
 
-  /** As gossipsub does: only what the validator accepts is handed on. */
+  /** Delivers a message from a peer if the validator accepts it, as gossipsub does. Returns the validation result. */
   from(peer: string, bytes: Uint8Array): string {
     const [, validate, deliver] = this.subscribed as Subscribed;
-    const verdict = validate(peer, bytes);
-    if (verdict === 'accept') deliver(peer, bytes);
-    return verdict;
+    const result = validate(peer, bytes);
+    if (result === 'accept') deliver(peer, bytes);
+    return result;
   }
 }
 
@@ -41,7 +41,7 @@ describe('heartbeats', () => {
   let clock: ManualClock;
   let gossip: FakeGossip;
   let members: MemberList;
-  let papers: Papers;
+  let issuer: Papers;
   let own: NodeKey;
   let other: NodeKey;
   let heartbeats: Heartbeats;
@@ -65,9 +65,9 @@ describe('heartbeats', () => {
 
   beforeEach(async () => {
     clock = new ManualClock();
-    papers = await Papers.create();
+    issuer = await Papers.create();
     [own, other] = [await NodeKey.generate(), await NodeKey.generate()];
-    members = await papers.list(...[own, other].map((key, n) => papers.credential(key, `node ${n}`, clock.now())));
+    members = await issuer.list(...[own, other].map((key, n) => issuer.credential(key, `node ${n}`, clock.now())));
     gossip = new FakeGossip(own.peerId);
     heartbeats = new Heartbeats(
       { host: gossip, members, clock, log: silentLogger, digest: state },
@@ -77,14 +77,14 @@ describe('heartbeats', () => {
   });
   afterEach(() => heartbeats.stop());
 
-  it('say every two seconds what this node does, with a rising number, and nothing after the stop', async () => {
+  it("publish the node's status every two seconds with increasing sequence numbers, until stopped", async () => {
     expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(NETWORK));
     clock.advance(10_000);
     await turn();
-    const said = gossip.published.map(decodeHeartbeat);
-    expect(said.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5]);
-    expect(said[0]).toMatchObject({ peerId: own.peerId, boot: 3, state: 'serving', hearsCoordinator: true });
-    expect(said.map(({ sentAt }) => sentAt - (said[0]?.sentAt ?? 0))).toEqual([0, 2000, 4000, 6000, 8000]);
+    const published = gossip.published.map(decodeHeartbeat);
+    expect(published.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5]);
+    expect(published[0]).toMatchObject({ peerId: own.peerId, boot: 3, state: 'serving', hearsCoordinator: true });
+    expect(published.map(({ sentAt }) => sentAt - (published[0]?.sentAt ?? 0))).toEqual([0, 2000, 4000, 6000, 8000]);
     heartbeats.publish();
     await turn();
     expect(gossip.published).toHaveLength(6);
@@ -94,7 +94,7 @@ describe('heartbeats', () => {
     expect(gossip.published).toHaveLength(6);
   });
 
-  it('go out only while somebody of an older version reads them, whose every word is handed on', async () => {
+  it('are published only while an older node needs them, whose heartbeats are passed to `onOlder`', async () => {
     await heartbeats.stop();
     gossip = new FakeGossip(own.peerId);
     const older: number[] = [];
@@ -124,7 +124,7 @@ describe('heartbeats', () => {
     expect(gossip.published).toHaveLength(length);
   });
 
-  it('go on when one could not be published', async () => {
+  it('continue after a failed publish', async () => {
     gossip.failing = true;
     clock.advance(4000);
     await turn();
@@ -134,20 +134,20 @@ describe('heartbeats', () => {
     expect(gossip.published.map((bytes) => decodeHeartbeat(bytes).sequence)).toEqual([3]);
   });
 
-  it('of others are heard when they are members, speak for themselves and say something newer', async () => {
-    const stranger = await NodeKey.generate();
+  it('are accepted only from members, about the sender itself, and with a newer sequence number', async () => {
+    const nonMember = await NodeKey.generate();
     expect(gossip.from(other.peerId, digest(1))).toBe('accept');
     expect(gossip.from(other.peerId, digest(1))).toBe('ignore');
-    expect(gossip.from(stranger.peerId, digest(1, stranger.peerId))).toBe('ignore');
+    expect(gossip.from(nonMember.peerId, digest(1, nonMember.peerId))).toBe('ignore');
     expect(gossip.from(other.peerId, digest(2, own.peerId))).toBe('reject');
     expect(gossip.from(other.peerId, Buffer.from('rubbish'))).toBe('reject');
     expect(heartbeats.table.snapshot(clock.monotonic()).map(({ peer }) => peer)).toEqual([other.peerId]);
-    // Its own come back from the mesh.
+    // The node's own heartbeats can return from the mesh.
     gossip.subscribed?.[2](own.peerId, digest(1, own.peerId));
     expect(heartbeats.table.get(own.peerId)).toBeUndefined();
   });
 
-  it('that stop coming make a peer suspect, then dead; who is revoked is forgotten', async () => {
+  it('mark a silent peer suspect and then dead, and drop a revoked peer', async () => {
     gossip.from(other.peerId, digest(1));
     const seen = new Set<string | undefined>();
     for (let second = 0; second < 30; second++) {
@@ -155,7 +155,7 @@ describe('heartbeats', () => {
       seen.add(heartbeats.table.get(other.peerId)?.liveness);
     }
     expect([...seen]).toEqual(['alive', 'suspect', 'dead']);
-    await members.merge([papers.revocation(other, clock.now())]);
+    await members.merge([issuer.revocation(other, clock.now())]);
     expect(heartbeats.table.get(other.peerId)).toBeUndefined();
     expect(gossip.from(other.peerId, digest(2))).toBe('ignore');
   });

@@ -14,20 +14,20 @@ const hosts = new Hosts();
 
 afterEach(() => hosts.stop());
 
-/** Two nodes that are connected; the home notes what it hears. */
+/** Starts two connected nodes, and records the reports of abandoned jobs that they receive. */
 async function nodes() {
   const [home, executor] = [await hosts.start(), await hosts.start()];
   await executor.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
-  const heard: string[][] = [];
+  const received: string[][] = [];
   const known = new Map<string, RemoteJobStatus>([
     [`${ANNA}/${FIRST}`, 'running'],
     [`${BERT}/${SECOND}`, 'finished'],
   ]);
   const across = {
     acceptOutcome: async () => {},
-    acceptGaveUp: async (...word: string[]) => {
-      heard.push(word);
-      if (word[0] === BERT) throw jobErrors('not-home', { job: word[1] ?? '' });
+    acceptGaveUp: async (...args: string[]) => {
+      received.push(args);
+      if (args[0] === BERT) throw jobErrors('not-home', { job: args[1] ?? '' });
     },
     wordsOn: async (account: string, jobs: readonly string[]) =>
       new Map(jobs.map((job) => [job, known.get(`${account}/${job}`) ?? ('unknown' as const)])),
@@ -37,7 +37,7 @@ async function nodes() {
     new JobCalls({ host, across, homeOf: async () => homeOf, clock: systemClock, log: silentLogger });
   await calls(home).serve();
   await calls(executor).serve();
-  return { home, executor, calls, heard, setHome: (peer: string | undefined) => (homeOf = peer) };
+  return { home, executor, calls, received, setHome: (peer: string | undefined) => (homeOf = peer) };
 }
 
 const item = (account: string, job: string, peer: string): RemoteJob => ({
@@ -48,36 +48,36 @@ const item = (account: string, job: string, peer: string): RemoteJob => ({
   isUpload: false,
 });
 
-describe('words between nodes about jobs', () => {
-  it('a job that was given up is told to the home, with who says so, and in one printable line', async () => {
-    const { executor, calls, heard } = await nodes();
+describe('job calls between nodes', () => {
+  it('an abandoned job is reported to the home node with its sender and a single-line, printable reason', async () => {
+    const { executor, calls, received } = await nodes();
     await calls(executor).gaveUp(ANNA, FIRST as string, 'its handler\n\u001b[31mdied', AbortSignal.timeout(HANG_MS));
-    expect(heard).toEqual([[ANNA, FIRST, executor.peerId, 'its handler [31mdied']]);
+    expect(received).toEqual([[ANNA, FIRST, executor.peerId, 'its handler [31mdied']]);
   });
 
-  it('a refusal comes back as such, and a home that nobody knows is an error', async () => {
+  it('a rejection is passed to the caller, and an unknown home node is an error', async () => {
     const { executor, calls, setHome } = await nodes();
-    const told = () => calls(executor).gaveUp(BERT, SECOND as string, 'left', AbortSignal.timeout(HANG_MS));
-    await expect(told()).rejects.toMatchObject({ code: 'jobs/not-home' });
+    const report = () => calls(executor).gaveUp(BERT, SECOND as string, 'left', AbortSignal.timeout(HANG_MS));
+    await expect(report()).rejects.toMatchObject({ code: 'jobs/not-home' });
     setHome(undefined);
-    await expect(told()).rejects.toThrow(/is not known/);
+    await expect(report()).rejects.toThrow(/is unknown/);
   });
 
-  it('the home asks about jobs of several accounts at once, and is answered about each', async () => {
+  it('the home node can query the jobs of several accounts in one call', async () => {
     const { home, executor, calls } = await nodes();
-    const asked = [
+    const queried = [
       item(ANNA, FIRST as string, executor.peerId),
       item(BERT, SECOND as string, executor.peerId),
-      // It is said to be of another account than it is: that is not known.
+      // A job that is queried under the wrong account is unknown.
       item(BERT, FIRST as string, executor.peerId),
       item(ANNA, THIRD as string, executor.peerId),
     ];
-    const first = await calls(home).ask(executor.peerId, asked.slice(0, 2), AbortSignal.timeout(HANG_MS));
+    const first = await calls(home).ask(executor.peerId, queried.slice(0, 2), AbortSignal.timeout(HANG_MS));
     expect([...first]).toEqual([
       [FIRST, 'running'],
       [SECOND, 'finished'],
     ]);
-    const second = await calls(home).ask(executor.peerId, asked.slice(2), AbortSignal.timeout(HANG_MS));
+    const second = await calls(home).ask(executor.peerId, queried.slice(2), AbortSignal.timeout(HANG_MS));
     expect([...second.values()]).toEqual(['unknown', 'unknown']);
     expect((await calls(home).ask(executor.peerId, [], AbortSignal.timeout(HANG_MS))).size).toBe(0);
   });

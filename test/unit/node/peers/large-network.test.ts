@@ -12,18 +12,18 @@ describe('a node among two hundred, without the coordinator', () => {
   afterEach(() => node.stop());
   afterAll(() => scratch.remove());
 
-  it('walks its members a few times for two hundred changes, and never at rest', async () => {
-    const walks = vi.spyOn(node.book, 'list');
-    for (const said of node.announcements(199)) node.hear(said);
+  it('scans its members only a few times for two hundred changes, and never when idle', async () => {
+    const scans = vi.spyOn(node.book, 'list');
+    for (const announcement of node.announcements(199)) node.hear(announcement);
     for (let second = 0; second < 3; second++) await node.pass(1000);
-    expect(walks.mock.calls.length).toBeLessThan(10);
-    walks.mockClear();
+    expect(scans.mock.calls.length).toBeLessThan(10);
+    scans.mockClear();
     for (let second = 0; second < 10; second++) await node.pass(1000);
-    expect(walks).not.toHaveBeenCalled();
+    expect(scans).not.toHaveBeenCalled();
   });
 
-  it('takes its contacts from members that it knows by their announcements alone', async () => {
-    for (const said of node.announcements(199)) node.hear(said);
+  it('chooses contacts among members that it knows only from their announcements', async () => {
+    for (const announcement of node.announcements(199)) node.hear(announcement);
     await node.pass(200);
     expect(node.book.contacts.contacts.size).toBe(50);
   });

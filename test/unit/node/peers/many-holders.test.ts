@@ -1,4 +1,4 @@
-/** A node's way to a large blob that it lacks, from the finder of replication down to the streams. */
+/** Tests fetching a large blob from several holders, from `BlobFinder` down to the streams. */
 import { afterEach, expect, it } from 'vitest';
 import { BlobFinder } from '../../../../node/network/replication/blob-finder.js';
 import type { HolderList } from '../../../../node/network/replication/holders.js';
@@ -11,28 +11,28 @@ import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/f
 import { TransferFixture } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-/** It stands still: no hedge and no deadline helps the fetch. */
+/** A clock that never advances, so that no hedged request or timeout can help the fetch. */
 const clock = new ManualClock();
 const net = new TransferFixture(clock);
 
 afterEach(() => net.remove());
 
-it('a large blob comes from all its holders at once, and one that stops does not hold it up', async () => {
+it('a large blob is fetched from all its holders in parallel, and a stalled holder does not block it', async () => {
   const bytes = someBytes(13 * MiB);
   const names = ['slow', 'b', 'c'];
   const { host, blobs } = await net.node('here');
   let id = '';
-  const giving = new Set<string>();
-  let allGive = () => {};
+  const sending = new Set<string>();
+  let onAllSending = () => {};
   const together = new Promise<void>((resolve) => {
-    allGive = resolve;
+    onAllSending = resolve;
   });
   for (const name of names) {
     id = (await put((await net.node(name)).blobs, bytes, MiB)).blob;
-    // No chunk passes until each of them is sending one, and none of the first ever does.
+    // Block chunks until every holder is sending one, and block those of the slow holder forever.
     net.network.onTheWire(name, 'here', async (packet) => {
       if (packet.length < 10_000) return packet;
-      if (giving.add(name).size === names.length) allGive();
+      if (sending.add(name).size === names.length) onAllSending();
       await (name === 'slow' ? new Promise(() => {}) : together);
       return packet;
     });

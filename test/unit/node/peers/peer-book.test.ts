@@ -14,12 +14,12 @@ import { scratchFolder } from '../../../support/processes.js';
 const scratch = scratchFolder();
 const started: PeerBook[] = [];
 let count = 0;
-let papers: Papers;
+let issuer: Papers;
 let me: NodeKey;
 let others: NodeKey[];
 
 beforeAll(async () => {
-  papers = await Papers.create();
+  issuer = await Papers.create();
   me = await NodeKey.generate();
   others = await Promise.all([1, 2, 3].map(() => NodeKey.generate()));
 });
@@ -66,42 +66,42 @@ async function open(options: { folder?: string; clock?: ManualClock } = {}) {
   mkdirSync(folder, { recursive: true });
   const clock = options.clock ?? new ManualClock();
   const now = clock.now();
-  const members = await papers.list(
-    papers.credential(me, 'own', now),
-    ...others.map((key, index) => papers.credential(key, `institution ${index}`, now)),
+  const members = await issuer.list(
+    issuer.credential(me, 'own', now),
+    ...others.map((key, index) => issuer.credential(key, `institution ${index}`, now)),
   );
-  const said: string[] = [];
-  const log: Logger = { ...silentLogger, warn: (_data, message) => said.push(message) };
+  const warnings: string[] = [];
+  const log: Logger = { ...silentLogger, warn: (_data, message) => warnings.push(message) };
   const host = new FakeHost();
   const file = join(folder, 'peers.json');
   const book = new PeerBook({ host, members, file, clock, random: evenRandom, log });
   started.push(book);
   await book.start();
-  return { book, host, file, folder, clock, members, said };
+  return { book, host, file, folder, clock, members, warnings };
 }
 
 const inFile = (file: string) => (JSON.parse(readFileSync(file, 'utf8')) as { peers: PeerStatus[] }).peers;
 
 describe('the peer book', () => {
-  it('finds the others again after a restart while the coordinator is away', async () => {
+  it('reconnects to peers after a restart without the coordinator', async () => {
     const first = await open();
     first.book.update([statusOf(peer(0)), statusOf(peer(1), { state: 'draining' })]);
     await first.book.stop();
-    const { book, host, clock, said } = await open({ folder: first.folder });
+    const { book, host, clock, warnings } = await open({ folder: first.folder });
     await driveUntil(clock, () => host.connected.size === 2);
-    expect(said).toEqual([]);
+    expect(warnings).toEqual([]);
     const byPeer = new Map(book.list().map((holder) => [holder.peer, holder]));
     expect(byPeer.get(peer(0))).toMatchObject({ domain: 'institution 0', serving: true, freeBytes: 900 });
     expect(byPeer.get(peer(1))).toMatchObject({ serving: false });
     expect(byPeer.get(peer(2))).toMatchObject({ serving: false, connected: false });
-    expect(byPeer.get(papers.coordinator.peerId)).toMatchObject({
+    expect(byPeer.get(issuer.coordinator.peerId)).toMatchObject({
       domain: REPOSITORY_FAILURE_DOMAIN,
       kind: 'repository',
     });
     expect(byPeer.has(me.peerId)).toBe(false);
   });
 
-  it('is a file that a person can read, only the owner may, and loads alone do not rewrite', async () => {
+  it('is saved as readable JSON with owner-only permissions, and is not rewritten for load changes', async () => {
     const { book, file } = await open();
     book.update([statusOf(peer(0))]);
     expect(statSync(file).mode & 0o777).toBe(0o600);
@@ -111,16 +111,16 @@ describe('the peer book', () => {
     expect(statSync(file).ino).toBe(before);
     book.update([statusOf(peer(0), { state: 'draining' })]);
     expect(inFile(file)[0]?.state).toBe('draining');
-    // How much room each has is kept as of the end.
+    // The latest free space of each peer is saved at shutdown.
     book.update([statusOf(peer(0), { state: 'draining', freeBytes: 123 })]);
     await book.stop();
     expect(inFile(file)[0]?.freeBytes).toBe(123);
   });
 
-  it('starts without it when it is gone, and says so when it is damaged; the old one stays until there is news', async () => {
+  it('starts empty if its file is missing or damaged, warns of damage, and overwrites the file only on an update', async () => {
     const { folder, file } = await open();
     rmSync(file, { force: true });
-    expect((await open({ folder })).said).toEqual([]);
+    expect((await open({ folder })).warnings).toEqual([]);
     const damaged = [
       '{"peers": [',
       JSON.stringify({ peers: [{ ...statusOf(peer(0)), state: 'cheerful' }] }),
@@ -129,8 +129,8 @@ describe('the peer book', () => {
     ];
     for (const text of damaged) {
       writeFileSync(file, text);
-      const { book, said } = await open({ folder });
-      expect(said).toEqual(['the list of peers cannot be read; starting without it']);
+      const { book, warnings } = await open({ folder });
+      expect(warnings).toEqual(['the list of peers cannot be read; starting without it']);
       expect(book.statuses()).toEqual([]);
       await book.stop();
       expect(readFileSync(file, 'utf8')).toBe(text);
@@ -140,32 +140,32 @@ describe('the peer book', () => {
     expect(inFile(file)).toHaveLength(1);
   });
 
-  it('may lose the file while it runs, and goes on when it cannot write it', async () => {
-    const { book, file, folder, said } = await open();
+  it('recreates a deleted file, and continues if the file cannot be written', async () => {
+    const { book, file, folder, warnings } = await open();
     book.update([statusOf(peer(0))]);
     rmSync(file);
     book.update([statusOf(peer(0)), statusOf(peer(1))]);
     expect(inFile(file)).toHaveLength(2);
     rmSync(folder, { recursive: true });
     book.update([statusOf(peer(2))]);
-    expect(said).toEqual(['the list of peers could not be saved']);
+    expect(warnings).toEqual(['the list of peers could not be saved']);
     expect(book.statuses()).toHaveLength(3);
     expect(existsSync(file)).toBe(false);
   });
 
   it('does not dial itself, a revoked peer, or one that is not a member', async () => {
     const { book, host, clock, members } = await open();
-    const stranger = await NodeKey.generate();
-    await members.merge([papers.revocation(others[1] as NodeKey, clock.now())]);
-    book.update([statusOf(me.peerId), statusOf(peer(0)), statusOf(peer(1)), statusOf(stranger.peerId)]);
+    const nonMember = await NodeKey.generate();
+    await members.merge([issuer.revocation(others[1] as NodeKey, clock.now())]);
+    book.update([statusOf(me.peerId), statusOf(peer(0)), statusOf(peer(1)), statusOf(nonMember.peerId)]);
     await driveUntil(clock, () => host.connected.size === 1);
     clock.advance(60_000);
     await driveUntil(clock, () => true);
     expect(new Set(host.dialled.map((dial) => dial.peer))).toEqual(new Set([peer(0)]));
-    expect(book.list().some((holder) => holder.peer === stranger.peerId || holder.peer === peer(1))).toBe(false);
+    expect(book.list().some((holder) => holder.peer === nonMember.peerId || holder.peer === peer(1))).toBe(false);
   });
 
-  it('dials again with growing pauses, and at once when a peer has moved', async () => {
+  it("redials with backoff, and immediately when a peer's address changes", async () => {
     const { book, host, clock } = await open();
     host.unreachable.add(peer(0));
     book.update([statusOf(peer(0))]);
@@ -176,10 +176,10 @@ describe('the peer book', () => {
     expect(host.dialled.length).toBeGreaterThan(5);
     expect(host.dialled.length).toBeLessThan(25);
     host.unreachable.clear();
-    const tries = host.dialled.length;
+    const attempts = host.dialled.length;
     book.update([statusOf(peer(0), { addresses: ['/ip4/127.0.0.1/tcp/5001'] })]);
     await driveUntil(clock, () => host.connected.size === 1, 1);
-    expect(host.dialled.slice(tries)).toEqual([{ peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001'] }]);
+    expect(host.dialled.slice(attempts)).toEqual([{ peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001'] }]);
   });
 
   it('connects again after a connection was lost', async () => {

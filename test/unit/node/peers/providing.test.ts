@@ -11,12 +11,12 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { driveUntil } from '../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-function world(sizes: Record<string, number>, homed: string[] = []) {
+function createFixture(sizes: Record<string, number>, homed: string[] = []) {
   const clock = new ManualClock();
   const blobs = new Map(Object.entries(sizes));
   const provided: string[] = [];
-  let atOnce = 0;
-  let atOnceMost = 0;
+  let concurrent = 0;
+  let maxConcurrent = 0;
   let added: (ref: BlobRef) => void = () => {};
   let met: (event: { peer: string; connected: boolean }) => void = () => {};
   const state = { failing: false };
@@ -24,10 +24,10 @@ function world(sizes: Record<string, number>, homed: string[] = []) {
     {
       host: {
         provide: async (blob) => {
-          atOnce += 1;
-          atOnceMost = Math.max(atOnceMost, atOnce);
+          concurrent += 1;
+          maxConcurrent = Math.max(maxConcurrent, concurrent);
           await new Promise((resolve) => setImmediate(resolve));
-          atOnce -= 1;
+          concurrent -= 1;
           if (state.failing) throw new Error('no peers');
           provided.push(blob);
         },
@@ -61,22 +61,22 @@ function world(sizes: Record<string, number>, homed: string[] = []) {
     added({ blob, size });
   };
   const meet = (connected = true, peer = 'x') => met({ peer, connected });
-  return { clock, provided, providing, add, meet, state, atOnceMost: () => atOnceMost };
+  return { clock, provided, providing, add, meet, state, maxConcurrent: () => maxConcurrent };
 }
 
 describe('provider records', () => {
-  it('are given after the start for every large blob, a few at a time, without a coordinator', async () => {
+  it('are published at startup for every large blob, a few at a time, without a coordinator', async () => {
     const large = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`large${index}`, 1000]));
-    const { clock, provided, providing, atOnceMost } = world({ ...large, small: 5 });
+    const { clock, provided, providing, maxConcurrent } = createFixture({ ...large, small: 5 });
     await providing.start();
     await driveUntil(clock, () => provided.length === 20);
     expect(provided).not.toContain('small');
-    expect(atOnceMost()).toBeLessThanOrEqual(4);
+    expect(maxConcurrent()).toBeLessThanOrEqual(4);
     await providing.stop();
   });
 
-  it('are given at once for a new one, again for all when somebody comes, and twice a day', async () => {
-    const { clock, provided, providing, add, meet } = world({ old: 1000 });
+  it('are published immediately for a new blob, and republished when a contact connects and twice a day', async () => {
+    const { clock, provided, providing, add, meet } = createFixture({ old: 1000 });
     await providing.start();
     await driveUntil(clock, () => provided.length === 1);
     add('new', 1000);
@@ -93,16 +93,16 @@ describe('provider records', () => {
     await providing.stop();
   });
 
-  it('name the home of each account, under a name that no blob has', async () => {
-    const { clock, provided, providing } = world({ old: 1000 }, ['00000000000000a1']);
+  it("announce each account's home node under a key that cannot collide with a blob", async () => {
+    const { clock, provided, providing } = createFixture({ old: 1000 }, ['00000000000000a1']);
     await providing.start();
     await driveUntil(clock, () => provided.length === 2);
     expect(provided).toEqual([getAccountDhtKey('00000000000000a1'), 'old']);
     await providing.stop();
   });
 
-  it('that could not be given are given at the next occasion', async () => {
-    const { clock, provided, providing, meet, state } = world({ old: 1000 });
+  it('that failed to publish are retried in the next round', async () => {
+    const { clock, provided, providing, meet, state } = createFixture({ old: 1000 });
     state.failing = true;
     await providing.start();
     for (let i = 0; i < 20; i++) {
@@ -123,42 +123,42 @@ describe('the records of many accounts', () => {
   );
   const keys = homed.map(getAccountDhtKey);
 
-  /** Lets everything happen that needs no time. */
-  async function standStill(): Promise<void> {
+  /** Runs all pending work without advancing the clock. */
+  async function runPendingWork(): Promise<void> {
     for (let turn = 0; turn < 2 * homed.length; turn++) await yieldToEventLoop();
   }
 
-  async function begun(sizes: Record<string, number> = {}) {
-    const made = world(sizes, homed);
-    await made.providing.start();
-    await driveUntil(made.clock, () => made.provided.length > 0, 100);
-    await standStill();
-    return made;
+  async function startPublishing(sizes: Record<string, number> = {}) {
+    const fixture = createFixture(sizes, homed);
+    await fixture.providing.start();
+    await driveUntil(fixture.clock, () => fixture.provided.length > 0, 100);
+    await runPendingWork();
+    return fixture;
   }
 
-  it('are given at once for the first, and for the rest at a pace; a stop does not wait for them', async () => {
-    const { clock, provided, providing } = await begun();
+  it('are published immediately up to a limit and throttled after that, without delaying a stop', async () => {
+    const { clock, provided, providing } = await startPublishing();
     expect(provided).toEqual(keys.slice(0, UNTHROTTLED_DHT_ACCOUNTS_MAX));
     for (let more = 1; more <= 3; more++) {
       clock.advance(DHT_ACCOUNT_PUBLISH_PAUSE_MS);
-      await standStill();
+      await runPendingWork();
       expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + more);
     }
     await providing.stop();
     expect([provided.length, clock.timersLeft]).toEqual([UNTHROTTLED_DHT_ACCOUNTS_MAX + 3, 0]);
   });
 
-  it('hold up neither an old large blob nor a new one', async () => {
-    const { provided, providing, add } = await begun({ old: 1000 });
+  it('delay neither an existing large blob nor a new one', async () => {
+    const { provided, providing, add } = await startPublishing({ old: 1000 });
     add('new', 1000);
-    await standStill();
+    await runPendingWork();
     expect(provided.filter((key) => !keys.includes(key))).toEqual(['old', 'new']);
     expect(provided).toHaveLength(UNTHROTTLED_DHT_ACCOUNTS_MAX + 2);
     await providing.stop();
   });
 
-  it('all have their turn while peers keep coming, and then another', async () => {
-    const { clock, provided, providing, meet } = await begun();
+  it('are all published before the next round starts, even while peers continue to connect', async () => {
+    const { clock, provided, providing, meet } = await startPublishing();
     await driveUntil(clock, () => {
       meet();
       return provided.length >= 2 * keys.length;

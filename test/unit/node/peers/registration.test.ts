@@ -36,21 +36,21 @@ const DIGEST = {
 
 let running: CoordinatorRegistration[] = [];
 let key: NodeKey;
-let papers: Papers;
+let issuer: Papers;
 beforeEach(async () => {
   key = await NodeKey.generate();
-  papers = await Papers.create();
+  issuer = await Papers.create();
 });
 afterEach(async () => {
   for (const one of running) await one.stop();
   running = [];
 });
 
-/** A coordinator that says what a test tells it to. */
-class Coordinator {
-  readonly heard: NodeToCoordinatorMessage[] = [];
+/** A fake coordinator whose messages the test controls. */
+class FakeCoordinator {
+  readonly received: NodeToCoordinatorMessage[] = [];
   readonly lines: Channel[] = [];
-  /** What follows a hello; undefined: nothing. */
+  /** Overrides the response to a hello, which is a welcome by default. If it returns undefined, nothing is sent. */
   answer: (() => CoordinatorToNodeMessage | undefined) | undefined;
   private readonly clock: ManualClock;
 
@@ -61,12 +61,12 @@ class Coordinator {
   async converse(channel: Channel): Promise<void> {
     const hello = await channel.receive();
     if (hello === undefined) return;
-    this.heard.push(hello);
-    const answer = this.answer ? this.answer() : this.welcome();
-    if (answer) await channel.send(answer);
-    if (answer?.kind === 'refused') return channel.close();
+    this.received.push(hello);
+    const response = this.answer ? this.answer() : this.welcome();
+    if (response) await channel.send(response);
+    if (response?.kind === 'refused') return channel.close();
     this.lines.push(channel);
-    for await (const message of channel.messages()) this.heard.push(message);
+    for await (const message of channel.messages()) this.received.push(message);
   }
 
   welcome(): CoordinatorToNodeMessage {
@@ -74,7 +74,7 @@ class Coordinator {
       kind: 'welcome',
       digestIntervalMs: 1000,
       networkUrl: 'http://127.0.0.1:1',
-      repository: papers.coordinator.peerId,
+      repository: issuer.coordinator.peerId,
       time: this.clock.now(),
       members: { digest: '0'.repeat(64), members: 0, revocation: 0 },
     };
@@ -90,23 +90,23 @@ class Coordinator {
   }
 
   digests(): number {
-    return this.heard.filter(({ kind }) => kind === 'digest').length;
+    return this.received.filter(({ kind }) => kind === 'digest').length;
   }
 
   done(): unknown[] {
-    return this.heard.filter(({ kind }) => kind === 'done');
+    return this.received.filter(({ kind }) => kind === 'done');
   }
 }
 
-async function world(change: Partial<CoordinatorRegistrationDeps> = {}) {
+async function createFixture(change: Partial<CoordinatorRegistrationDeps> = {}) {
   const clock = new ManualClock();
   const network = new MemoryNetwork();
-  const coordinator = new Coordinator(clock);
-  const peer = papers.coordinator.peerId;
+  const coordinator = new FakeCoordinator(clock);
+  const peer = issuer.coordinator.peerId;
   await serveChannel({ host: network.host(peer), clock }, registerChannel, (channel) => coordinator.converse(channel));
-  const members = await papers.list();
-  const token = papers.credential(key, 'own', clock.now());
-  const told: string[] = [];
+  const members = await issuer.list();
+  const token = issuer.credential(key, 'own', clock.now());
+  const events: string[] = [];
   const registration = new CoordinatorRegistration(
     {
       host: network.host(key.peerId),
@@ -128,24 +128,24 @@ async function world(change: Partial<CoordinatorRegistrationDeps> = {}) {
       }),
       digest: () => DIGEST,
       onWelcome: async () => {
-        told.push('welcome');
+        events.push('welcome');
       },
       onAway: () => {
-        told.push('away');
+        events.push('away');
       },
-      onPeers: (peers) => told.push(`peers ${peers.length}`),
-      onReachable: ({ ok }) => told.push(`reachable ${ok}`),
-      onClone: ({ code }) => told.push(`clone ${code}`),
+      onPeers: (peers) => events.push(`peers ${peers.length}`),
+      onReachable: ({ ok }) => events.push(`reachable ${ok}`),
+      onClone: ({ code }) => events.push(`clone ${code}`),
       onCommand: async ({ what }) => {
-        told.push(what);
+        events.push(what);
       },
       ...change,
     },
     { heartbeatMs: 1000 },
   );
   running.push(registration);
-  registration.onChange((registered) => told.push(registered ? 'registered' : 'not registered'));
-  /** Time passes and the coordinator beats each second, as long as the test wants. */
+  registration.onChange((registered) => events.push(registered ? 'registered' : 'not registered'));
+  /** Advances the clock by `ms` while the coordinator sends a heartbeat every second. */
   const live = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += 250) {
       if (passed % 1000 === 0) coordinator.beat();
@@ -153,18 +153,18 @@ async function world(change: Partial<CoordinatorRegistrationDeps> = {}) {
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  return { clock, network, coordinator, members, registration, told, live };
+  return { clock, network, coordinator, members, registration, events, live };
 }
 
 const never = () => new AbortController().signal;
 
-describe('registering', () => {
-  it('says hello, then a digest each second with rising numbers', async () => {
-    const { clock, coordinator, registration, live } = await world();
+describe('registration', () => {
+  it('sends a hello, and then a digest every second with increasing sequence numbers', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     await live(5000);
-    const [hello, ...digests] = coordinator.heard;
+    const [hello, ...digests] = coordinator.received;
     expect(hello).toMatchObject({ kind: 'hello', boot: 1, members: { members: 0 } });
     expect(digests.length).toBeGreaterThanOrEqual(5);
     const numbers = digests.map((one) => (one.kind === 'digest' ? one.sequence : 0));
@@ -172,20 +172,20 @@ describe('registering', () => {
     expect(registration.heardAt).toBeGreaterThan(0);
   });
 
-  it('does not go on with a coordinator that is too old to refuse it, and says who has to upgrade', async () => {
+  it('rejects a coordinator that is too old to check versions, and reports which side must upgrade', async () => {
     const start = { boot: 1, bootNonce: '0'.repeat(32), storeId: '0'.repeat(32) };
-    const offered = { publicUrl: null, addresses: [], capacityBytes: 1, credential: papers.credential(key, 'own', 0) };
+    const offered = { publicUrl: null, addresses: [], capacityBytes: 1, credential: issuer.credential(key, 'own', 0) };
     const hello = () => ({ ...start, ...offered, version: '0.3.0', oldest: '0.2.0' });
-    const { clock, registration, told } = await world({ hello });
+    const { clock, registration, events } = await createFixture({ hello });
     await registration.start();
     await expect(drive(clock, registration.whenRegistered(never()))).rejects.toThrow(
-      'The coordinator runs version 0.1.0; this node needs it at 0.2.0 or later.',
+      'The coordinator runs version 0.1.0; this node requires 0.2.0 or later.',
     );
-    expect(told).not.toContain('welcome');
+    expect(events).not.toContain('welcome');
   });
 
-  it('tells news in a moment, once for all that came meanwhile, and not after it was stopped', async () => {
-    const { clock, coordinator, registration, live } = await world();
+  it('sends one prompt digest for a burst of changes, and none after it is stopped', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     registration.news();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
@@ -202,9 +202,9 @@ describe('registering', () => {
     expect(coordinator.digests()).toBe(after);
   });
 
-  it('lives and listens while what follows a welcome is still being done', async () => {
+  it('sends digests and receives messages while the welcome handler is still running', async () => {
     let finish: () => void = () => {};
-    const { clock, coordinator, registration, told, live } = await world({
+    const { clock, coordinator, registration, events, live } = await createFixture({
       onWelcome: () =>
         new Promise((resolve) => {
           finish = resolve;
@@ -214,36 +214,36 @@ describe('registering', () => {
     await driveUntil(clock, () => coordinator.lines.length === 1, 1);
     await live(20_000);
     expect(coordinator.digests()).toBeGreaterThanOrEqual(15);
-    await coordinator.line.send({ kind: 'peers', peers: [statusOf(papers.coordinator.peerId)] });
-    await driveUntil(clock, () => told.includes('peers 1'), 1);
+    await coordinator.line.send({ kind: 'peers', peers: [statusOf(issuer.coordinator.peerId)] });
+    await driveUntil(clock, () => events.includes('peers 1'), 1);
     expect(registration.registered).toBe(false);
     finish();
     await drive(clock, registration.whenRegistered(never()), 1);
     expect(coordinator.lines).toHaveLength(1);
   });
 
-  it('hangs up on a coordinator that is silent, so that the next try dials anew', async () => {
-    const hungUpOn: string[] = [];
+  it('disconnects from a silent coordinator, so that the next attempt dials again', async () => {
+    const disconnected: string[] = [];
     const network = new MemoryNetwork();
     const host = network.host(key.peerId);
-    const { clock, registration, coordinator } = await world({
+    const { clock, registration, coordinator } = await createFixture({
       host: {
         ...host,
-        disconnect: async (peer) => void hungUpOn.push(peer),
+        disconnect: async (peer) => void disconnected.push(peer),
       },
     });
-    const there = papers.coordinator.peerId;
+    const there = issuer.coordinator.peerId;
     await serveChannel({ host: network.host(there), clock }, registerChannel, (line) => coordinator.converse(line));
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
-    expect(hungUpOn).toEqual([]);
+    expect(disconnected).toEqual([]);
     await driveUntil(clock, () => !registration.registered);
-    expect(hungUpOn).toEqual([there]);
+    expect(disconnected).toEqual([there]);
   });
 
-  it('builds the stream again when what follows a welcome fails', async () => {
+  it('reopens the stream when the welcome handler fails', async () => {
     let failures = 2;
-    const { clock, coordinator, registration } = await world({
+    const { clock, coordinator, registration } = await createFixture({
       onWelcome: async () => {
         if (failures-- > 0) throw new Error('a full disk');
       },
@@ -253,8 +253,8 @@ describe('registering', () => {
     expect(coordinator.lines).toHaveLength(3);
   });
 
-  it('keeps a refusal, shows it to who waits, tries again slowly, and forgets it when it is welcome', async () => {
-    const { clock, coordinator, registration, live } = await world();
+  it('reports a rejection to waiting callers, retries slowly, and clears the rejection on success', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     const skew = registerErrors('clock-skew', { seconds: 90, max: 60 });
     coordinator.answer = () => ({
       kind: 'refused',
@@ -269,17 +269,17 @@ describe('registering', () => {
     await registration.tried;
     expect(registration.refusal?.message).toContain('90 s');
     await expect(registration.whenRegistered(never())).rejects.toMatchObject({ code: 'register/clock-skew' });
-    const hellos = coordinator.heard.length;
+    const hellos = coordinator.received.length;
     await live(30_000);
-    expect(coordinator.heard.length - hellos).toBeGreaterThanOrEqual(2);
-    expect(coordinator.heard.length - hellos).toBeLessThanOrEqual(4);
+    expect(coordinator.received.length - hellos).toBeGreaterThanOrEqual(2);
+    expect(coordinator.received.length - hellos).toBeLessThanOrEqual(4);
     coordinator.answer = undefined;
     await driveUntil(clock, () => registration.registered);
     expect(registration.refusal).toBeUndefined();
   });
 
-  it('shows a coordinator from an old backup the start that it knows, and is welcome', async () => {
-    const token = papers.credential(key, 'own', 0);
+  it('sends the earlier start record that a restored coordinator requests, and is admitted', async () => {
+    const token = issuer.credential(key, 'own', 0);
     const nonceOf = (start: number) => start.toString(16).padStart(32, '0');
     const clock = new ManualClock();
     const disk = new MemoryStore();
@@ -290,8 +290,8 @@ describe('registering', () => {
       clock: time,
       coordinator,
       registration,
-      told,
-    } = await world({
+      events,
+    } = await createFixture({
       hello: (asked) => ({
         boot: 31,
         bootNonce: lineage.nonce,
@@ -305,7 +305,7 @@ describe('registering', () => {
       }),
     });
     coordinator.answer = () => {
-      const hello = coordinator.heard.at(-1) as HelloMessage;
+      const hello = coordinator.received.at(-1) as HelloMessage;
       const last = { boot: 2, bootNonce: nonceOf(2), storeId: hello.storeId, mark: 0 };
       const admission = decideNodeAdmission(
         { peerId: key.peerId, nowMs: 0, ...hello },
@@ -318,12 +318,12 @@ describe('registering', () => {
     };
     await registration.start();
     await driveUntil(time, () => registration.registered);
-    expect(told).toEqual(['welcome', 'registered']);
-    expect(coordinator.heard.filter(({ kind }) => kind === 'hello')).toHaveLength(2);
+    expect(events).toEqual(['welcome', 'registered']);
+    expect(coordinator.received.filter(({ kind }) => kind === 'hello')).toHaveLength(2);
   });
 
-  it('tells that this folder is a copy', async () => {
-    const { clock, coordinator, registration, told } = await world();
+  it('reports that its data folder is a clone', async () => {
+    const { clock, coordinator, registration, events } = await createFixture();
     coordinator.answer = () => ({
       kind: 'refused',
       code: 'register/old-boot',
@@ -331,18 +331,18 @@ describe('registering', () => {
       message: 'copy',
     });
     await registration.start();
-    await driveUntil(clock, () => told.includes('clone register/old-boot'));
+    await driveUntil(clock, () => events.includes('clone register/old-boot'));
     expect(registration.registered).toBe(false);
     await registration.tried;
-    // Nothing may begin on what a copy has: its entries would count beside those of the true one.
-    expect(told).not.toContain('away');
+    // A clone must not start serving, because its entries would compete with those of the original.
+    expect(events).not.toContain('away');
   });
 
-  it('asks the lobby when not a word is taken, and knows then that it was revoked, and why', async () => {
+  it('queries the lobby when its connection is refused, and learns that it was revoked and why', async () => {
     let asked = 0;
-    let said: string | undefined;
+    let revocation: string | undefined;
     const network = new MemoryNetwork();
-    const shut: CoordinatorRegistrationDeps['host'] = {
+    const refusingHost: CoordinatorRegistrationDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,
@@ -350,13 +350,13 @@ describe('registering', () => {
         throw hostErrors('refused', { peer });
       },
     };
-    const members = await papers.list();
-    const { clock, registration } = await world({
-      host: shut,
+    const members = await issuer.list();
+    const { clock, registration } = await createFixture({
+      host: refusingHost,
       members,
       askStanding: async () => {
         asked += 1;
-        if (said !== undefined) await members.merge([said]);
+        if (revocation !== undefined) await members.merge([revocation]);
         return true;
       },
     });
@@ -364,43 +364,43 @@ describe('registering', () => {
     await driveUntil(clock, () => registration.refusal !== undefined);
     expect(asked).toBe(1);
     expect(registration.refusal?.code).toBe('host/refused');
-    said = papers.revocation(key, clock.now());
+    revocation = issuer.revocation(key, clock.now());
     await driveUntil(clock, () => registration.refusal?.code === 'registration/revoked');
     expect(asked).toBe(2);
     expect(registration.refusal?.message).toBe('This node was revoked from the network: left.');
   });
 
-  it('asks the lobby although it first lost the coordinator otherwise, and again until an answer comes', async () => {
-    let tries = 0;
+  it('queries the lobby even if the first failures had another cause, and retries until it responds', async () => {
+    let attempts = 0;
     let asked = 0;
     const network = new MemoryNetwork();
-    const shut: CoordinatorRegistrationDeps['host'] = {
+    const refusingHost: CoordinatorRegistrationDeps['host'] = {
       ...network.host(key.peerId),
       peerId: key.peerId,
       isConnected: () => false,
       connect: async (peer) => {
-        tries += 1;
-        throw tries < 3 ? new Error('the line broke') : hostErrors('refused', { peer });
+        attempts += 1;
+        throw attempts < 3 ? new Error('the line broke') : hostErrors('refused', { peer });
       },
     };
-    const members = await papers.list();
-    const { clock, registration } = await world({
-      host: shut,
+    const members = await issuer.list();
+    const { clock, registration } = await createFixture({
+      host: refusingHost,
       members,
       askStanding: async () => {
         asked += 1;
         if (asked < 3) return false;
-        await members.merge([papers.revocation(key, clock.now())]);
+        await members.merge([issuer.revocation(key, clock.now())]);
         return true;
       },
     });
     await registration.start();
     await driveUntil(clock, () => registration.refusal?.code === 'registration/revoked');
-    expect([tries, asked]).toEqual([5, 3]);
+    expect([attempts, asked]).toEqual([5, 3]);
   });
 
-  it('knows that it was revoked in the middle of everything', async () => {
-    const { clock, coordinator, registration, told } = await world();
+  it('detects a revocation while it is registered', async () => {
+    const { clock, coordinator, registration, events } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     coordinator.answer = () => ({ kind: 'refused', code: 'register/revoked', data: {}, message: 'revoked' });
@@ -408,11 +408,11 @@ describe('registering', () => {
     await driveUntil(clock, () => registration.refusal !== undefined, 1);
     expect(registration.refusal?.code).toBe('register/revoked');
     await driveUntil(clock, () => !registration.registered, 1);
-    expect(told).toContain('not registered');
+    expect(events).toContain('not registered');
   });
 
-  it('takes a coordinator that says nothing for gone, and comes back when it speaks', async () => {
-    const { clock, coordinator, registration, live } = await world();
+  it('treats a silent coordinator as lost, and registers again when it responds', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     await live(10_000);
@@ -426,12 +426,12 @@ describe('registering', () => {
     expect(coordinator.lines.length).toBeGreaterThan(1);
   });
 
-  it('accuses nobody when it was late itself', async () => {
-    const { clock, coordinator, registration, live } = await world();
+  it('does not blame the coordinator for a stall of its own process', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     await live(2000);
-    // The machine slept; the words that came meanwhile are still to be read.
+    // Simulate a suspended machine, which has not yet read the messages that arrived meanwhile.
     const monotonic = clock.monotonic.bind(clock);
     clock.monotonic = () => monotonic() + 60_000;
     clock.advance(2000);
@@ -440,8 +440,8 @@ describe('registering', () => {
     expect(registration.registered).toBe(true);
   });
 
-  it('is not disturbed by a wall clock that is set', async () => {
-    const { clock, coordinator, registration, live } = await world();
+  it('is unaffected by a change of the wall clock', async () => {
+    const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     const now = clock.now.bind(clock);
@@ -450,8 +450,8 @@ describe('registering', () => {
     expect(coordinator.lines).toHaveLength(1);
   });
 
-  it('comes back to a coordinator that was restarted, without a hand', async () => {
-    const { clock, network, coordinator, registration, told } = await world();
+  it('reconnects automatically to a restarted coordinator', async () => {
+    const { clock, network, coordinator, registration, events } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
     let isDown = true;
@@ -465,11 +465,11 @@ describe('registering', () => {
     expect(registration.registered).toBe(false);
     isDown = false;
     await driveUntil(clock, () => registration.registered);
-    expect(told.filter((word) => word === 'welcome')).toHaveLength(2);
+    expect(events.filter((event) => event === 'welcome')).toHaveLength(2);
   });
 
-  it('gives up waiting when it is told to, at once when that was before', async () => {
-    const { registration } = await world();
+  it('stops waiting when the signal is aborted, or immediately if it already was', async () => {
+    const { registration } = await createFixture();
     const over = AbortSignal.abort(new Error('too late'));
     await expect(registration.whenRegistered(over)).rejects.toThrow('too late');
     const soon = new AbortController();
@@ -478,9 +478,9 @@ describe('registering', () => {
     await expect(waiting).rejects.toThrow('enough');
   });
 
-  it('survives a fault in what it tells of itself', async () => {
+  it('survives an exception while building its digest', async () => {
     let faults = 1;
-    const { clock, registration, coordinator } = await world({
+    const { clock, registration, coordinator } = await createFixture({
       digest: () => {
         if (faults-- > 0) throw new Error('a fault');
         return DIGEST;
@@ -492,16 +492,16 @@ describe('registering', () => {
   });
 });
 
-describe('a command of the coordinator', () => {
+describe('a message from the coordinator', () => {
   const seal = (id: number) => ({
     kind: 'command' as const,
     id,
-    do: { what: 'seal' as const, account: '00000000000000a1', to: papers.coordinator.peerId, epoch: 2 },
+    do: { what: 'seal' as const, account: '00000000000000a1', to: issuer.coordinator.peerId, epoch: 2 },
   });
 
-  it('is confirmed when it was carried out, and its failure is reported by code', async () => {
+  it('with a command is acknowledged on success, or with an error code on failure', async () => {
     const outcomes: (Error | undefined)[] = [undefined, registerErrors('revoked'), new Error('ENOENT: a fault')];
-    const { clock, coordinator, registration } = await world({
+    const { clock, coordinator, registration } = await createFixture({
       onCommand: async () => {
         const error = outcomes.shift();
         if (error) throw error;
@@ -520,9 +520,9 @@ describe('a command of the coordinator', () => {
     ]);
   });
 
-  it('that takes long holds up neither the next one nor the digests', async () => {
+  it('with a slow command delays neither the next command nor the digests', async () => {
     let finish: () => void = () => {};
-    const { clock, coordinator, registration, live } = await world({
+    const { clock, coordinator, registration, live } = await createFixture({
       onCommand: (command) =>
         command.what === 'seal' && command.epoch === 2
           ? new Promise((resolve) => {
@@ -542,14 +542,14 @@ describe('a command of the coordinator', () => {
     await driveUntil(clock, () => coordinator.done().length === 2, 1);
   });
 
-  it('brings the list of members, the peers, and what became of the public URL', async () => {
-    const { clock, coordinator, registration, members, told } = await world();
+  it('delivers the member list and the result of the public URL check', async () => {
+    const { clock, coordinator, registration, members, events } = await createFixture();
     await registration.start();
     await drive(clock, registration.whenRegistered(never()));
-    const token = papers.credential(key, NETWORK, clock.now());
+    const token = issuer.credential(key, NETWORK, clock.now());
     const version = members.version();
     await coordinator.line.send({ kind: 'members', version, tokens: [token] });
     await coordinator.line.send({ kind: 'reachable', url: { ok: true, reason: 'it answers' } });
-    await driveUntil(clock, () => members.get(key.peerId) !== undefined && told.includes('reachable true'), 1);
+    await driveUntil(clock, () => members.get(key.peerId) !== undefined && events.includes('reachable true'), 1);
   });
 });

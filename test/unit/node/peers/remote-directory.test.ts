@@ -10,7 +10,7 @@ import { MemoryNetwork } from '../../../support/memory-streams.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
 
-async function world(...calls: RpcHandler[]) {
+async function createFixture(...calls: RpcHandler[]) {
   const network = new MemoryNetwork();
   await serveCalls({ host: network.host('coordinator'), clock: systemClock, log: silentLogger }, 'directory', calls);
   const host = network.host('node');
@@ -25,8 +25,8 @@ async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {
 }
 
 describe('the network’s directory', () => {
-  it('that is not connected, cannot be reached, or breaks is away: one clear error', async () => {
-    const { network, host, directory } = await world(
+  it('reports one error code when it is disconnected, unreachable or fails internally', async () => {
+    const { network, host, directory } = await createFixture(
       defineRpcHandler(directoryCalls.byId, async () => {
         throw new Error('a fault of its own');
       }),
@@ -38,8 +38,8 @@ describe('the network’s directory', () => {
     await expect(directory.byId(hex(1))).rejects.toMatchObject({ code: 'directory/away' });
   });
 
-  it('that refuses is not away: what it says is passed on', async () => {
-    const { host, directory } = await world(
+  it("passes on the coordinator's rejections unchanged", async () => {
+    const { host, directory } = await createFixture(
       defineRpcHandler(directoryCalls.claim, async () => {
         throw directoryErrors('email-taken');
       }),
@@ -51,23 +51,23 @@ describe('the network’s directory', () => {
     expect(await directory.byId(hex(1))).toBeUndefined();
   });
 
-  it('tells a key that was taken back from one that nobody ever had, unless it is too old to know', async () => {
-    const said = [{ revoked: true }, { revoked: false }, {}];
-    const { host, directory } = await world(
-      defineRpcHandler(directoryCalls.byKeyHash, async () => ({ account: null, ...said.shift() })),
+  it('distinguishes a revoked key from an unknown one, unless the coordinator is too old to report that', async () => {
+    const responses = [{ revoked: true }, { revoked: false }, {}];
+    const { host, directory } = await createFixture(
+      defineRpcHandler(directoryCalls.byKeyHash, async () => ({ account: null, ...responses.shift() })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
-    const ask = () => directory.byKeyHash('0'.repeat(64));
-    expect([await ask(), await ask(), await ask()]).toEqual(['revoked', undefined, 'revoked']);
+    const lookUp = () => directory.byKeyHash('0'.repeat(64));
+    expect([await lookUp(), await lookUp(), await lookUp()]).toEqual(['revoked', undefined, 'revoked']);
   });
 
-  it('gives all leases in pages, and a list that does not go on ends', async () => {
+  it('lists all leases in pages, and stops if the pages make no progress', async () => {
     const all = Array.from({ length: 450 }, (_, index) => ({ account: hex(index), epoch: 1, lease: 'x' }));
     let stuck = false;
-    let asked = 0;
-    const { host, directory } = await world(
+    let requests = 0;
+    const { host, directory } = await createFixture(
       defineRpcHandler(directoryCalls.leases, async ({ after }) => {
-        asked += 1;
+        requests += 1;
         const rest = stuck ? all : all.filter(({ account }) => after === undefined || account > after);
         return { leases: rest.slice(0, 200), more: stuck || rest.length > 200 };
       }),
@@ -76,10 +76,10 @@ describe('the network’s directory', () => {
     expect((await collect(directory.leases())).map(({ account }) => account)).toEqual(
       all.map(({ account }) => account),
     );
-    expect(asked).toBe(3);
+    expect(requests).toBe(3);
     stuck = true;
-    asked = 0;
+    requests = 0;
     await collect(directory.leases());
-    expect(asked).toBe(2);
+    expect(requests).toBe(2);
   });
 });

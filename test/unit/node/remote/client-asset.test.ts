@@ -28,7 +28,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(parent, { recursive: true, force: true }));
 
-const WHOLE: TarEntry[] = [
+const COMPLETE_PACKAGE: TarEntry[] = [
   { path: 'package/package.json', text: '{}' },
   { path: 'package/dist/libs.bundled.js', text: `/* ${'libs '.repeat(500)} */` },
   { path: 'package/dist/analysis.bundled.js', text: 'analysis' },
@@ -50,8 +50,8 @@ function pinned(entries: TarEntry[]) {
 }
 
 describe('fetching the client', () => {
-  it('unpacks dist alone, with a compressed copy of what is large, and does it once', async () => {
-    const { pin, pack, times } = pinned(WHOLE);
+  it('unpacks only dist, adds compressed copies of large files, and runs once', async () => {
+    const { pin, pack, times } = pinned(COMPLETE_PACKAGE);
     const steps: string[] = [];
     const onProgress = ({ step }: { step: string }) => steps.push(step);
     expect(await fetchClient({ folder, pin, pack, onProgress })).toEqual({ version: '25.1.2', fetched: true });
@@ -66,14 +66,14 @@ describe('fetching the client', () => {
       'maps',
     ]);
     const zipped = await readFile(join(folder, 'dist', 'libs.bundled.js.gz'));
-    expect(gunzipSync(zipped).toString()).toBe(WHOLE[1]?.text);
+    expect(gunzipSync(zipped).toString()).toBe(COMPLETE_PACKAGE[1]?.text);
     expect(await fetchClient({ folder, pin, pack })).toEqual({ version: '25.1.2', fetched: false });
     expect(times()).toBe(1);
     expect(await readdir(parent)).toEqual(['25.1.2']);
   });
 
-  it('several at once end with one whole copy', async () => {
-    const { pin, pack } = pinned(WHOLE);
+  it('leaves one complete copy after concurrent fetches', async () => {
+    const { pin, pack } = pinned(COMPLETE_PACKAGE);
     for (const damaged of [false, true, true]) {
       if (damaged) await truncate(join(folder, 'dist', 'maps', 'x.map'), 0);
       await Promise.all([1, 2, 3, 4].map(() => fetchClient({ folder, pin, pack })));
@@ -82,8 +82,8 @@ describe('fetching the client', () => {
     expect(await readdir(parent)).toEqual(['25.1.2']);
   });
 
-  it('a copy that lost bytes is fetched anew', async () => {
-    const { pin, pack, times } = pinned(WHOLE);
+  it('replaces a copy with a truncated file', async () => {
+    const { pin, pack, times } = pinned(COMPLETE_PACKAGE);
     await fetchClient({ folder, pin, pack });
     await truncate(join(folder, 'dist', 'maps', 'x.map'), 0);
     expect(await hasClient(folder)).toBe(false);
@@ -92,8 +92,8 @@ describe('fetching the client', () => {
     expect(await hasClient(folder)).toBe(true);
   });
 
-  it('another hash than the pinned one is refused and nothing is kept', async () => {
-    const { pack, pin } = pinned(WHOLE);
+  it('rejects a package that does not match the pinned hash, and stores nothing', async () => {
+    const { pack, pin } = pinned(COMPLETE_PACKAGE);
     const other = { ...pin, integrity: 'sha512-AAAA' };
     await expect(fetchClient({ folder, pin: other, pack })).rejects.toMatchObject({ code: 'client/wrong-hash' });
     expect(await readdir(parent)).toEqual([]);
@@ -107,27 +107,27 @@ describe('fetching the client', () => {
     ['a hard link', { path: 'package/dist/link', type: '1' }],
     ['a renaming header', { path: 'package/x', type: 'x', text: '20 path=../../evil\n' }],
     ['an entry larger than allowed', { path: 'package/dist/huge', size: 2 ** 31 }],
-  ])('an archive with %s is refused and nothing is kept', async (_, entry) => {
-    const { pin, pack } = pinned([...WHOLE, entry]);
+  ])('rejects an archive with %s, and stores nothing', async (_, entry) => {
+    const { pin, pack } = pinned([...COMPLETE_PACKAGE, entry]);
     await expect(fetchClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'tar/unsafe' });
     expect(await readdir(parent)).toEqual([]);
   });
 
-  it('an archive without a needed file is refused', async () => {
-    const { pin, pack } = pinned(WHOLE.slice(0, 3));
+  it('rejects an archive that lacks a required file', async () => {
+    const { pin, pack } = pinned(COMPLETE_PACKAGE.slice(0, 3));
     await expect(fetchClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'client/incomplete' });
     expect(await readdir(parent)).toEqual([]);
   });
 
-  it('takes no longer than it may', async () => {
-    const { pin } = pinned(WHOLE);
+  it('fails at its deadline', async () => {
+    const { pin } = pinned(COMPLETE_PACKAGE);
     const pack = (_pin: WebClientPackagePin, _work: string, signal: AbortSignal) =>
       new Promise<string>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
     await expect(fetchClient({ folder, pin, pack, deadlineMs: 20 })).rejects.toMatchObject({ code: 'client/too-slow' });
   });
 
-  it('says so when the folder cannot be written', async () => {
-    const { pin, pack } = pinned(WHOLE);
+  it('reports a folder that cannot be written', async () => {
+    const { pin, pack } = pinned(COMPLETE_PACKAGE);
     await writeFile(join(parent, 'file'), '');
     const below = join(parent, 'file', '25.1.2');
     await expect(fetchClient({ folder: below, pin, pack })).rejects.toMatchObject({ code: 'client/unwritable' });
@@ -143,8 +143,8 @@ describe('npm', () => {
     }
   });
 
-  it('fetches the client for a service that has no home to write in', async () => {
-    const bytes = gzipSync(tar(WHOLE));
+  it('fetches the client for a service user without a writable home folder', async () => {
+    const bytes = gzipSync(tar(COMPLETE_PACKAGE));
     const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
     const registry = createServer((request, response) => {
       if (request.url?.endsWith('.tgz')) return void response.end(bytes);
@@ -155,7 +155,7 @@ describe('npm', () => {
     });
     registry.listen(0, '127.0.0.1');
     await once(registry, 'listening');
-    // A file where the home would be: not even root can write below it.
+    // Use a file as the home folder, because not even root can write below a file.
     await writeFile(join(parent, 'home'), '');
     delete process.env.npm_config_cache;
     process.env.HOME = join(parent, 'home');
@@ -173,13 +173,13 @@ describe('npm', () => {
   it.each([
     ['EROFS', 'client/unwritable', 'read-only file system'],
     ['ENOTFOUND', 'client/not-fetched', 'getaddrinfo'],
-  ])('that ends with %s is blamed on what it is', async (code, expected, summary) => {
-    const said = JSON.stringify({ error: { code, summary, detail: '' } });
-    await writeFile(join(parent, 'npm'), `#!/bin/sh\necho '${said}'\nexit 1\n`);
+  ])('failures with %s are mapped to the matching error code', async (code, expected, summary) => {
+    const output = JSON.stringify({ error: { code, summary, detail: '' } });
+    await writeFile(join(parent, 'npm'), `#!/bin/sh\necho '${output}'\nexit 1\n`);
     await chmod(join(parent, 'npm'), 0o755);
     delete process.env.npm_execpath;
     process.env.PATH = `${parent}:${before.PATH}`;
-    const { pin } = pinned(WHOLE);
+    const { pin } = pinned(COMPLETE_PACKAGE);
     await expect(fetchClient({ folder, pin })).rejects.toMatchObject({
       code: expected,
       message: expect.stringContaining(summary),
@@ -198,7 +198,7 @@ describe('reading an archive', () => {
     return found;
   };
 
-  it.each([1, 7, 512, 4096])('gives the same in pieces of %i bytes', async (size) => {
+  it.each([1, 7, 512, 4096])('gives the same result in chunks of %i bytes', async (size) => {
     const bytes = tar([
       { path: 'a', text: 'one' },
       { path: 'b/', type: '5' },
@@ -219,47 +219,47 @@ describe('reading an archive', () => {
         { path: 'b', text: 'x'.repeat(900) },
       ]),
     ],
-    ['an end in the middle', tar([{ path: 'a', text: 'x'.repeat(600) }]).subarray(0, 700)],
-    ['no end', tar([{ path: 'a', text: 'x' }], Buffer.alloc(0))],
+    ['truncated data', tar([{ path: 'a', text: 'x'.repeat(600) }]).subarray(0, 700)],
+    ['no end marker', tar([{ path: 'a', text: 'x' }], Buffer.alloc(0))],
     ['a wrong checksum', Buffer.concat([Buffer.from('x'), tar([{ path: 'a' }]).subarray(1)])],
-  ])('%s is refused', async (_, bytes) => {
+  ])('rejects an archive with %s', async (_, bytes) => {
     await expect(all(bytes)).rejects.toMatchObject({ code: 'tar/unsafe' });
   });
 });
 
-describe('the keeper of the client', () => {
-  it('tries again, less and less often, until the client is there, and says what it does', async () => {
+describe('the web client installer', () => {
+  it('retries with backoff until the client is installed, and reports its state', async () => {
     const clock = new ManualClock();
-    let tries = 0;
-    let tried: () => void = () => {};
-    const nextTry = () =>
+    let attempts = 0;
+    let onAttempt: () => void = () => {};
+    const nextAttempt = () =>
       new Promise<void>((resolve) => {
-        tried = resolve;
+        onAttempt = resolve;
       });
     const fetch = async ({ folder: place }: { folder: string }) => {
-      tries += 1;
-      tried();
-      if (tries < 3) throw clientErrors('not-fetched', { reason: 'the network is away' });
+      attempts += 1;
+      onAttempt();
+      if (attempts < 3) throw clientErrors('not-fetched', { reason: 'the network is away' });
       await makeClientFolder(place);
       return { version: '25.1.2', fetched: true };
     };
-    const keeper = new WebClientInstaller({ clock, log: silentLogger, fetch }, { folder: null, own: [folder] });
-    let seen = nextTry();
-    await keeper.start();
+    const installer = new WebClientInstaller({ clock, log: silentLogger, fetch }, { folder: null, own: [folder] });
+    let seen = nextAttempt();
+    await installer.start();
     await seen;
     await settled();
-    expect(keeper.state).toMatchObject({ is: 'waiting', nextTryMs: 15_000 });
-    expect(keeper.state).toHaveProperty('problem', expect.stringContaining('the network is away'));
-    seen = nextTry();
+    expect(installer.state).toMatchObject({ is: 'waiting', nextTryMs: 15_000 });
+    expect(installer.state).toHaveProperty('problem', expect.stringContaining('the network is away'));
+    seen = nextAttempt();
     clock.advance(15_000);
     await seen;
     await settled();
-    expect(keeper.state).toMatchObject({ is: 'waiting', nextTryMs: 30_000 });
-    seen = nextTry();
+    expect(installer.state).toMatchObject({ is: 'waiting', nextTryMs: 30_000 });
+    seen = nextAttempt();
     clock.advance(30_000);
     await seen;
-    await keeper.stop();
-    expect(keeper.state).toEqual({ is: 'ready', folder });
+    await installer.stop();
+    expect(installer.state).toEqual({ is: 'ready', folder });
   });
 
   it('uses the next folder when the first cannot be written', async () => {
@@ -268,29 +268,29 @@ describe('the keeper of the client', () => {
       return { version: '25.1.2', fetched: true };
     };
     const own = [join(parent, 'read-only'), folder];
-    const keeper = new WebClientInstaller(
+    const installer = new WebClientInstaller(
       { clock: new ManualClock(), log: silentLogger, fetch },
       { folder: null, own },
     );
-    await keeper.start();
+    await installer.start();
     await settled();
-    expect(keeper.state).toEqual({ is: 'ready', folder });
-    await keeper.stop();
+    expect(installer.state).toEqual({ is: 'ready', folder });
+    await installer.stop();
   });
 
-  it('takes the operator’s own folder as it is, and refuses one without a client by name', async () => {
+  it('uses a folder that the operator configured, and rejects one without a client', async () => {
     const own = { folder, own: [] };
     await mkdir(folder);
     const deps = { clock: new ManualClock(), log: silentLogger };
     await expect(new WebClientInstaller(deps, own).start()).rejects.toMatchObject({ code: 'client/incomplete' });
     await makeClientFolder(folder);
-    const keeper = new WebClientInstaller(deps, own);
-    await keeper.start();
-    expect(keeper.state).toEqual({ is: 'ready', folder });
+    const installer = new WebClientInstaller(deps, own);
+    await installer.start();
+    expect(installer.state).toEqual({ is: 'ready', folder });
   });
 });
 
-/** What is queued behind promises has run. */
+/** Waits for pending promise callbacks to run. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await Promise.resolve();
 }

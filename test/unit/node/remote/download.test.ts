@@ -40,11 +40,11 @@ describe('Retry-After', () => {
     expect(onWait).toHaveBeenCalledWith(`127.0.0.1:${port}`, 30_000);
   });
 
-  it('is replaced by growing pauses when a 429 lacks it', async () => {
+  it('is replaced by backoff when a 429 lacks it', async () => {
     expect(await downloaded((await refusing(6, 429)).url, { waitMaxMs: 600_000 })).toEqual(TEXT);
   });
 
-  it('holds back other downloads from that host only, and is bounded for all of them together', async () => {
+  it('delays other downloads from that host only, with a shared limit on the wait', async () => {
     const { url, requests } = await refusing(3, 429, '30');
     const deps = { clock: jumpingClock(), pauses: new HostRateLimits() };
     await expect(downloaded(url, { waitMaxMs: 70_000 }, deps)).rejects.toThrow('429 Too Many Requests; try again');
@@ -55,7 +55,7 @@ describe('Retry-After', () => {
     expect([requests.length, deps.clock.monotonic()]).toEqual([4, 90_000]);
   });
 
-  it('fails at once if it is too long, without blocking the host', async () => {
+  it('fails the download immediately if it is too long, without blocking the host', async () => {
     const { url } = await refusing(1, 429, '7200');
     const deps = { clock: jumpingClock(), pauses: new HostRateLimits() };
     await expect(downloaded(url, {}, deps)).rejects.toThrow('try again in 120 minutes');
@@ -84,9 +84,11 @@ describe('Content-Encoding', () => {
   });
 
   it('fails data that is truncated, unsupported or too large when decoded', async () => {
-    await expect(downloaded(await encoded('gzip', GZIP.subarray(0, -4)))).rejects.toThrow('cut short');
+    await expect(downloaded(await encoded('gzip', GZIP.subarray(0, -4)))).rejects.toThrow('is truncated');
     await expect(downloaded(await encoded('zstd', GZIP))).rejects.toThrow('unsupported content encoding');
-    await expect(downloaded(await encoded('gzip', GZIP), { bytesMax: 1000 })).rejects.toThrow('larger than');
+    await expect(downloaded(await encoded('gzip', GZIP), { bytesMax: 1000 })).rejects.toThrow(
+      "exceeds this node's size limit",
+    );
   });
 
   it('is decoded across a resumed transfer', async () => {
@@ -129,14 +131,14 @@ describe('a file in a remote ZIP archive', () => {
     const { url, requests } = await webServer(servingFile(zip));
     expect(await downloaded(link(url, 0, size))).toEqual(TEXT);
     expect(requests[0]?.url).toBe('/a.zip?a=1&b=2');
-    await expect(downloaded(link(url, 0, size - 5))).rejects.toThrow(/checksum|cut short/);
-    await expect(downloaded(link(url, 1, size))).rejects.toThrow('at that offset');
+    await expect(downloaded(link(url, 0, size - 5))).rejects.toThrow(/checksum|is truncated/);
+    await expect(downloaded(link(url, 1, size))).rejects.toThrow('at the given offset');
     await expect(downloaded(link(url, 0, size), { privateHosts: [] })).rejects.toThrow('private network');
   });
 
   it('needs a server that sends ranges', async () => {
     const { url } = await webServer((_, response) => response.end(TEXT));
-    await expect(downloaded(link(url, 0, 1))).rejects.toThrow('does not send parts');
+    await expect(downloaded(link(url, 0, 1))).rejects.toThrow('does not support partial downloads');
   });
 
   it('is not recorded as a source if its link has a password, and neither is an FTP link', () => {

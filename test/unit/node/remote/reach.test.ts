@@ -6,7 +6,7 @@ import {
   privateHostSchema,
 } from '../../../../node/remote/allowed-hosts.js';
 
-it('only public addresses are reached, whatever they are written as', () => {
+it('only public addresses are allowed, in any notation', () => {
   for (const address of ['93.184.215.14', '2606:2800:21f:cb07:6820:80da:af6b:8b2c']) {
     expect(checkDownloadHost([], 'data.example', [address]), address).toBeUndefined();
   }
@@ -19,9 +19,9 @@ it('only public addresses are reached, whatever they are written as', () => {
   }
 });
 
-it('one private address of a name is enough to refuse it, and none is no address', () => {
+it('a host name is rejected if any of its addresses is private, or if it has none', () => {
   expect(checkDownloadHost([], 'data.example', ['93.184.215.14', '10.0.0.1'])).toContain('data.example');
-  expect(checkDownloadHost([], 'data.example', [])).toContain('has no address');
+  expect(checkDownloadHost([], 'data.example', [])).toContain('has no IP address');
 });
 
 it('the administrator allows hosts by name, by address or by range, and no others', () => {
@@ -35,7 +35,7 @@ it('the administrator allows hosts by name, by address or by range, and no other
   expect(checkDownloadHost(allowed, 'evil.data.lab.example', ['192.168.0.9'])).toBeDefined();
 });
 
-it('an address in a URL is judged as what it stands for', () => {
+it('an IP address in a URL is normalised before it is checked', () => {
   for (const text of ['http://0x7f.1/', 'http://2130706433/', 'http://127.1/', 'http://[::ffff:127.0.0.1]/']) {
     const host = getBareHostname(parseHttpUrl(text) as URL);
     expect(checkDownloadHost([], host, [host]), text).toBeDefined();

@@ -1,4 +1,4 @@
-/** Fetching visualisations: each stands for itself, and only what is whole is offered. */
+/** Tests fetching visualisation packages: each is installed independently, and only complete ones are offered. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -43,12 +43,12 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-/** A registry with these alone; `asked` is what each run of npm was asked for. */
-function registry(there: readonly string[]) {
-  const asked: string[][] = [];
+/** Fakes a registry that has only the given packages. `requests` records the ids requested by each npm run. */
+function registry(available: readonly string[]) {
+  const requests: string[][] = [];
   const pack = async (wanted: readonly VisualizationPin[], work: string) => {
-    asked.push(wanted.map(({ id }) => id));
-    if (wanted.some(({ id }) => !there.includes(id))) {
+    requests.push(wanted.map(({ id }) => id));
+    if (wanted.some(({ id }) => !available.includes(id))) {
       throw visualizationErrors('not-fetched', { reason: 'Not Found', code: 'E404' });
     }
     return Promise.all(
@@ -59,7 +59,7 @@ function registry(there: readonly string[]) {
       }),
     );
   };
-  return { asked, pack };
+  return { requests, pack };
 }
 
 async function offered(): Promise<string[]> {
@@ -70,24 +70,24 @@ async function offered(): Promise<string[]> {
   return parts.list().map(({ title }) => title);
 }
 
-it('fetches all in one run, keeps their static files alone, and does it once', async () => {
-  const { pack, asked } = registry(['lines', 'bars']);
+it('fetches all packages in one run, stores only their static files, and does not fetch them again', async () => {
+  const { pack, requests } = registry(['lines', 'bars']);
   expect(await fetchVisualizations({ folder, pins, pack })).toEqual({ fetched: 2 });
   expect(await fetchVisualizations({ folder, pins, pack })).toEqual({ fetched: 0 });
-  expect(asked).toEqual([['lines', 'bars']]);
+  expect(requests).toEqual([['lines', 'bars']]);
   expect((await readdir(folder)).sort()).toEqual(['bars-1.0.0', 'lines-1.0.0']);
   expect((await readdir(join(folder, 'lines-1.0.0', 'static'))).sort()).toEqual(['index.js', 'lines.xml']);
   expect(await offered()).toEqual(['Bars', 'Lines']);
 });
 
-it('takes what a registry has, when it lacks some; what runs the script of one that is not there is not offered', async () => {
+it('installs the available packages, and does not offer one that uses the script of a missing package', async () => {
   expect(await fetchVisualizations({ folder, pins, pack: registry(['bars']).pack })).toEqual({ fetched: 1 });
   expect(await offered()).toEqual([]);
   expect(await fetchVisualizations({ folder, pins, pack: registry(['lines']).pack })).toEqual({ fetched: 1 });
   expect(await offered()).toEqual(['Bars', 'Lines']);
 });
 
-it('offers nothing that lost bytes, and nothing with another hash is kept', async () => {
+it('does not offer a truncated package, and does not store one with the wrong hash', async () => {
   await fetchVisualizations({ folder, pins, pack: registry(['lines', 'bars']).pack });
   await truncate(join(folder, 'bars-1.0.0', 'static', 'index.js'), 1);
   expect(await offered()).toEqual(['Lines']);

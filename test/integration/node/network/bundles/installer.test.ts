@@ -1,4 +1,4 @@
-/** An installation or a removal that is cut short at any write leaves a whole bundle or none. */
+/** Tests that an installation or removal interrupted at any write leaves either a complete bundle or none. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -75,7 +75,10 @@ async function requestFor(name: string, change = (source: BundleSource) => sourc
   };
 }
 
-/** Resolves when the work has halted permanently at its nth commit, before or after that reached the disk. */
+/**
+ * Simulates a crash: suspends `work` forever at its nth commit, which is persisted only if `isSaved`, and then
+ * resolves.
+ */
 function crash(store: MemoryStore, nth: number, isSaved: boolean, work: () => Promise<unknown>): Promise<void> {
   const commit = store.commit.bind(store);
   return new Promise((resolve, reject) => {
@@ -117,7 +120,7 @@ describe.each([TOOL, DATA])('%s', (name) => {
     ['install', 2, false, [name]],
     ['remove', 1, true, []],
     ['remove', 2, false, []],
-  ] as const)('is whole or absent after a crash of %s at commit %i', async (verb, nth, isSaved, expected) => {
+  ] as const)('is complete or absent after a crash of %s at commit %i', async (verb, nth, isSaved, expected) => {
     const request = await requestFor(name);
     const { store, installer } = await start('receiver');
     if (verb === 'remove') await installer.install(request);
@@ -132,7 +135,7 @@ describe.each([TOOL, DATA])('%s', (name) => {
   });
 });
 
-it("installed data has the publisher's digest, also after the data folder has moved", async () => {
+it("installed data has the publisher's digest, even after the data folder has moved", async () => {
   const { store, installer } = await start('receiver');
   await installer.install(await requestFor(DATA));
   renameSync(join(scratch.path, 'receiver'), join(scratch.path, 'moved'));
@@ -144,7 +147,7 @@ it("installed data has the publisher's digest, also after the data folder has mo
   expect(await moved.installer.install(await requestFor(DATA))).toMatchObject({ state: 'present' });
 });
 
-it('refuses a bundle with a tool that its manifest does not declare', async () => {
+it('rejects a bundle with a tool that its manifest does not declare', async () => {
   const request = await requestFor(TOOL, (source) => ({
     ...source,
     async draft() {
@@ -163,7 +166,7 @@ it('leaves storage.minFreeBytes free', async () => {
   await expect(installer.install(await requestFor(DATA))).rejects.toMatchObject({ code: 'bundle/no-space' });
 });
 
-it("a published file does not count as a copy of a user's equal file", async () => {
+it("a published file does not count as a copy of a user's identical file", async () => {
   const ids = (await requestFor(DATA)).bundle.files.map(({ blob }) => blob);
   const { held } = await queryHeldBlobs({ host: here.host, clock }, { peer: 'publisher', ids }, signal);
   expect([...held]).toEqual([]);

@@ -16,7 +16,7 @@ const GENOME: LocalBundle = {
   files: [],
 };
 
-/** A member's response so many minutes into the drain. Undefined is no response. */
+/** Returns a member's response at the given number of minutes into the drain, or undefined if it does not respond. */
 type Member = (minutes: number) => BundleOfferResponse | undefined;
 
 const response = (state: 'held' | 'wanted', receivedBytes = 0) => ({
@@ -30,10 +30,10 @@ const fetchesFor =
 
 /** Drains with a deadline of two hours. `minutes` is the simulated time until the first account moved. */
 async function drain(members: Record<string, Member>) {
-  const world = await smallWorld();
-  const { clock } = world;
-  const begun = clock.monotonic();
-  const elapsed = () => (clock.monotonic() - begun) / MINUTE_MS;
+  const fixture = await smallWorld();
+  const { clock } = fixture;
+  const startedAt = clock.monotonic();
+  const elapsed = () => (clock.monotonic() - startedAt) / MINUTE_MS;
   const list = () =>
     Object.keys(members).map((peer) => ({
       peer,
@@ -42,14 +42,14 @@ async function drain(members: Record<string, Member>) {
       isServing: true,
       isConnected: true,
     }));
-  world.deadlineMs = 2 * HOUR_MS;
-  world.bundles = {
+  fixture.deadlineMs = 2 * HOUR_MS;
+  fixture.bundles = {
     held: { all: () => [GENOME] },
     peers: { list },
     discovery: {
-      async offer(_bundles, _mode, asked) {
+      async offer(_bundles, _mode, recipients) {
         const responses = new Map<string, BundleOfferResponse>();
-        for (const { peer } of asked) {
+        for (const { peer } of recipients) {
           const given = members[peer]?.(elapsed());
           if (given) responses.set(peer, given);
         }
@@ -57,15 +57,15 @@ async function drain(members: Record<string, Member>) {
       },
     },
   };
-  const life = await world.start({});
-  onTestFinished(() => life.stop());
-  const command = drainCommand({ drain: life.drain, leaving: () => life.leaving, receiptPath: 'receipt.txt' });
+  const node = await fixture.start({});
+  onTestFinished(() => node.stop());
+  const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: 'receipt.txt' });
   const result = command({}, () => {}, new AbortController().signal);
-  await driveUntil(clock, () => world.coordinator.calls.some((call) => call.startsWith('rehome')), 1000);
+  await driveUntil(clock, () => fixture.coordinator.calls.some((call) => call.startsWith('rehome')), 1000);
   return { minutes: Math.floor(elapsed()), ...((await drive(clock, result)) as object) };
 }
 
-it('keeps the accounts until every subscriber has the bundle', async () => {
+it('does not hand over accounts until every subscriber has the bundle', async () => {
   expect(await drain({ Lyon: fetchesFor(1), Oslo: fetchesFor(25) })).toMatchObject({
     minutes: 25,
     safe: true,
@@ -86,7 +86,7 @@ it.each<[string, number, Member]>([
   ['is too slow', 30, fetchesFor(100)],
   ['makes no progress', 20, () => response('wanted')],
   ['dies', 2, (minutes) => (minutes < 2 ? response('wanted') : undefined)],
-])('goes on without a subscriber that %s after %i minutes, and reports the bundle', async (_what, minutes, Oslo) => {
+])('stops waiting for a subscriber that %s after %i minutes, and reports the bundle', async (_what, minutes, Oslo) => {
   expect(await drain({ Oslo })).toMatchObject({
     minutes,
     safe: true,

@@ -15,64 +15,64 @@ import {
   World,
 } from '../../../../fixtures/node/network/drain/world.js';
 
-const lives: Life[] = [];
+const runningNodes: Life[] = [];
 
-async function start(world: World, change: { noNetwork?: boolean } = {}): Promise<Life> {
-  const life = await world.start(change);
-  lives.push(life);
-  return life;
+async function start(fixture: World, change: { noNetwork?: boolean } = {}): Promise<Life> {
+  const node = await fixture.start(change);
+  runningNodes.push(node);
+  return node;
 }
 
-/** The machine dies: nothing of the process goes on, and the disk keeps what it has. */
-async function kill(life: Life): Promise<void> {
-  lives.splice(lives.indexOf(life), 1);
-  await life.stop();
+/** Simulates a crash: stops the node and retains its disk. */
+async function kill(node: Life): Promise<void> {
+  runningNodes.splice(runningNodes.indexOf(node), 1);
+  await node.stop();
 }
 
-function ask(life: Life, args: Record<string, unknown> = {}, progress: DrainProgress[] = []) {
-  const command = drainCommand({ drain: life.drain, leaving: () => life.leaving, receiptPath: '/data/receipt.txt' });
-  const answer = command(args, (line) => progress.push(line as DrainProgress), new AbortController().signal);
-  return answer as Promise<{ text: string[]; safe: boolean; [fact: string]: unknown }>;
+function requestDrain(node: Life, args: Record<string, unknown> = {}, progress: DrainProgress[] = []) {
+  const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: '/data/receipt.txt' });
+  const response = command(args, (line) => progress.push(line as DrainProgress), new AbortController().signal);
+  return response as Promise<{ text: string[]; safe: boolean; [fact: string]: unknown }>;
 }
 
-const order = (calls: string[]) => calls.map((call) => call.split(' ')[0]);
+const callNames = (calls: string[]) => calls.map((call) => call.split(' ')[0]);
 
 afterEach(async () => {
-  for (const life of lives.splice(0)) await life.stop();
+  for (const node of runningNodes.splice(0)) await node.stop();
 });
 
 describe('a drain', () => {
-  it('keeps caps and hours until `--now` is given, which outlasts a restart and ends with the drain', async () => {
-    const world = await smallWorld();
-    for (const peer of ['b', 'c']) world.holder(peer).freeBytes = 0;
-    const told = vi.spyOn(BlobReplicator.prototype, 'setCopies');
-    onTestFinished(() => told.mockRestore());
-    const isUrgentAfter = async (life: Life, args?: Record<string, unknown>) => {
-      if (args) void ask(life, args);
-      await driveUntil(world.clock, () => told.mock.calls.length > 0 && life.drain.status().step === 'data');
-      const isUrgent = told.mock.lastCall?.[1];
-      told.mockClear();
+  it('obeys bandwidth limits and replication hours until `--now`, which survives a restart but not a cancellation', async () => {
+    const fixture = await smallWorld();
+    for (const peer of ['b', 'c']) fixture.holder(peer).freeBytes = 0;
+    const setCopies = vi.spyOn(BlobReplicator.prototype, 'setCopies');
+    onTestFinished(() => setCopies.mockRestore());
+    const isUrgentAfter = async (node: Life, args?: Record<string, unknown>) => {
+      if (args) void requestDrain(node, args);
+      await driveUntil(fixture.clock, () => setCopies.mock.calls.length > 0 && node.drain.status().step === 'data');
+      const isUrgent = setCopies.mock.lastCall?.[1];
+      setCopies.mockClear();
       return isUrgent;
     };
-    const first = await start(world);
+    const first = await start(fixture);
     expect(await isUrgentAfter(first, {})).toBe(false);
     expect(await isUrgentAfter(first, { now: true })).toBe(true);
     await kill(first);
-    const second = await start(world);
+    const second = await start(fixture);
     expect(await isUrgentAfter(second)).toBe(true);
-    await drive(world.clock, ask(second, { cancel: true }));
+    await drive(fixture.clock, requestDrain(second, { cancel: true }));
     expect(await isUrgentAfter(second, {})).toBe(false);
   });
 
-  it('hands accounts and data over in order, keeps the receipt, and ends', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
+  it('hands over accounts and data in order, saves the receipt, and finishes', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
     const progress: DrainProgress[] = [];
-    const answer = await drive(world.clock, ask(life, {}, progress));
-    expect(answer.safe).toBe(true);
-    expect(answer.text[0]).toBe('Everything is handed over and verified.');
-    expect(answer.text.join('\n')).toContain('12 objects');
-    expect(order(world.coordinator.calls)).toEqual([
+    const response = await drive(fixture.clock, requestDrain(node, {}, progress));
+    expect(response.safe).toBe(true);
+    expect(response.text[0]).toBe('All data has been handed over and verified.');
+    expect(response.text.join('\n')).toContain('12 objects');
+    expect(callNames(fixture.coordinator.calls)).toEqual([
       'announce',
       'rehome',
       'rehome',
@@ -81,10 +81,10 @@ describe('a drain', () => {
       'compare',
       'receipt',
     ]);
-    expect(world.saved).toBe(world.coordinator.receipts[0]);
-    expect(life.drain.state).toBe('drained');
-    expect(await life.drain.done).toEqual({ safe: true });
-    for (const blob of world.blobs.keys()) expect(world.coordinator.found({ kind: 'blob', id: blob })).toBe(2);
+    expect(fixture.saved).toBe(fixture.coordinator.receipts[0]);
+    expect(node.drain.state).toBe('drained');
+    expect(await node.drain.done).toEqual({ safe: true });
+    for (const blob of fixture.blobs.keys()) expect(fixture.coordinator.found({ kind: 'blob', id: blob })).toBe(2);
     expect(progress.map(({ step }) => step).filter((step, at, all) => all.indexOf(step) === at)).toEqual([
       'begin',
       'announce',
@@ -101,100 +101,101 @@ describe('a drain', () => {
     );
   });
 
-  it('says what it is, step by step, in its status', async () => {
-    const world = await smallWorld();
-    world.jobs.list = [{ job: 'j1', isUpload: false }];
-    const life = await start(world);
-    expect(life.drain.status()).toMatchObject({ state: 'serving', step: null, text: [] });
-    await life.drain.begin();
-    await driveUntil(world.clock, () => life.drain.status().step === 'jobs');
-    const status = life.drain.status();
+  it('reports its current and completed steps in its status', async () => {
+    const fixture = await smallWorld();
+    fixture.jobs.list = [{ job: 'j1', isUpload: false }];
+    const node = await start(fixture);
+    expect(node.drain.status()).toMatchObject({ state: 'serving', step: null, text: [] });
+    await node.drain.begin();
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    const status = node.drain.status();
     expect(status.steps.filter(({ done }) => done).map(({ name }) => name)).toEqual([
       'announce',
       'uploads',
       'accounts',
     ]);
-    expect(status.text.join(' ')).toContain('waiting for running jobs to end');
-    expect(status.text.join(' ')).toContain('1 job runs');
-    expect(world.uploads.closed).toContain('leaving');
-    expect(world.jobs.taking).toBe(false);
-    expect([life.gate.refusal('replicas'), life.gate.refusal('entries')]).toEqual([
+    expect(status.text.join(' ')).toContain('waiting for running jobs to finish');
+    expect(status.text.join(' ')).toContain('1 job running');
+    expect(fixture.uploads.closed).toContain('leaving');
+    expect(fixture.jobs.taking).toBe(false);
+    expect([node.gate.refusal('replicas'), node.gate.refusal('entries')]).toEqual([
       expect.stringContaining('leaving'),
       undefined,
     ]);
-    world.jobs.list = [];
-    await drive(world.clock, life.drain.done);
-    expect(life.gate.refusal('entries')).toContain('leaving');
+    fixture.jobs.list = [];
+    await drive(fixture.clock, node.drain.done);
+    expect(node.gate.refusal('entries')).toContain('leaving');
   });
 
-  it('stays until no page polls any more, and never longer than a minute', async () => {
-    const world = await smallWorld();
-    world.quiet = (signal) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
-    const life = await start(world);
-    await drive(world.clock, ask(life));
-    const before = world.clock.now();
-    await drive(world.clock, life.drain.done, 1000);
-    expect(world.clock.now() - before).toBeGreaterThan(55_000);
-    expect(world.clock.now() - before).toBeLessThan(70_000);
+  it('waits for open pages to stop polling, for at most a minute', async () => {
+    const fixture = await smallWorld();
+    fixture.quiet = (signal) =>
+      new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+    const node = await start(fixture);
+    await drive(fixture.clock, requestDrain(node));
+    const before = fixture.clock.now();
+    await drive(fixture.clock, node.drain.done, 1000);
+    expect(fixture.clock.now() - before).toBeGreaterThan(55_000);
+    expect(fixture.clock.now() - before).toBeLessThan(70_000);
   });
 
-  it('ends at once on a node that never joined', async () => {
-    const world = await smallWorld();
-    const life = await start(world, { noNetwork: true });
-    const command = drainCommand({ drain: life.drain, leaving: () => undefined, receiptPath: '' });
-    const answer = await command({}, () => {}, new AbortController().signal);
-    expect(answer).toMatchObject({ safe: true, text: [expect.stringContaining('belongs to no network')] });
-    expect(await life.drain.done).toEqual({ safe: true });
-    expect(world.coordinator.calls).toEqual([]);
+  it('finishes immediately on a standalone node', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture, { noNetwork: true });
+    const command = drainCommand({ drain: node.drain, leaving: () => undefined, receiptPath: '' });
+    const response = await command({}, () => {}, new AbortController().signal);
+    expect(response).toMatchObject({ safe: true, text: [expect.stringContaining('is not in a network')] });
+    expect(await node.drain.done).toEqual({ safe: true });
+    expect(fixture.coordinator.calls).toEqual([]);
   });
 
-  it('is refused when too few institutions serve, and then nothing has changed', async () => {
-    const world = await smallWorld();
-    world.holder('b').serving = false;
-    world.holder('c').serving = false;
-    const life = await start(world);
-    const rows = new Map(world.disk.rows);
-    await expect(drive(world.clock, ask(life))).rejects.toMatchObject({
+  it('is rejected without side effects when too few institutions serve', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('b').serving = false;
+    fixture.holder('c').serving = false;
+    const node = await start(fixture);
+    const rows = new Map(fixture.disk.rows);
+    await expect(drive(fixture.clock, requestDrain(node))).rejects.toMatchObject({
       code: 'handover/too-few-domains',
       data: { domains: 1, copies: 2 },
     });
-    expect(life.drain.state).toBe('serving');
-    expect(life.gate.refusal('replicas')).toBeUndefined();
-    expect(world.uploads.closed).toBeUndefined();
-    expect([...world.disk.rows.keys()].filter((key) => key.startsWith(NODE_NAMESPACE.drain))).toEqual([]);
-    expect(rows.size).toBe(world.disk.rows.size);
+    expect(node.drain.state).toBe('serving');
+    expect(node.gate.refusal('replicas')).toBeUndefined();
+    expect(fixture.uploads.closed).toBeUndefined();
+    expect([...fixture.disk.rows.keys()].filter((key) => key.startsWith(NODE_NAMESPACE.drain))).toEqual([]);
+    expect(rows.size).toBe(fixture.disk.rows.size);
   });
 
-  it('goes with fewer copies only when the operator accepts them', async () => {
-    const world = await smallWorld();
-    world.holder('c').serving = false;
-    world.holder('b').domain = 'the repository';
-    const life = await start(world);
-    await expect(drive(world.clock, ask(life))).rejects.toMatchObject({ code: 'handover/too-few-domains' });
-    const answer = await drive(world.clock, ask(life, { acceptCopies: 1 }));
-    expect(answer.safe).toBe(true);
+  it('proceeds with fewer copies only when the operator accepts that', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('c').serving = false;
+    fixture.holder('b').domain = 'the repository';
+    const node = await start(fixture);
+    await expect(drive(fixture.clock, requestDrain(node))).rejects.toMatchObject({ code: 'handover/too-few-domains' });
+    const response = await drive(fixture.clock, requestDrain(node, { acceptCopies: 1 }));
+    expect(response.safe).toBe(true);
   });
 
-  it('refuses arguments that it does not understand', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    await expect(ask(life, { acceptCopies: 'many' })).rejects.toMatchObject({ code: 'drain/bad-arguments' });
+  it('rejects invalid arguments', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    await expect(requestDrain(node, { acceptCopies: 'many' })).rejects.toMatchObject({ code: 'drain/bad-arguments' });
   });
 });
 
 describe('a dry run', () => {
-  it('says what would be handed over and changes nothing', async () => {
-    const world = await smallWorld();
-    world.paused = true;
-    world.jobs.list = [{ job: 'j1', isUpload: false }];
-    world.jobs.queued = 4;
-    const life = await start(world);
-    await life.ledger.track([...world.blobs].slice(0, 10).map(([blob, size]) => ({ blob, size })));
-    await life.ledger.confirmBlobs('b', 's', ['blob-00', 'blob-01']);
-    await life.ledger.confirmBlobs('c', 's', ['blob-00']);
-    const rows = JSON.stringify([...world.disk.rows].map(([key, value]) => [key, Buffer.from(value).toString()]));
-    const answer = await ask(life, { dryRun: true });
-    expect(answer).toMatchObject({
+  it('reports what would be handed over and changes nothing', async () => {
+    const fixture = await smallWorld();
+    fixture.paused = true;
+    fixture.jobs.list = [{ job: 'j1', isUpload: false }];
+    fixture.jobs.queued = 4;
+    const node = await start(fixture);
+    await node.ledger.track([...fixture.blobs].slice(0, 10).map(([blob, size]) => ({ blob, size })));
+    await node.ledger.confirmBlobs('b', 's', ['blob-00', 'blob-01']);
+    await node.ledger.confirmBlobs('c', 's', ['blob-00']);
+    const rows = JSON.stringify([...fixture.disk.rows].map(([key, value]) => [key, Buffer.from(value).toString()]));
+    const response = await requestDrain(node, { dryRun: true });
+    expect(response).toMatchObject({
       safe: true,
       plan: {
         possible: true,
@@ -208,197 +209,209 @@ describe('a dry run', () => {
         copies: 2,
       },
     });
-    expect(answer.text.join('\n')).toContain('A drain can begin now.');
-    expect(world.coordinator.calls).toEqual([]);
-    expect(life.drain.state).toBe('serving');
-    expect(JSON.stringify([...world.disk.rows].map(([key, value]) => [key, Buffer.from(value).toString()]))).toBe(rows);
+    expect(response.text.join('\n')).toContain('A drain can begin now.');
+    expect(fixture.coordinator.calls).toEqual([]);
+    expect(node.drain.state).toBe('serving');
+    expect(JSON.stringify([...fixture.disk.rows].map(([key, value]) => [key, Buffer.from(value).toString()]))).toBe(
+      rows,
+    );
   });
 
-  it('goes by what the network wants and not by what this node has been told to keep', async () => {
-    const world = await smallWorld();
-    world.coordinator.wanted = 4;
-    const life = await start(world);
-    const answer = await ask(life, { dryRun: true });
-    expect(answer.safe).toBe(false);
-    expect(answer.text.join('\n')).toContain('3 other institutions or repositories serve now, 4 are needed');
-    expect((await ask(life, { dryRun: true, acceptCopies: 2 })).safe).toBe(true);
-    world.coordinator.isAway = true;
-    expect((await ask(life, { dryRun: true })).text.join('\n')).toContain('the coordinator cannot be reached now');
+  it("uses the network's required number of copies, not the node's own setting", async () => {
+    const fixture = await smallWorld();
+    fixture.coordinator.wanted = 4;
+    const node = await start(fixture);
+    const response = await requestDrain(node, { dryRun: true });
+    expect(response.safe).toBe(false);
+    expect(response.text.join('\n')).toContain(
+      '3 other institutions or repositories are available to hold copies, but the drain needs 4',
+    );
+    expect((await requestDrain(node, { dryRun: true, acceptCopies: 2 })).safe).toBe(true);
+    fixture.coordinator.isAway = true;
+    expect((await requestDrain(node, { dryRun: true })).text.join('\n')).toContain(
+      'the coordinator cannot be reached now',
+    );
   });
 
-  it('says why a drain could not be completed', async () => {
-    const world = await smallWorld();
-    world.holder('b').serving = false;
-    world.holder('c').serving = false;
-    const life = await start(world);
-    const answer = await ask(life, { dryRun: true });
-    expect(answer.safe).toBe(false);
-    expect(answer.text.join('\n')).toContain('1 other institution or repository serves now, 2 are needed');
-    expect(answer.text.join('\n')).toContain('no other node serves');
+  it('reports why a drain cannot complete', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('b').serving = false;
+    fixture.holder('c').serving = false;
+    const node = await start(fixture);
+    const response = await requestDrain(node, { dryRun: true });
+    expect(response.safe).toBe(false);
+    expect(response.text.join('\n')).toContain(
+      '1 other institution or repository is available to hold copies, but the drain needs 2',
+    );
+    expect(response.text.join('\n')).toContain('no other node is available');
   });
 });
 
-describe('what a drain waits for', () => {
-  it('keeps serving while the coordinator is away, says so, and goes on by itself', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    world.coordinator.isAway = true;
+describe('a blocked drain', () => {
+  it('continues serving while the coordinator is unreachable, reports that, and resumes automatically', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    fixture.coordinator.isAway = true;
     const progress: DrainProgress[] = [];
-    const answer = ask(life, {}, progress);
-    await driveUntil(world.clock, () => life.drain.status().waiting !== null);
-    expect(life.drain.state).toBe('draining');
-    expect(life.drain.status().waiting).toContain('coordinator cannot be reached');
-    expect(progress.some(({ say }) => say.includes('waiting: The coordinator cannot be reached'))).toBe(true);
-    expect(life.sealed.size).toBe(0);
-    world.coordinator.isAway = false;
-    life.drain.wake();
-    expect((await drive(world.clock, answer)).safe).toBe(true);
+    const response = requestDrain(node, {}, progress);
+    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    expect(node.drain.state).toBe('draining');
+    expect(node.drain.status().waiting).toContain('coordinator is unreachable');
+    expect(
+      progress.some(({ say }) =>
+        say.includes('waiting: The drain cannot proceed, because the coordinator is unreachable'),
+      ),
+    ).toBe(true);
+    expect(node.sealed.size).toBe(0);
+    fixture.coordinator.isAway = false;
+    node.drain.wake();
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
   });
 
-  it('gives accounts back to their users while the coordinator is away in the middle', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    const { coordinator } = world;
+  it('unseals the remaining accounts if the coordinator becomes unreachable during the handover', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    const { coordinator } = fixture;
     const rehome = coordinator.rehome.bind(coordinator);
-    let asked = 0;
+    let attempts = 0;
     coordinator.rehome = async (account) => {
-      asked += 1;
-      if (asked === 2) coordinator.isAway = true;
+      attempts += 1;
+      if (attempts === 2) coordinator.isAway = true;
       return rehome(account);
     };
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().waiting !== null);
-    expect([...life.sealed]).toEqual(['00000000000000a1']);
-    expect(life.leases.current('00000000000000a2')).toBeDefined();
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    expect([...node.sealed]).toEqual(['00000000000000a1']);
+    expect(node.leases.current('00000000000000a2')).toBeDefined();
     coordinator.isAway = false;
-    expect((await drive(world.clock, answer)).safe).toBe(true);
-    expect(world.coordinator.homes.get('00000000000000a1')).toEqual({ home: 'b', epoch: 2 });
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect(fixture.coordinator.homes.get('00000000000000a1')).toEqual({ home: 'b', epoch: 2 });
   });
 
-  it('announces again to a coordinator that was started anew', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    world.jobs.list = [{ job: 'j1', isUpload: false }];
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().step === 'jobs');
-    world.coordinator.restart();
-    world.jobs.list = [];
-    expect((await drive(world.clock, answer)).safe).toBe(true);
-    expect(order(world.coordinator.calls).filter((call) => call === 'announce').length).toBe(2);
+  it('announces itself again after a coordinator restart', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    fixture.jobs.list = [{ job: 'j1', isUpload: false }];
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    fixture.coordinator.restart();
+    fixture.jobs.list = [];
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect(callNames(fixture.coordinator.calls).filter((call) => call === 'announce').length).toBe(2);
   });
 
-  it('tries an account again that no node could take, and lets the others go meanwhile', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    const { coordinator } = world;
+  it('retries an account that no node could accept, and hands over the others meanwhile', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    const { coordinator } = fixture;
     const rehome = coordinator.rehome.bind(coordinator);
-    let refusals = 3;
+    let rejections = 3;
     coordinator.rehome = async (account) => {
-      if (account.endsWith('a1') && refusals-- > 0) {
+      if (account.endsWith('a1') && rejections-- > 0) {
         const { handoverErrors } = await import('../../../../../protocol/calls/handover-errors.js');
         throw handoverErrors('no-new-home', { account });
       }
       return rehome(account);
     };
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().waiting !== null);
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
     expect(coordinator.homes.get('00000000000000a2')?.home).toBe('b');
-    expect(life.drain.status().waiting).toContain('No serving node can take over');
-    expect((await drive(world.clock, answer)).safe).toBe(true);
+    expect(node.drain.status().waiting).toContain('No serving node can take over');
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
   });
 
-  it('goes back to copying for what the coordinator does not find, whatever the ledger says', async () => {
-    const world = await smallWorld();
-    world.liar = 'b';
-    const life = await start(world);
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().unsafe !== null);
-    expect(life.drain.status().unsafe?.objects).toBeGreaterThan(0);
-    expect(life.drain.status().text.join('\n')).toContain('Not safe elsewhere yet');
-    world.liar = undefined;
-    expect((await drive(world.clock, answer)).safe).toBe(true);
-    for (const blob of world.blobs.keys()) expect(world.coordinator.found({ kind: 'blob', id: blob })).toBe(2);
+  it('copies objects again that the coordinator cannot find, regardless of the ledger', async () => {
+    const fixture = await smallWorld();
+    fixture.liar = 'b';
+    const node = await start(fixture);
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().unsafe !== null);
+    expect(node.drain.status().unsafe?.objects).toBeGreaterThan(0);
+    expect(node.drain.status().text.join('\n')).toContain('Not safe elsewhere yet');
+    fixture.liar = undefined;
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    for (const blob of fixture.blobs.keys()) expect(fixture.coordinator.found({ kind: 'blob', id: blob })).toBe(2);
   });
 
-  it('brings the log of an account to holders when the coordinator finds too few of it', async () => {
-    const world = await smallWorld();
-    world.holder('b').accounts.delete('00000000000000a3');
-    const life = await start(world);
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
-    expect(world.coordinator.found({ kind: 'account', id: '00000000000000a3' })).toBeGreaterThanOrEqual(2);
+  it('sends an account log to more holders when the coordinator finds too few copies', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('b').accounts.delete('00000000000000a3');
+    const node = await start(fixture);
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect(fixture.coordinator.found({ kind: 'account', id: '00000000000000a3' })).toBeGreaterThanOrEqual(2);
   });
 
-  it('is content with what others have placed meanwhile', async () => {
-    const world = await smallWorld();
-    for (const blob of world.blobs.keys()) for (const peer of ['b', 'c']) world.holder(peer).blobs.add(blob);
-    const life = await start(world);
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
-    expect(world.holder('repo').blobs.size).toBe(0);
+  it('counts copies that other nodes have created meanwhile', async () => {
+    const fixture = await smallWorld();
+    for (const blob of fixture.blobs.keys()) for (const peer of ['b', 'c']) fixture.holder(peer).blobs.add(blob);
+    const node = await start(fixture);
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect(fixture.holder('repo').blobs.size).toBe(0);
   });
 
-  it('waits when nobody has room, says what is not safe at the deadline, and goes on all the same', async () => {
-    const world = await smallWorld();
-    world.deadlineMs = HOUR_MS;
-    world.holder('b').freeBytes = 0;
-    world.holder('c').freeBytes = 0;
-    const life = await start(world);
+  it('waits when holders have no free space, reports unsafe data at the deadline, and continues', async () => {
+    const fixture = await smallWorld();
+    fixture.deadlineMs = HOUR_MS;
+    fixture.holder('b').freeBytes = 0;
+    fixture.holder('c').freeBytes = 0;
+    const node = await start(fixture);
     const progress: DrainProgress[] = [];
-    const answer = await drive(world.clock, ask(life, {}, progress), 5000);
-    expect(answer.safe).toBe(false);
-    expect(answer.text.join('\n')).toContain('12 objects to copy');
-    expect(answer.text.join('\n')).toContain('The node stays and goes on draining');
-    expect(life.drain.state).toBe('draining');
-    expect(life.drain.status().overdue).toBe(true);
-    world.holder('b').freeBytes = 1e12;
-    world.holdersChanged();
-    await drive(world.clock, life.drain.done);
-    expect(life.drain.state).toBe('drained');
+    const response = await drive(fixture.clock, requestDrain(node, {}, progress), 5000);
+    expect(response.safe).toBe(false);
+    expect(response.text.join('\n')).toContain('12 objects to copy');
+    expect(response.text.join('\n')).toContain('The node keeps running and the drain continues');
+    expect(node.drain.state).toBe('draining');
+    expect(node.drain.status().overdue).toBe(true);
+    fixture.holder('b').freeBytes = 1e12;
+    fixture.holdersChanged();
+    await drive(fixture.clock, node.drain.done);
+    expect(node.drain.state).toBe('drained');
   });
 
-  it('ends with a failure at the deadline only when that was asked for, and a restart goes on', async () => {
-    const world = await smallWorld();
-    world.deadlineMs = HOUR_MS;
-    world.holder('b').freeBytes = 0;
-    world.holder('c').freeBytes = 0;
-    const life = await start(world);
-    const answer = await drive(world.clock, ask(life, { abandon: true }), 5000);
-    expect(answer.safe).toBe(false);
-    expect(answer.text.join('\n')).toContain('Abandoned');
-    expect((await life.drain.done).safe).toBe(false);
-    expect(world.saved).toBeUndefined();
-    await kill(life);
-    world.holder('b').freeBytes = 1e12;
-    const next = await start(world);
+  it('fails at the deadline only with --abandon, and resumes after a restart', async () => {
+    const fixture = await smallWorld();
+    fixture.deadlineMs = HOUR_MS;
+    fixture.holder('b').freeBytes = 0;
+    fixture.holder('c').freeBytes = 0;
+    const node = await start(fixture);
+    const response = await drive(fixture.clock, requestDrain(node, { abandon: true }), 5000);
+    expect(response.safe).toBe(false);
+    expect(response.text.join('\n')).toContain('The drain was abandoned');
+    expect((await node.drain.done).safe).toBe(false);
+    expect(fixture.saved).toBeUndefined();
+    await kill(node);
+    fixture.holder('b').freeBytes = 1e12;
+    const next = await start(fixture);
     expect(next.drain.state).toBe('draining');
-    expect((await drive(world.clock, next.drain.done)).safe).toBe(true);
+    expect((await drive(fixture.clock, next.drain.done)).safe).toBe(true);
   });
 
-  it('takes up the new terms of a second command', async () => {
-    const world = await smallWorld();
-    world.holder('b').freeBytes = 0;
-    world.holder('c').freeBytes = 0;
-    const life = await start(world);
-    const first = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().step === 'data');
-    const second = ask(life, { acceptCopies: 1 });
-    expect((await drive(world.clock, second)).safe).toBe(true);
+  it('applies the options of a second command', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('b').freeBytes = 0;
+    fixture.holder('c').freeBytes = 0;
+    const node = await start(fixture);
+    const first = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    const second = requestDrain(node, { acceptCopies: 1 });
+    expect((await drive(fixture.clock, second)).safe).toBe(true);
     expect((await first).safe).toBe(true);
   });
 });
 
-describe('a drain that is asked for again', () => {
-  /** Nobody has room: it stands in the middle of its data. */
-  async function midway(args: Record<string, unknown>): Promise<{ world: World; life: Life }> {
-    const world = await smallWorld();
-    for (const holder of ['repo', 'b', 'c']) world.holder(holder).freeBytes = 0;
-    const life = await start(world);
-    ask(life, args).catch(() => {});
-    await driveUntil(world.clock, () => life.drain.status().step === 'data');
-    return { world, life };
+describe('a repeated drain request', () => {
+  /** Starts a drain that is stuck in the data step because no holder has free space. */
+  async function startStuckDrain(args: Record<string, unknown>): Promise<{ world: World; life: Life }> {
+    const fixture = await smallWorld();
+    for (const holder of ['repo', 'b', 'c']) fixture.holder(holder).freeBytes = 0;
+    const node = await start(fixture);
+    requestDrain(node, args).catch(() => {});
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    return { world: fixture, life: node };
   }
 
-  it('keeps its terms and its deadline at SIGTERM', async () => {
-    const { world, life } = await midway({ acceptCopies: 1, abandon: true });
+  it("retains the drain's options and deadline on SIGTERM", async () => {
+    const { world, life } = await startStuckDrain({ acceptCopies: 1, abandon: true });
     const { deadlineAt } = life.drain.status();
     world.clock.advance(60_000);
     const announced = () => world.coordinator.calls.filter((call) => call === 'announce').length;
@@ -407,14 +420,14 @@ describe('a drain that is asked for again', () => {
     await driveUntil(world.clock, () => life.drain.status().step === 'data');
     expect(announced()).toBe(before);
     expect(life.drain.status().deadlineAt).toBe(deadlineAt);
-    const answer = await drive(world.clock, ask(life), 5000);
-    // What was not given a second time stands.
-    expect(answer.text.join('\n')).toContain('Abandoned');
+    const response = await drive(world.clock, requestDrain(life), 5000);
+    // Options that the second request omits still apply.
+    expect(response.text.join('\n')).toContain('The drain was abandoned');
   });
 
-  it('keeps what it is content with when it is asked for plainly', async () => {
-    const { world, life } = await midway({ acceptCopies: 1 });
-    const second = ask(life);
+  it('retains the accepted number of copies when given without options', async () => {
+    const { world, life } = await startStuckDrain({ acceptCopies: 1 });
+    const second = requestDrain(life);
     world.holder('b').freeBytes = 1e12;
     world.holder('c').serving = false;
     world.holder('repo').serving = false;
@@ -422,189 +435,189 @@ describe('a drain that is asked for again', () => {
     expect((await drive(world.clock, second)).safe).toBe(true);
   });
 
-  it('begins at SIGTERM when there is none', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    await life.drain.ensure();
-    expect((await drive(world.clock, life.drain.done)).safe).toBe(true);
+  it('starts a drain on SIGTERM if none is in progress', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    await node.drain.ensure();
+    expect((await drive(fixture.clock, node.drain.done)).safe).toBe(true);
   });
 });
 
-describe('a drain that is called off', () => {
-  it('opens every door again, and accounts that left stay away', async () => {
-    const world = await smallWorld();
-    world.paused = true;
-    world.jobs.list = [{ job: 'j1', isUpload: false }];
-    const life = await start(world);
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().step === 'jobs');
-    expect(life.replicator.isPaused()).toBe(false);
-    const off = await drive(world.clock, ask(life, { cancel: true }));
+describe('cancelling a drain', () => {
+  it('accepts replicas, uploads and jobs again, and leaves moved accounts at their new home nodes', async () => {
+    const fixture = await smallWorld();
+    fixture.paused = true;
+    fixture.jobs.list = [{ job: 'j1', isUpload: false }];
+    const node = await start(fixture);
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    expect(node.replicator.isPaused()).toBe(false);
+    const off = await drive(fixture.clock, requestDrain(node, { cancel: true }));
     expect(off.safe).toBe(true);
-    expect((await answer).text).toEqual(['The drain was called off.']);
-    expect(life.drain.state).toBe('serving');
-    expect(life.gate.refusal('replicas')).toBeUndefined();
-    expect(world.uploads.closed).toBeUndefined();
-    expect(world.jobs.taking).toBe(true);
-    expect(life.replicator.isPaused()).toBe(true);
-    expect(world.coordinator.calls.at(-1)).toBe('cancel');
-    expect(world.coordinator.homes.get('00000000000000a1')?.home).toBe('b');
-    world.jobs.list = [];
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
+    expect((await response).text).toEqual(['The drain was cancelled.']);
+    expect(node.drain.state).toBe('serving');
+    expect(node.gate.refusal('replicas')).toBeUndefined();
+    expect(fixture.uploads.closed).toBeUndefined();
+    expect(fixture.jobs.taking).toBe(true);
+    expect(node.replicator.isPaused()).toBe(true);
+    expect(fixture.coordinator.calls.at(-1)).toBe('cancel');
+    expect(fixture.coordinator.homes.get('00000000000000a1')?.home).toBe('b');
+    fixture.jobs.list = [];
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
   });
 
-  it('may be called off while the coordinator is away', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    world.coordinator.isAway = true;
-    const answer = ask(life);
-    await driveUntil(world.clock, () => life.drain.status().waiting !== null);
-    await drive(world.clock, life.drain.cancel());
-    expect(life.drain.state).toBe('serving');
-    expect((await answer).safe).toBe(false);
+  it('works while the coordinator is unreachable', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    fixture.coordinator.isAway = true;
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    await drive(fixture.clock, node.drain.cancel());
+    expect(node.drain.state).toBe('serving');
+    expect((await response).safe).toBe(false);
   });
 
-  it('cannot be called off while the receipt may have been issued', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    const receipt = world.coordinator.receipt.bind(world.coordinator);
+  it('is rejected once the receipt may have been issued', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 1;
-    world.coordinator.receipt = async (root) => {
-      const answer = await receipt(root);
+    fixture.coordinator.receipt = async (root) => {
+      const response = await receipt(root);
       if (lost-- > 0) {
-        world.coordinator.isAway = true;
+        fixture.coordinator.isAway = true;
         throw new Error('the answer was lost');
       }
-      return answer;
+      return response;
     };
-    const answer = ask(life);
-    await driveUntil(world.clock, () => world.coordinator.isAway && life.drain.status().waiting !== null);
-    await expect(drive(world.clock, life.drain.cancel())).rejects.toMatchObject({ code: 'drain/receipt-pending' });
-    world.coordinator.isAway = false;
-    expect((await drive(world.clock, answer)).safe).toBe(true);
-    await expect(life.drain.cancel()).rejects.toMatchObject({ code: 'drain/receipt-issued' });
-    expect(world.coordinator.receipts.length).toBe(1);
+    const response = requestDrain(node);
+    await driveUntil(fixture.clock, () => fixture.coordinator.isAway && node.drain.status().waiting !== null);
+    await expect(drive(fixture.clock, node.drain.cancel())).rejects.toMatchObject({ code: 'drain/receipt-pending' });
+    fixture.coordinator.isAway = false;
+    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    await expect(node.drain.cancel()).rejects.toMatchObject({ code: 'drain/receipt-issued' });
+    expect(fixture.coordinator.receipts.length).toBe(1);
   });
 
-  it('says that there is none', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    await expect(life.drain.cancel()).rejects.toMatchObject({ code: 'drain/not-draining' });
+  it('fails if no drain is in progress', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    await expect(node.drain.cancel()).rejects.toMatchObject({ code: 'drain/not-draining' });
   });
 });
 
 describe('the receipt', () => {
-  it('counts only from this coordinator, for this node and this inventory', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    const receipt = world.coordinator.receipt.bind(world.coordinator);
+  it("is accepted only with the coordinator's signature, for this node and this inventory", async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     const forged: ((root: string) => string)[] = [
-      () => world.coordinator.sign('0'.repeat(64)),
-      (root) => world.coordinator.sign(root, 0, 0, 'another node'),
-      (root) => `${world.coordinator.sign(root).slice(0, -4)}AAAA`,
+      () => fixture.coordinator.sign('0'.repeat(64)),
+      (root) => fixture.coordinator.sign(root, 0, 0, 'another node'),
+      (root) => `${fixture.coordinator.sign(root).slice(0, -4)}AAAA`,
     ];
     const problems: string[] = [];
-    life.drain.onChange(() => {
-      const { waiting } = life.drain.status();
+    node.drain.onChange(() => {
+      const { waiting } = node.drain.status();
       if (waiting !== null) problems.push(waiting);
     });
-    world.coordinator.receipt = async (root) => {
-      const make = forged.shift();
-      if (make === undefined) return receipt(root);
-      return make(root);
+    fixture.coordinator.receipt = async (root) => {
+      const forge = forged.shift();
+      if (forge === undefined) return receipt(root);
+      return forge(root);
     };
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
     expect(problems.join(' ')).toContain('another inventory');
     expect(problems.join(' ')).toContain('another node');
     expect(problems.join(' ')).toContain('incomplete, changed');
-    expect(world.saved).toBe(world.coordinator.receipts[0]);
+    expect(fixture.saved).toBe(fixture.coordinator.receipts[0]);
   });
 
-  it('is asked for again when the answer was lost, and is the same one', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    const receipt = world.coordinator.receipt.bind(world.coordinator);
+  it('is requested again after a lost response, and is issued only once', async () => {
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 2;
-    world.coordinator.receipt = async (root) => {
-      const answer = await receipt(root);
+    fixture.coordinator.receipt = async (root) => {
+      const response = await receipt(root);
       if (lost-- > 0) throw new Error('the answer was lost');
-      return answer;
+      return response;
     };
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
-    expect([world.saved]).toEqual(world.coordinator.receipts);
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect([fixture.saved]).toEqual(fixture.coordinator.receipts);
   });
 
   it('is no longer valid after the next start', async () => {
-    const world = await smallWorld();
-    const life = await start(world);
-    await drive(world.clock, ask(life));
-    await kill(life);
-    const next = await start(world);
+    const fixture = await smallWorld();
+    const node = await start(fixture);
+    await drive(fixture.clock, requestDrain(node));
+    await kill(node);
+    const next = await start(fixture);
     expect(next.drain.state).toBe('serving');
-    expect(world.saved).toBeUndefined();
-    expect(world.retired).toEqual(world.coordinator.receipts);
+    expect(fixture.saved).toBeUndefined();
+    expect(fixture.retired).toEqual(fixture.coordinator.receipts);
     expect(next.drain.status().steps.some(({ done }) => done)).toBe(false);
   });
 });
 
-describe('a drain that is killed', () => {
-  it('shuts at its next start, before anybody comes in, what was shut', async () => {
-    const world = await smallWorld();
-    world.holder('b').freeBytes = 0;
-    world.holder('c').freeBytes = 0;
-    const life = await start(world);
-    await life.drain.begin();
-    await driveUntil(world.clock, () => life.drain.status().step === 'data');
-    await kill(life);
-    world.coordinator.isAway = true;
-    const next = await start(world);
+describe('a drain interrupted by a crash', () => {
+  it('restores its restrictions at the next start, before any request is served', async () => {
+    const fixture = await smallWorld();
+    fixture.holder('b').freeBytes = 0;
+    fixture.holder('c').freeBytes = 0;
+    const node = await start(fixture);
+    await node.drain.begin();
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    await kill(node);
+    fixture.coordinator.isAway = true;
+    const next = await start(fixture);
     expect(next.drain.state).toBe('draining');
     expect(next.gate.frozen).toBe(true);
-    expect(world.uploads.closed).toContain('leaving');
-    expect(world.jobs.taking).toBe(false);
-    world.coordinator.isAway = false;
-    world.holder('b').freeBytes = 1e12;
-    expect((await drive(world.clock, next.drain.done)).safe).toBe(true);
+    expect(fixture.uploads.closed).toContain('leaving');
+    expect(fixture.jobs.taking).toBe(false);
+    fixture.coordinator.isAway = false;
+    fixture.holder('b').freeBytes = 1e12;
+    expect((await drive(fixture.clock, next.drain.done)).safe).toBe(true);
   });
 
-  it('goes on wherever it was, loses nothing, moves each account once, and ends with one receipt that is true', async () => {
+  it('resumes from any point, loses no data, moves each account once, and finishes with a valid receipt', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 6 }),
         fc.boolean(),
         async (lifespans, withJob) => {
-          const world = await smallWorld();
-          if (withJob) world.jobs.list = [{ job: 'j1', isUpload: false }];
-          let life = await world.start();
-          await life.drain.begin();
+          const fixture = await smallWorld();
+          if (withJob) fixture.jobs.list = [{ job: 'j1', isUpload: false }];
+          let node = await fixture.start();
+          await node.drain.begin();
           for (const acts of lifespans) {
-            world.disk.dieAfter(acts);
-            await driveUntil(world.clock, () => world.disk.isDead || life.drain.state === 'drained');
-            if (!world.disk.isDead) break;
-            await life.stop();
-            if (withJob) world.jobs.list = [];
-            life = await world.start();
-            // Killed after its last write: a new life, which serves.
-            if (life.drain.state === 'serving') break;
-            expect(life.drain.state).toBe('draining');
+            fixture.disk.dieAfter(acts);
+            await driveUntil(fixture.clock, () => fixture.disk.isDead || node.drain.state === 'drained');
+            if (!fixture.disk.isDead) break;
+            await node.stop();
+            if (withJob) fixture.jobs.list = [];
+            node = await fixture.start();
+            // After a crash that follows the drain's last write, the node restarts as serving.
+            if (node.drain.state === 'serving') break;
+            expect(node.drain.state).toBe('draining');
           }
-          const before = world.coordinator.receipts.length;
-          if (life.drain.state === 'serving') expect(before).toBeGreaterThan(0);
+          const before = fixture.coordinator.receipts.length;
+          if (node.drain.state === 'serving') expect(before).toBeGreaterThan(0);
           else {
-            world.disk.revive();
-            expect(await drive(world.clock, life.drain.done)).toEqual({ safe: true });
-            expect(world.saved).toBe(world.coordinator.receipts.at(-1));
+            fixture.disk.revive();
+            expect(await drive(fixture.clock, node.drain.done)).toEqual({ safe: true });
+            expect(fixture.saved).toBe(fixture.coordinator.receipts.at(-1));
           }
-          await life.stop();
+          await node.stop();
           for (const id of ['00000000000000a1', '00000000000000a2']) {
-            expect(world.coordinator.homes.get(id)).toEqual({ home: 'b', epoch: 2 });
+            expect(fixture.coordinator.homes.get(id)).toEqual({ home: 'b', epoch: 2 });
           }
-          for (const id of world.blobs.keys()) expect(world.coordinator.found({ kind: 'blob', id })).toBe(2);
-          for (const id of world.accounts.keys()) {
-            expect(world.coordinator.found({ kind: 'account', id })).toBeGreaterThanOrEqual(2);
+          for (const id of fixture.blobs.keys()) expect(fixture.coordinator.found({ kind: 'blob', id })).toBe(2);
+          for (const id of fixture.accounts.keys()) {
+            expect(fixture.coordinator.found({ kind: 'account', id })).toBeGreaterThanOrEqual(2);
           }
-          // In order: the first of each comes after the first of the one before it.
-          const calls = order(world.coordinator.calls);
+          // The first call of each kind must come in protocol order.
+          const calls = callNames(fixture.coordinator.calls);
           const first = ['announce', 'rehome', 'inventory', 'receipt'].map((call) => calls.indexOf(call));
           expect(first).toEqual([...first].sort((a, b) => a - b));
           expect(first[0]).toBe(0);
@@ -614,12 +627,12 @@ describe('a drain that is killed', () => {
     );
   });
 
-  it('is the same drain for a node whose only other holders are two institutions without a repository', async () => {
-    const world = await World.create([new FakeHolder('repo', 'Uppsala'), new FakeHolder('b', 'Freiburg')]);
-    world.addAccount('00000000000000a1');
-    world.blobs.set('blob-00', 5);
-    const life = await start(world);
-    expect((await drive(world.clock, ask(life))).safe).toBe(true);
-    expect(world.coordinator.homes.get('00000000000000a1')?.home).not.toBe(NODE);
+  it('also completes when the only holders are two institutions and no repository', async () => {
+    const fixture = await World.create([new FakeHolder('repo', 'Uppsala'), new FakeHolder('b', 'Freiburg')]);
+    fixture.addAccount('00000000000000a1');
+    fixture.blobs.set('blob-00', 5);
+    const node = await start(fixture);
+    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect(fixture.coordinator.homes.get('00000000000000a1')?.home).not.toBe(NODE);
   });
 });

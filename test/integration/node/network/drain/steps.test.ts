@@ -87,15 +87,15 @@ function context(
   };
 }
 
-describe('uploads', () => {
-  it('that were begun are waited for, and so are those accepted and not yet taken in', async () => {
+describe('the uploads step', () => {
+  it('waits for uploads in progress, and for accepted uploads that are not yet processed', async () => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
     jobs.uploadsLeft = 2;
     const step = new UploadsDrainStep({ uploads, jobs, clock }, { uploadsMs: HOUR_MS });
     await step.begin();
-    // One who is slow keeps nobody else from beginning.
+    // A slow upload must not block new uploads.
     expect(uploads.closed).toBeUndefined();
     const { reports, ...rest } = context(clock);
     const run = step.run(rest);
@@ -106,7 +106,7 @@ describe('uploads', () => {
     await drive(clock, run);
   });
 
-  it('are not waited for longer than their deadline, which a restart does not move', async () => {
+  it('stops waiting at its deadline, which a restart does not extend', async () => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
@@ -115,8 +115,8 @@ describe('uploads', () => {
   });
 });
 
-describe('the time of a step', () => {
-  it.each([HOUR_MS, -HOUR_MS])('is neither used up nor given anew by a clock that is set by %i ms', async (ms) => {
+describe('the time limit of a step', () => {
+  it.each([HOUR_MS, -HOUR_MS])('is unaffected when the wall clock is shifted by %i ms', async (ms) => {
     const clock = new ManualClock();
     const [uploads, jobs] = [new FakeUploads(), new FakeJobs()];
     uploads.inProgress = 1;
@@ -144,8 +144,8 @@ describe('the time of a step', () => {
   });
 });
 
-describe('jobs', () => {
-  it('are given up at their deadline, but no upload and no outcome', async () => {
+describe('the jobs step', () => {
+  it('abandons running jobs at its deadline, but never uploads or undelivered results', async () => {
     const clock = new ManualClock();
     const jobs = new FakeJobs();
     jobs.list = [
@@ -160,7 +160,9 @@ describe('jobs', () => {
     await driveUntil(clock, () => jobs.abandoned.length > 0);
     expect(clock.now() - rest.since).toBeGreaterThanOrEqual(5000);
     await driveUntil(clock, () => reports.at(-1)?.objects === 2);
-    expect(reports.at(-1)?.say).toBe('1 upload is taken in, 1 outcome not yet acknowledged by the new homes');
+    expect(reports.at(-1)?.say).toBe(
+      '1 upload being processed, 1 job result not yet acknowledged by the new home nodes',
+    );
     jobs.list = [];
     jobs.uploadsLeft = 0;
     jobs.undelivered = 0;
@@ -177,7 +179,7 @@ describe('linked files', () => {
     content: { files: [], linked: linked(node, uri) },
   });
 
-  it('are named with who loses them, each file once', async () => {
+  it('are listed with their owners, and each file is counted once', async () => {
     const datasets = [
       dataset('reads', NODE, 'gxfiles://runs/a'),
       dataset('reads again', NODE, 'gxfiles://runs/a'),
@@ -187,15 +189,15 @@ describe('linked files', () => {
     const listedFor = async function* () {
       yield { kind: 'dataset' as const, id: '00000000000000d1', account: '00000000000000a1' };
     };
-    const staying = await summarizeLinkedFiles({ listedFor, view: async () => view }, NODE);
-    expect(staying).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
-    const text = formatLinkedFilesSummary(staying).join('\n');
+    const summary = await summarizeLinkedFiles({ listedFor, view: async () => view }, NODE);
+    expect(summary).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
+    const text = formatLinkedFilesSummary(summary).join('\n');
     expect(text).toContain('Not handed over: 1 linked file, 1.0 kB');
     expect(text).toContain('anna: "reads again", gxfiles://runs/a');
     expect(text).not.toContain('others');
   });
 
-  it('are looked for in no account that has none', async () => {
+  it('are found without loading accounts that have none', async () => {
     const { log } = await openTestLog();
     const content = (node: string) => ({
       ...{ state: 'ok', extension: 'txt', files: [], size: 1000, peek: '', blurb: '', info: '', metadata: {} },
@@ -207,7 +209,7 @@ describe('linked files', () => {
       ...{ startedAt: 1, endedAt: 2, outputs: { out: content(NODE) } },
     };
     const job = { tool: 'upload', toolVersion: '1', history: HISTORY, params: {}, inputs: {}, outputs: {} };
-    const had: [number, DraftEntry[]][] = [
+    const draftsByAccount: [number, DraftEntry[]][] = [
       [1, [datasetCreated(id(11), 1, { content: content(NODE) })]],
       [2, [datasetCreated(id(12), 1, { content: content('elsewhere') })]],
       [3, [datasetCreated(id(13), 1)]],
@@ -221,79 +223,86 @@ describe('linked files', () => {
         ],
       ],
     ];
-    for (const [account, drafts] of had) await log.append(id(account), () => [historyCreated(), ...drafts]);
+    for (const [account, drafts] of draftsByAccount) await log.append(id(account), () => [historyCreated(), ...drafts]);
     const read: string[] = [];
     const view = (account: string) => {
       read.push(account);
       return log.view(account);
     };
-    const staying = await summarizeLinkedFiles({ listedFor: (whom, kind) => log.listedFor(whom, kind), view }, NODE);
-    expect(staying).toMatchObject({ files: 1, datasets: 2 });
+    const summary = await summarizeLinkedFiles({ listedFor: (whom, kind) => log.listedFor(whom, kind), view }, NODE);
+    expect(summary).toMatchObject({ files: 1, datasets: 2 });
     expect(read).toEqual([id(1), id(5)]);
     await removeTestLogs();
   });
 
-  it('are said before a drain and at its end', async () => {
-    const world = await smallWorld();
-    world.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
-    const life = await world.start();
-    expect(formatDrainPlan(await life.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
-    await life.drain.begin();
-    await drive(world.clock, life.drain.done);
-    expect((await life.leaving.explain(world.saved as string)).join('\n')).toContain('Not handed over: 3 linked files');
-    // Whoever asked by a signal has only the log.
-    expect(JSON.stringify(world.logged)).toContain('Not handed over: 3 linked files');
-    await life.stop();
+  it('are reported before and after a drain', async () => {
+    const fixture = await smallWorld();
+    fixture.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
+    const node = await fixture.start();
+    expect(formatDrainPlan(await node.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
+    await node.drain.begin();
+    await drive(fixture.clock, node.drain.done);
+    expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
+      'Not handed over: 3 linked files',
+    );
+    // An operator who started the drain with a signal only sees the log.
+    expect(JSON.stringify(fixture.logged)).toContain('Not handed over: 3 linked files');
+    await node.stop();
   });
 });
 
-describe('accounts of this node alone', () => {
-  it('have no new home: they are sealed, their data is copied, and the answer says so', async () => {
-    const world = await smallWorld();
-    world.accounts.set('00000000000000ff', { '00000000000000ff/0/aa': 1 });
-    for (const peer of ['repo', 'b']) world.holder(peer).accounts.add('00000000000000ff');
-    const life = await world.start();
-    await life.drain.begin();
-    await drive(world.clock, life.drain.done);
-    expect(life.sealed.has('00000000000000ff')).toBe(true);
-    expect((await life.leaving.explain(world.saved as string)).join('\n')).toContain('1 account(s) of this node alone');
-    await life.stop();
+describe('local accounts that are not in the directory', () => {
+  it('are sealed and copied without getting a new home node, and the summary reports that', async () => {
+    const fixture = await smallWorld();
+    fixture.accounts.set('00000000000000ff', { '00000000000000ff/0/aa': 1 });
+    for (const peer of ['repo', 'b']) fixture.holder(peer).accounts.add('00000000000000ff');
+    const node = await fixture.start();
+    await node.drain.begin();
+    await drive(fixture.clock, node.drain.done);
+    expect(node.sealed.has('00000000000000ff')).toBe(true);
+    expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
+      '1 local account(s) could not move to another node',
+    );
+    await node.stop();
   });
 
-  it('are open again when the drain is called off', async () => {
-    const world = await smallWorld();
-    world.accounts.set('00000000000000ff', {});
-    world.jobs.list = [{ job: 'j', isUpload: false }];
-    const life = await world.start();
-    await life.drain.begin();
-    await driveUntil(world.clock, () => life.drain.status().step === 'jobs');
-    expect(life.sealed.has('00000000000000ff')).toBe(true);
-    await drive(world.clock, life.drain.cancel());
-    expect(life.sealed.has('00000000000000ff')).toBe(false);
-    await life.stop();
+  it('are unsealed when the drain is cancelled', async () => {
+    const fixture = await smallWorld();
+    fixture.accounts.set('00000000000000ff', {});
+    fixture.jobs.list = [{ job: 'j', isUpload: false }];
+    const node = await fixture.start();
+    await node.drain.begin();
+    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    expect(node.sealed.has('00000000000000ff')).toBe(true);
+    await drive(fixture.clock, node.drain.cancel());
+    expect(node.sealed.has('00000000000000ff')).toBe(false);
+    await node.stop();
   });
 });
 
-describe('the freeze', () => {
+describe('the freeze step', () => {
   it.each([
-    ['and was served here', true],
-    ['and this node was not told of', false],
-  ])('hands over what came after the other accounts had gone %s, before anything is listed', async (_, isHeld) => {
-    const late = '00000000000000a9';
-    const world = await smallWorld();
-    world.jobs.list = [{ job: 'j', isUpload: false }];
-    const life = await world.start();
-    await life.drain.begin();
-    await driveUntil(world.clock, () => life.drain.status().step === 'jobs');
-    world.addAccount(late, NODE, isHeld);
-    if (isHeld) await life.leases.grant(late, 1, 'lease');
-    world.jobs.list = [];
-    await drive(world.clock, life.drain.done);
-    const { calls } = world.coordinator;
-    expect(calls.slice(0, calls.indexOf('inventory 0'))).toContain(`rehome ${late}`);
-    expect(life.leases.current(late)).toBeUndefined();
-    await life.stop();
-  });
+    ['and is served on this node', true],
+    ['and is unknown to this node', false],
+  ])(
+    'hands over an account that arrived after the accounts step %s, before sending the inventory',
+    async (_, isHeld) => {
+      const late = '00000000000000a9';
+      const fixture = await smallWorld();
+      fixture.jobs.list = [{ job: 'j', isUpload: false }];
+      const node = await fixture.start();
+      await node.drain.begin();
+      await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+      fixture.addAccount(late, NODE, isHeld);
+      if (isHeld) await node.leases.grant(late, 1, 'lease');
+      fixture.jobs.list = [];
+      await drive(fixture.clock, node.drain.done);
+      const { calls } = fixture.coordinator;
+      expect(calls.slice(0, calls.indexOf('inventory 0'))).toContain(`rehome ${late}`);
+      expect(node.leases.current(late)).toBeUndefined();
+      await node.stop();
+    },
+  );
 });
 
 describe('the inventory', () => {
@@ -310,7 +319,7 @@ describe('the inventory', () => {
       items.sort((a, b) => (a.kind === b.kind ? (a.id < b.id ? -1 : 1) : a.kind < b.kind ? -1 : 1)),
     );
 
-  it('travels in pages that lose nothing, are in order and within both bounds', async () => {
+  it('is split into ordered pages that contain every item and respect the count and size limits', async () => {
     await fc.assert(
       fc.asyncProperty(
         anyItems,
@@ -330,10 +339,10 @@ describe('the inventory', () => {
     );
   });
 
-  it('names accounts before blobs, each in order, with vectors and sizes, and has one root', async () => {
-    const world = await smallWorld();
-    world.accounts.set('0000000000000001', { b: 2, a: 1 });
-    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
+  it('lists sorted accounts before sorted blobs, with version vectors and sizes, and has a Merkle root', async () => {
+    const fixture = await smallWorld();
+    fixture.accounts.set('0000000000000001', { b: 2, a: 1 });
+    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
     expect(items[0]).toEqual({ kind: 'account', id: '0000000000000001', bytes: 0, vector: { a: 1, b: 2 } });
     expect(items.map(({ kind, id }) => `${kind} ${id}`)).toEqual(items.map(({ kind, id }) => `${kind} ${id}`).sort());
     expect(inventoryRoot(items)).toMatch(/^[0-9a-f]{64}$/);
@@ -343,12 +352,12 @@ describe('the inventory', () => {
 });
 
 describe('an inventory that is too large', () => {
-  it('is not sent at all, and the drain waits and says why', async () => {
-    const world = await smallWorld();
+  it('is not sent, and the step fails with the reason', async () => {
+    const fixture = await smallWorld();
     const sent: number[] = [];
     const handover = { inventory: async (page: number) => sent.push(page) };
-    const source = { log: world.log, blobs: world.blobStore, handover };
-    const { reports, ...rest } = context(world.clock);
+    const source = { log: fixture.log, blobs: fixture.blobStore, handover };
+    const { reports, ...rest } = context(fixture.clock);
     await expect(new InventoryDrainStep(source, { itemsMax: 14 }).run(rest)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
       data: { max: 14 },
@@ -359,18 +368,18 @@ describe('an inventory that is too large', () => {
     expect([sent, step.root?.length]).toEqual([[0], 64]);
   });
 
-  it('is known before anybody begins', async () => {
-    const world = await smallWorld();
-    const life = await world.start();
-    expect((await life.leaving.plan(undefined)).possible).toBe(true);
-    const { blobStore } = world;
+  it('is detected by the plan before the drain starts', async () => {
+    const fixture = await smallWorld();
+    const node = await fixture.start();
+    expect((await node.leaving.plan(undefined)).possible).toBe(true);
+    const { blobStore } = fixture;
     const many = { ...blobStore, list: () => manyBlobs(INVENTORY_ITEMS_MAX) };
-    Object.defineProperty(world, 'blobStore', { get: () => many });
-    const next = await world.start();
+    Object.defineProperty(fixture, 'blobStore', { get: () => many });
+    const next = await fixture.start();
     const plan = await next.leaving.plan(undefined);
     expect(plan.possible).toBe(false);
-    expect(plan.reasons.join()).toContain(`more than ${INVENTORY_ITEMS_MAX} objects and accounts are here`);
-    await life.stop();
+    expect(plan.reasons.join()).toContain(`has more than ${INVENTORY_ITEMS_MAX} objects and accounts`);
+    await node.stop();
     await next.stop();
   });
 
@@ -379,15 +388,15 @@ describe('an inventory that is too large', () => {
   }
 });
 
-describe('while the coordinator compares', () => {
-  it('the drain shows how far it is, goes on after a lost answer, and asks for a receipt again when a holder went', async () => {
+describe("during the coordinator's comparison", () => {
+  it('the drain reports progress, resumes after a lost response, and requests the receipt again after a holder is lost', async () => {
     const clock = new ManualClock();
-    const said: string[] = [];
+    const checkedReceipts: string[] = [];
     const rounds: number[] = [];
     const of = (objects: number) => ({ objects, bytes: objects * 10 });
     const missing = { ...of(1), first: [{ kind: 'blob' as const, id: 'x', reason: 'r' }] };
     const none = { ...of(0), first: [] };
-    const answers: (InventoryComparisonResponse | Error)[] = [
+    const responses: (InventoryComparisonResponse | Error)[] = [
       { state: 'comparing', checked: of(0), total: of(4), missing: none },
       { state: 'comparing', checked: of(2), total: of(4), missing },
       { state: 'unsafe', checked: of(4), total: of(4), missing },
@@ -406,13 +415,13 @@ describe('while the coordinator compares', () => {
       handover: {
         compare: async (_root, round) => {
           rounds.push(round);
-          return next(answers);
+          return next(responses);
         },
         receipt: async () => next(receipts),
       },
       inventory: { root: '0'.repeat(64), forget: () => {} },
       data: { distrust: (unsafe) => distrusted.push(unsafe) },
-      check: (receipt) => said.push(receipt),
+      check: (receipt) => checkedReceipts.push(receipt),
       clock,
     });
     const unsafe: (UnsafeDataSummary | undefined)[] = [];
@@ -422,69 +431,69 @@ describe('while the coordinator compares', () => {
     expect(step.binding()).toBe(false);
     expect(await drive(clock, first)).toEqual({ backTo: 'data' });
     expect(reports.map(({ objects, bytesDone, bytesTotal, say }) => [objects, bytesDone, bytesTotal, say])).toEqual([
-      [4, 0, 40, '0 of 4 objects compared'],
-      [2, 20, 40, '2 of 4 objects compared, 1 not safe so far'],
-      [0, 40, 40, '4 of 4 objects compared, 1 not safe so far'],
+      [4, 0, 40, '0 of 4 objects checked'],
+      [2, 20, 40, '2 of 4 objects checked, 1 not safe so far'],
+      [0, 40, 40, '4 of 4 objects checked, 1 not safe so far'],
     ]);
     expect([unsafe.at(-1), distrusted]).toEqual([missing, [missing]]);
     expect(await step.run(rest)).toEqual({ backTo: 'receipt' });
     await expect(step.run(rest)).rejects.toThrow('lost');
     expect(await step.run(rest)).toEqual({ receipt: 'the receipt' });
-    expect([rounds, said]).toEqual([[1, 1, 1, 2, 2, 2], ['the receipt']]);
+    expect([rounds, checkedReceipts]).toEqual([[1, 1, 1, 2, 2, 2], ['the receipt']]);
   });
 
-  it('and more is not safe than it can name, every holder is asked about everything again', async () => {
-    const world = await smallWorld();
-    world.paused = true;
-    const life = await world.start();
-    for (const blob of world.blobs.keys()) {
+  it('all holders are queried for all blobs again if more objects are unsafe than the response can list', async () => {
+    const fixture = await smallWorld();
+    fixture.paused = true;
+    const node = await fixture.start();
+    for (const blob of fixture.blobs.keys()) {
       for (const peer of ['repo', 'b']) {
-        await life.ledger.track([{ blob, size: 1 }]);
-        await life.ledger.confirmBlobs(peer, 's', [blob]);
+        await node.ledger.track([{ blob, size: 1 }]);
+        await node.ledger.confirmBlobs(peer, 's', [blob]);
       }
     }
-    const compare = world.coordinator.compare.bind(world.coordinator);
-    world.coordinator.compare = async (root, round) => {
-      const answer = await compare(root, round);
-      return { ...answer, missing: { ...answer.missing, first: answer.missing.first.slice(0, 1) } };
+    const compare = fixture.coordinator.compare.bind(fixture.coordinator);
+    fixture.coordinator.compare = async (root, round) => {
+      const response = await compare(root, round);
+      return { ...response, missing: { ...response.missing, first: response.missing.first.slice(0, 1) } };
     };
-    await life.drain.begin();
-    await drive(world.clock, life.drain.done);
-    expect(world.coordinator.calls.filter((call) => call === 'receipt')).toHaveLength(1);
-    // One round that named one of twelve, and one that found all of them.
-    expect(world.coordinator.calls.filter((call) => call === 'compare')).toHaveLength(4);
-    await life.stop();
+    await node.drain.begin();
+    await drive(fixture.clock, node.drain.done);
+    expect(fixture.coordinator.calls.filter((call) => call === 'receipt')).toHaveLength(1);
+    // Two rounds of two calls: the first listed one of twelve unsafe blobs, and the second found all copies.
+    expect(fixture.coordinator.calls.filter((call) => call === 'compare')).toHaveLength(4);
+    await node.stop();
   });
 });
 
-describe('what is damaged here', () => {
-  it('is named in the inventory, and the drain waits until others hold it, saying what is not safe', async () => {
-    const world = await smallWorld();
-    world.damaged.set('rotten', 700);
-    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
+describe('a blob that is damaged on this node', () => {
+  it('is listed in the inventory and reported as unsafe, and blocks the drain until other nodes hold it', async () => {
+    const fixture = await smallWorld();
+    fixture.damaged.set('rotten', 700);
+    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
     expect(items).toContainEqual({ kind: 'blob', id: 'rotten', bytes: 700 });
-    const life = await world.start();
-    await life.drain.begin();
-    await driveUntil(world.clock, () => life.drain.status().unsafe !== null && life.drain.status().step === 'data');
-    expect(life.drain.status().unsafe).toMatchObject({
+    const node = await fixture.start();
+    await node.drain.begin();
+    await driveUntil(fixture.clock, () => node.drain.status().unsafe !== null && node.drain.status().step === 'data');
+    expect(node.drain.status().unsafe).toMatchObject({
       objects: 1,
       bytes: 700,
       first: [{ kind: 'blob', id: 'rotten' }],
     });
-    await driveUntil(world.clock, () => life.drain.status().left?.objects === 1);
-    expect(life.drain.progress()).toMatchObject({ objectsLeft: 1, bytesLeft: 700 });
-    expect(world.saved).toBeUndefined();
-    for (const peer of ['repo', 'b']) world.holder(peer).blobs.add('rotten');
-    await drive(world.clock, life.drain.done);
-    expect(world.saved).toBeDefined();
-    await life.stop();
+    await driveUntil(fixture.clock, () => node.drain.status().left?.objects === 1);
+    expect(node.drain.progress()).toMatchObject({ objectsLeft: 1, bytesLeft: 700 });
+    expect(fixture.saved).toBeUndefined();
+    for (const peer of ['repo', 'b']) fixture.holder(peer).blobs.add('rotten');
+    await drive(fixture.clock, node.drain.done);
+    expect(fixture.saved).toBeDefined();
+    await node.stop();
   });
 });
 
-describe('what the coordinator makes of it', () => {
-  it('takes the inventory as it is sent, and signs a receipt that this node reads', async () => {
-    const world = await smallWorld();
-    const items = await listed(listDrainInventory({ log: world.log, blobs: world.blobStore }));
+describe("the coordinator's real code", () => {
+  it("accepts the node's inventory order, and signs a receipt that the node can verify", async () => {
+    const fixture = await smallWorld();
+    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
     let before: InventoryItem | undefined;
     for await (const page of paginateInventory(items, { itemsMax: 4 })) {
       expect(findInventoryOrderError(before, page.items)).toBeUndefined();
@@ -511,7 +520,7 @@ describe('what the coordinator makes of it', () => {
     });
     const expected = { coordinator: coordinator.peerId, node: node.peerId, root, boot: 1 };
     expect(formatDrainReceiptSummary(verifyOwnDrainReceipt(text, expected))[0]).toBe(
-      'Receipt 7: 12 objects (5.0 kB) and 3 accounts, each with at least 2 other verified holders (2 asked for).',
+      'Receipt 7: 12 objects (5.0 kB) and 3 accounts, each with at least 2 other verified holders (2 required).',
     );
     for (const wrong of [
       { coordinator: node.peerId },
@@ -524,18 +533,18 @@ describe('what the coordinator makes of it', () => {
   });
 });
 
-describe('the end', () => {
-  it('waits for pages that poll, and a minute at most', async () => {
+describe('finishing a drain', () => {
+  it('waits for polling pages, for at most a minute', async () => {
     const clock = new ManualClock();
     const { signal } = new AbortController();
-    const begun = clock.now();
+    const startedAt = clock.now();
     let polledAt: number | undefined;
     const deps = { clock, lastPolledAt: () => polledAt };
     await waitUntilPagesStopPolling(deps, signal);
-    expect(clock.now()).toBe(begun);
+    expect(clock.now()).toBe(startedAt);
     polledAt = clock.monotonic() - 10_000;
     await drive(clock, waitUntilPagesStopPolling(deps, signal));
-    expect(clock.now() - begun).toBeLessThanOrEqual(5500);
+    expect(clock.now() - startedAt).toBeLessThanOrEqual(5500);
     const again = clock.now();
     polledAt = clock.monotonic();
     const stop = clock.every(1000, () => {
@@ -547,7 +556,7 @@ describe('the end', () => {
     expect(clock.now() - again).toBeLessThan(61_000);
   });
 
-  it('leaves the receipt beside the data, and moves it aside at the next start', async () => {
+  it('saves the receipt in the data folder, and marks it as outdated at the next start', async () => {
     const path = await mkdtemp(join(tmpdir(), 'galaxy-receipt-'));
     try {
       const file = new ReceiptFile({ path, file: (...parts) => join(path, ...parts) });
@@ -563,19 +572,19 @@ describe('the end', () => {
   });
 
   it('measures the rate over the last half minute', () => {
-    const pace = new ProgressRateMeter();
-    expect(pace.perSecond()).toBeUndefined();
-    pace.record(0, 0);
-    pace.record(1000, 1_000_000);
-    expect(pace.perSecond()).toBe(1_000_000);
-    for (let second = 2; second < 100; second++) pace.record(second * 1000, 1_000_000 + second);
-    expect(pace.perSecond()).toBe(1);
-    pace.record(101_000, 0);
-    expect(pace.perSecond()).toBeUndefined();
+    const meter = new ProgressRateMeter();
+    expect(meter.perSecond()).toBeUndefined();
+    meter.record(0, 0);
+    meter.record(1000, 1_000_000);
+    expect(meter.perSecond()).toBe(1_000_000);
+    for (let second = 2; second < 100; second++) meter.record(second * 1000, 1_000_000 + second);
+    expect(meter.perSecond()).toBe(1);
+    meter.record(101_000, 0);
+    expect(meter.perSecond()).toBeUndefined();
   });
 });
 
-describe('the wire', () => {
+describe('the handover client', () => {
   async function pair(registered = () => true) {
     const network = new MemoryNetwork();
     const [node, coordinator] = [network.host('node'), network.host('coordinator')];
@@ -584,7 +593,7 @@ describe('the wire', () => {
     return { client, coordinator };
   }
 
-  it("carries each question, and the coordinator's refusals with their code", async () => {
+  it("sends each request, and passes on the coordinator's error codes", async () => {
     const { client, coordinator } = await pair();
     const seen: unknown[] = [];
     await serveCalls({ host: coordinator, clock: systemClock, log: silentLogger }, 'handover', [
@@ -614,7 +623,7 @@ describe('the wire', () => {
     expect(seen).toEqual([{ acceptCopies: 1 }, { page: 0, last: true }]);
   });
 
-  it('says that the coordinator is away, whatever broke', async () => {
+  it('reports the coordinator as unreachable on any connection failure', async () => {
     const away = await pair(() => false);
     const { signal } = new AbortController();
     expect(away.client.reachable()).toBe(false);
@@ -624,7 +633,7 @@ describe('the wire', () => {
   });
 });
 
-describe('an account before its hand-over', () => {
+describe('an account sealed for handover', () => {
   const ACCOUNT = '00000000000000a1';
 
   async function homes() {
@@ -638,7 +647,7 @@ describe('an account before its hand-over', () => {
     );
     const offered: string[] = [];
     const released: string[] = [];
-    const made = new AccountHomeManager({
+    const manager = new AccountHomeManager({
       self: 'node',
       isOwnClaim: () => false,
       log,
@@ -663,11 +672,11 @@ describe('an account before its hand-over', () => {
       clock,
       logger: silentLogger,
     });
-    return { made, log, leases, offered, released };
+    return { made: manager, log, leases, offered, released };
   }
   const { signal } = new AbortController();
 
-  it('takes no more changes, requests wait, and it goes on in the same segment when it stays', async () => {
+  it('rejects changes and delays requests, and continues its segment when unsealed', async () => {
     const { made, log } = await homes();
     const { entries } = await log.append(ACCOUNT, () => [historyCreated()]);
     await made.seal(ACCOUNT, signal);
@@ -684,7 +693,7 @@ describe('an account before its hand-over', () => {
     expect(after.entries[0]?.seq).toBe((entries[0]?.seq ?? 0) + 1);
   });
 
-  it('sends those who waited to its new home, and a word that comes twice does its work once', async () => {
+  it('redirects waiting requests to its new home node, and handles a duplicate notification once', async () => {
     const { made, log, leases, offered, released } = await homes();
     await log.append(ACCOUNT, () => [historyCreated()]);
     await made.seal(ACCOUNT, signal);
@@ -703,7 +712,7 @@ describe('an account before its hand-over', () => {
 });
 
 describe('replication in a drain', () => {
-  it('sends what nobody else has first, and to as many as were agreed', async () => {
+  it('sends blobs without any copy first, and creates the agreed number of copies', async () => {
     const clock = new ManualClock();
     const ledger = new Ledger({ store: new Disk(), clock });
     const holders = ['repo', 'b', 'c'].map(

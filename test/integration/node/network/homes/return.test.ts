@@ -5,13 +5,13 @@ import { ACCOUNT, until, World } from '../../../../support/homes-world.js';
 let world: World;
 afterEach(() => world.end());
 
-const same = async (...nodes: { seqs(): Promise<Record<string, number>> }[]) => {
+const haveSameLog = async (...nodes: { seqs(): Promise<Record<string, number>> }[]) => {
   const [first, ...others] = await Promise.all(nodes.map((node) => node.seqs()));
   return others.every((one) => JSON.stringify(one) === JSON.stringify(first));
 };
 
-describe('a node that comes back after its accounts have gone', () => {
-  it('hands the new home what only it has; numbers are settled, blobs copied, nothing is there twice', async () => {
+describe('a node that returns after its accounts have moved', () => {
+  it('sends its unreplicated data to the new home node, which renumbers items and copies blobs without duplicates', async () => {
     world = await World.create();
     const { repository } = world;
     const a = await world.node('Uppsala');
@@ -22,12 +22,12 @@ describe('a node that comes back after its accounts have gone', () => {
     await until(world, 'the first dataset is safe', () => a.safeBlobs() === 1);
     await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
 
-    // From here on nothing leaves the node, and then it dies.
+    // Pause replication, so that the next dataset exists only on this node when it stops.
     a.logReplicator.setPaused(true);
     a.blobReplicator.setPaused(true);
     const only = await a.addDataset('00000000000000c2', 'only at Uppsala');
     await a.stop();
-    await until(world, 'it is gone', () => !b.host.isConnected(a.key.peerId));
+    await until(world, 'the old home node is disconnected', () => !b.host.isConnected(a.key.peerId));
 
     await b.homes.adopt(ACCOUNT, a.key.peerId, world.lease(ACCOUNT, 2, b));
     expect(await b.hids()).toEqual({ safe: 1 });
@@ -36,23 +36,27 @@ describe('a node that comes back after its accounts have gone', () => {
 
     await a.start();
     await world.meet();
-    // Both were set anew by the start: what is paused is an operator's wish, and that is over.
+    // The restart has unpaused both replicators.
     await a.homes.reconcile(new Map(), async () => ({ home: b.key.peerId, epoch: 2 }));
     expect(a.homes.status(ACCOUNT)).toEqual({ at: 'elsewhere', home: b.key.peerId });
     await expect(a.log.append(ACCOUNT, () => [])).rejects.toMatchObject({ code: 'log/not-home' });
 
-    await until(world, 'the numbers are settled', async () => new Set(Object.values(await b.hids())).size === 3);
+    await until(
+      world,
+      'every history item has a unique number',
+      async () => new Set(Object.values(await b.hids())).size === 3,
+    );
     expect(Object.keys(await b.hids()).sort()).toEqual(['made at Freiburg', 'only at Uppsala', 'safe']);
-    await until(world, 'everything is safe', () => b.safeBlobs() === 3);
+    await until(world, 'all blobs are safe', () => b.safeBlobs() === 3);
     expect(repository.blobs.has(only.blob)).toBe(true);
-    await until(world, 'all have the same log', () => same(a, b, repository));
+    await until(world, 'all have the same log', () => haveSameLog(a, b, repository));
     expect(await a.hids()).toEqual(await b.hids());
     expect(a.leases.toGive()).toEqual([]);
     expect(b.told).toEqual([`adopted ${ACCOUNT} from another`, `adopted ${ACCOUNT}`]);
     expect(a.told).toEqual([`released ${ACCOUNT}`]);
   });
 
-  it('owes it until the new home is there, over restarts of its own', async () => {
+  it('retains unreplicated entries across restarts until the new home node is reachable', async () => {
     world = await World.create();
     const a = await world.node('Uppsala');
     const b = await world.node('Freiburg');
@@ -63,7 +67,7 @@ describe('a node that comes back after its accounts have gone', () => {
     a.logReplicator.setPaused(true);
     await a.addDataset('00000000000000c2', 'only at Uppsala');
     await a.stop();
-    await until(world, 'it is gone', () => !b.host.isConnected(a.key.peerId));
+    await until(world, 'the old home node is disconnected', () => !b.host.isConnected(a.key.peerId));
     await b.homes.adopt(ACCOUNT, undefined, world.lease(ACCOUNT, 2, b));
     await b.stop();
 
@@ -78,15 +82,15 @@ describe('a node that comes back after its accounts have gone', () => {
   });
 });
 
-describe('a new home', () => {
-  it('brings the former one’s segments to its own log partners, so that they outlive the former home', async () => {
+describe('a new home node', () => {
+  it("replicates the former home node's segments to its own log partners", async () => {
     world = await World.create();
     const a = await world.node('Uppsala');
     await world.meet();
     await a.createAccount(1);
     await a.addDataset('00000000000000c1', 'safe');
     await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
-    // They come when all of it is with the repository alone.
+    // The other nodes join only now, so the repository has the only other copy of the log.
     const b = await world.node('Freiburg');
     const c = await world.node('Melbourne');
     await world.meet(b, world.repository);
@@ -95,9 +99,9 @@ describe('a new home', () => {
     await b.addDataset('00000000000000c2', 'made at Freiburg');
     expect(await c.seqs()).toEqual({});
     await world.meet(b, c);
-    await until(world, 'its partner has it all', () => same(b, c, world.repository));
+    await until(world, 'its partner has it all', () => haveSameLog(b, c, world.repository));
     expect(Object.keys(await c.hids()).sort()).toEqual(['made at Freiburg', 'safe']);
-    // Known, and not asked for again after a restart.
+    // The confirmations are persisted, so the log is not offered again after a restart.
     await b.restart();
     await world.meet(b, c, world.repository);
     let offers = 0;
@@ -111,14 +115,14 @@ describe('a new home', () => {
     expect(offers).toBe(0);
   });
 
-  it('learns who has the blobs already instead of sending or fetching them', async () => {
+  it('discovers existing holders of the blobs instead of sending or fetching them', async () => {
     world = await World.create();
     const a = await world.node('Uppsala');
     const c = await world.node('Melbourne');
     await world.meet();
     await a.createAccount(1);
     const { blob } = await a.addDataset('00000000000000c1', 'safe');
-    await until(world, 'it is safe', () => a.safeBlobs() === 1);
+    await until(world, 'the blob is safe', () => a.safeBlobs() === 1);
     await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     await a.stop();
     const b = await world.node('Freiburg');
@@ -130,7 +134,7 @@ describe('a new home', () => {
     expect(c.blobs.has(blob)).toBe(true);
   });
 
-  it('finishes at its next start what a crash cut in two', async () => {
+  it('completes an interrupted adoption at its next start', async () => {
     world = await World.create();
     const a = await world.node('Uppsala');
     const b = await world.node('Freiburg');
@@ -146,6 +150,10 @@ describe('a new home', () => {
     await b.start();
     await b.homes.whenHere(ACCOUNT);
     expect(b.told).toEqual([`adopted ${ACCOUNT}`]);
-    await until(world, 'it answers for her blobs', () => b.ledger.count(1, () => undefined).atRisk.blobs > 0);
+    await until(
+      world,
+      'the ledger tracks the blobs of the account',
+      () => b.ledger.count(1, () => undefined).atRisk.blobs > 0,
+    );
   });
 });

@@ -21,49 +21,49 @@ interface Run {
   isUpload: boolean;
 }
 
-describe('a node that goes away for a while', () => {
+describe('a temporary shutdown', () => {
   let clock: ManualClock;
-  let here: Map<string, number>;
-  let working: string[];
+  let epochs: Map<string, number>;
+  let activeAccounts: string[];
   let runs: Run[];
   let left: typeof NOTHING;
-  let did: string[];
-  let refusal: Error | undefined;
+  let calls: string[];
+  let rejection: Error | undefined;
   let stuck: Set<string>;
   let absence: TemporaryShutdown;
   let deps: TemporaryShutdownDeps;
 
   beforeEach(() => {
     clock = new ManualClock();
-    here = new Map([
+    epochs = new Map([
       ['ada', 1],
       ['bob', 1],
       ['local', 0],
     ]);
-    working = ['ada', 'local'];
+    activeAccounts = ['ada', 'local'];
     runs = [];
     left = NOTHING;
-    did = [];
-    refusal = undefined;
+    calls = [];
+    rejection = undefined;
     stuck = new Set();
     deps = {
       leases: {
         current: (account) => {
-          const epoch = here.get(account);
+          const epoch = epochs.get(account);
           return epoch === undefined ? undefined : { account, epoch, token: '' };
         },
       },
       guests: { current: (account) => deps.leases.current(account === 'guest' ? 'local' : account) },
       homes: {
-        seal: async (account) => void did.push(`seal ${account}`),
-        unseal: (account) => void did.push(`unseal ${account}`),
-        leave: async (account) => void here.delete(account),
+        seal: async (account) => void calls.push(`seal ${account}`),
+        unseal: (account) => void calls.push(`unseal ${account}`),
+        leave: async (account) => void epochs.delete(account),
       },
       uploads: { leave: async () => {}, stay: () => {}, unused: 0 },
       coordinator: {
         away: async (forMs) => {
-          if (refusal !== undefined) throw refusal;
-          did.push('tell');
+          if (rejection !== undefined) throw rejection;
+          calls.push('tell');
           return clock.now() + forMs;
         },
         rehome: async (account) => {
@@ -71,8 +71,8 @@ describe('a node that goes away for a while', () => {
           return { home: 'f', name: 'Freiburg', epoch: 2, url: null, reasons: [] };
         },
       },
-      atWork: () => working,
-      gate: { close: () => void did.push('close') },
+      atWork: () => activeAccounts,
+      gate: { close: () => void calls.push('close') },
       jobs: {
         stopTaking: () => {},
         running: () => runs,
@@ -80,7 +80,7 @@ describe('a node that goes away for a while', () => {
         undelivered: 0,
       },
       onlyHere: () => left,
-      endPause: () => void did.push('end pause'),
+      endPause: () => void calls.push('end pause'),
       bringAway: async (waitMs, onLeft, signal) => {
         if (left.objects === 0) return;
         onLeft(left);
@@ -92,74 +92,76 @@ describe('a node that goes away for a while', () => {
     absence = new TemporaryShutdown(deps);
   });
 
-  const go = (said: TemporaryShutdownProgress[] = []) =>
+  const go = (reports: TemporaryShutdownProgress[] = []) =>
     drive(
       clock,
-      absence.go(FOR_MS, (progress) => said.push(progress)),
+      absence.go(FOR_MS, (progress) => reports.push(progress)),
     );
 
-  it('hands over who is at work, and nobody else', async () => {
+  it('hands over only the accounts of active users', async () => {
     const began = clock.now();
-    const end = await go();
-    expect(end).toMatchObject({ moved: 1, stayed: 0, problem: undefined, waiting: NOTHING });
-    expect(end.until).toBeGreaterThanOrEqual(began + FOR_MS);
-    expect(did).toEqual(['close', 'end pause', 'tell', 'seal ada']);
-    expect([...here.keys()]).toEqual(['bob', 'local']);
-    // Whoever asks again is told the same, and nothing is done twice.
-    expect(await absence.go(1, () => {})).toBe(end);
+    const result = await go();
+    expect(result).toMatchObject({ moved: 1, stayed: 0, problem: undefined, waiting: NOTHING });
+    expect(result.until).toBeGreaterThanOrEqual(began + FOR_MS);
+    expect(calls).toEqual(['close', 'end pause', 'tell', 'seal ada']);
+    expect([...epochs.keys()]).toEqual(['bob', 'local']);
+    // A repeated call returns the same result and does no further work.
+    expect(await absence.go(1, () => {})).toBe(result);
   });
 
-  it('hands over who begins to work meanwhile, and counts what runs for her', async () => {
+  it("hands over a user who becomes active meanwhile, and counts that user's running jobs", async () => {
     runs = [{ account: 'bob', job: 'his', isUpload: false }];
-    clock.after(2000, () => working.push('bob'));
+    clock.after(2000, () => activeAccounts.push('bob'));
     expect(await go()).toMatchObject({ moved: 2, runs: { elsewhere: 1, here: 0 } });
   });
 
-  it('opens an account again that could not go', async () => {
+  it('unseals an account that could not be moved', async () => {
     stuck.add('ada');
     expect(await go()).toMatchObject({ moved: 0, stayed: 1 });
-    expect(did.slice(-2)).toEqual(['seal ada', 'unseal ada']);
+    expect(calls.slice(-2)).toEqual(['seal ada', 'unseal ada']);
   });
 
-  it('lets runs go on, for those who went and for others, and says so', async () => {
+  it('leaves jobs of moved and other accounts running, and reports them', async () => {
     runs = [
       { account: 'ada', job: 'hers', isUpload: false },
       { account: 'bob', job: 'his', isUpload: false },
     ];
-    const end = await go();
-    expect(end).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
-    expect(formatTemporaryShutdownResult(end).join(' ')).toContain('Running on while the node is off: 2 jobs.');
+    const result = await go();
+    expect(result).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
+    expect(formatTemporaryShutdownResult(result).join(' ')).toContain(
+      '2 jobs will keep running while the node is stopped.',
+    );
   });
 
-  it('leaves what runs for a guest to its next start', async () => {
-    working = ['guest'];
+  it('leaves the jobs of a failed-over account for the next start', async () => {
+    activeAccounts = ['guest'];
     runs = [{ account: 'guest', job: 'hers', isUpload: false }];
     expect(await go()).toMatchObject({ moved: 0, stayed: 0, runs: { elsewhere: 0, here: 1 } });
   });
 
-  it('moves nobody when the coordinator cannot be told, and says why', async () => {
-    refusal = new Error('it is an older one');
-    const end = await go();
-    expect([...here.keys()]).toEqual(['ada', 'bob', 'local']);
-    expect(formatTemporaryShutdownResult(end).at(-1)).toMatch(/it is an older one/);
+  it('moves no account if the coordinator cannot be notified, and reports why', async () => {
+    rejection = new Error('it is an older one');
+    const result = await go();
+    expect([...epochs.keys()]).toEqual(['ada', 'bob', 'local']);
+    expect(formatTemporaryShutdownResult(result).at(-1)).toMatch(/it is an older one/);
   });
 
-  it('ends in time with what nobody could take, and names it', async () => {
+  it('finishes in time and reports the data that could not be replicated', async () => {
     left = { changes: 0, objects: 3, bytes: 5_000_000 };
-    const [began, said] = [clock.monotonic(), [] as TemporaryShutdownProgress[]];
-    const end = await go(said);
+    const [began, reports] = [clock.monotonic(), [] as TemporaryShutdownProgress[]];
+    const result = await go(reports);
     expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
-    expect(said.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
-    expect(formatTemporaryShutdownResult(end).join(' ')).toMatch(
-      /Here alone until this node is back: 3 files, 5\.0 MB/,
+    expect(reports.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
+    expect(formatTemporaryShutdownResult(result).join(' ')).toMatch(
+      /Stored only on this node until it is back: 3 files, 5\.0 MB/,
     );
   });
 
-  it('ends in time when a new home takes no tail and a run does not end', async () => {
+  it('finishes in time when a new home node never accepts the last entries and a job never finishes', async () => {
     const never = new Promise<void>(() => {});
     runs = [{ account: 'ada', job: 'hers', isUpload: false }];
     deps.homes.leave = (account) => {
-      here.delete(account);
+      epochs.delete(account);
       return never;
     };
     const began = clock.monotonic();
@@ -167,58 +169,58 @@ describe('a node that goes away for a while', () => {
     expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
   });
 
-  it('is broken off at once by a stop', async () => {
+  it('is aborted immediately by a stop', async () => {
     left = { changes: 0, objects: 3, bytes: 5_000_000 };
     const began = clock.monotonic();
     clock.after(1000, () => void absence.stop());
-    await expect(go()).rejects.toThrow('the node stops');
+    await expect(go()).rejects.toThrow('the node is stopping');
     expect(clock.monotonic() - began).toBeLessThan(5000);
   });
 
-  it('names uploads and outcomes that are only here', async () => {
+  it('reports uploads and job results that exist only on this node', async () => {
     const jobs = { ...deps.jobs, uploadsLeft: 1, undelivered: 3 };
     absence = new TemporaryShutdown({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
     expect(formatTemporaryShutdownResult(await go()).join(' ')).toMatch(
-      /back: 1 upload on the way in, 2 uploads not finished .*, 3 ends/,
+      /back: 1 upload being processed, 2 uploads not finished .*, 3 job results/,
     );
   });
 
-  it('is refused while it leaves for good, and with a time that is none', async () => {
+  it('is rejected during a drain, and with an invalid duration', async () => {
     const command = (state: 'draining' | 'serving') =>
-      awayCommand({ absence: () => absence, drainState: () => state, usualMs: FOR_MS, end: () => did.push('end') });
+      awayCommand({ absence: () => absence, drainState: () => state, usualMs: FOR_MS, end: () => calls.push('end') });
     const signal = new AbortController().signal;
     await expect(command('draining')({}, () => {}, signal)).rejects.toMatchObject({ code: 'away/draining' });
     await expect(command('serving')({ forMs: -1 }, () => {}, signal)).rejects.toMatchObject({
       code: 'away/bad-arguments',
     });
-    expect(did).toEqual([]);
+    expect(calls).toEqual([]);
     await drive(clock, command('serving')({}, () => {}, signal) as Promise<unknown>);
-    expect(did.at(-1)).toBe('end');
+    expect(calls.at(-1)).toBe('end');
   });
 });
 
-it('somebody is at work for a minute after her last request', () => {
+it('a user is active for a minute after the last request', () => {
   const clock = new ManualClock();
-  const atWork = new ActiveUserTracker({ clock });
-  atWork.asked('ada');
+  const tracker = new ActiveUserTracker({ clock });
+  tracker.asked('ada');
   clock.advance(40_000);
-  atWork.asked('bob');
-  atWork.asked('ada');
-  atWork.asked('bob');
-  expect(atWork.accounts()).toEqual(['bob', 'ada']);
+  tracker.asked('bob');
+  tracker.asked('ada');
+  tracker.asked('bob');
+  expect(tracker.accounts()).toEqual(['bob', 'ada']);
   clock.advance(30_000);
-  atWork.asked('ada');
+  tracker.asked('ada');
   clock.advance(31_000);
-  expect(atWork.accounts()).toEqual(['ada']);
+  expect(tracker.accounts()).toEqual(['ada']);
 });
 
-it('somebody is at work for as long as a request of hers takes', () => {
+it('a user is active while a request is in progress', () => {
   const clock = new ManualClock();
-  const atWork = new ActiveUserTracker({ clock });
-  const [first, second] = [atWork.begin('ada'), atWork.begin('ada')];
+  const tracker = new ActiveUserTracker({ clock });
+  const [first, second] = [tracker.begin('ada'), tracker.begin('ada')];
   first();
   clock.advance(600_000);
-  expect(atWork.accounts()).toEqual(['ada']);
+  expect(tracker.accounts()).toEqual(['ada']);
   second();
-  expect([atWork.isAsking('ada'), atWork.accounts()]).toEqual([false, ['ada']]);
+  expect([tracker.isAsking('ada'), tracker.accounts()]).toEqual([false, ['ada']]);
 });

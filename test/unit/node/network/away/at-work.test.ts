@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { ActiveUserTracker } from '../../../../../node/network/away/active-users.js';
 
-it('users ask for a second after a request began, however long it lasts', () => {
+it('the node counts as busy with users for one second after a request starts, however long it lasts', () => {
   let now = 0;
-  const atWork = new ActiveUserTracker({ clock: { monotonic: () => now } });
-  expect(atWork.isAskedNow()).toBe(false);
-  atWork.begin('anna');
+  const tracker = new ActiveUserTracker({ clock: { monotonic: () => now } });
+  expect(tracker.isAskedNow()).toBe(false);
+  tracker.begin('anna');
   now = 999;
-  expect(atWork.isAskedNow()).toBe(true);
+  expect(tracker.isAskedNow()).toBe(true);
   now = 1000;
-  expect([atWork.isAskedNow(), atWork.isAsking('anna')]).toEqual([false, true]);
+  expect([tracker.isAskedNow(), tracker.isAsking('anna')]).toEqual([false, true]);
 });

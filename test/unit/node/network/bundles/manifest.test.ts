@@ -78,22 +78,22 @@ describe("a peer's manifest", () => {
       'a path as its table': data({ table: '../x' }),
       'a path as its owner': repository({ owner: '..' }),
     }),
-  )('is refused with %s', (_what, manifest) => expect(() => read(manifest)).toThrow(invalid));
+  )('is rejected with %s', (_what, manifest) => expect(() => read(manifest)).toThrow(invalid));
 
   it.each([{ isCode: false }, { bytes: 1 }, { name: 'data:twobit/g1' }])(
-    'is refused if %j was signed for it',
+    'is rejected if its signed summary has %j',
     (signed) => {
       expect(() => read(tool(file('a')), signed)).toThrow(invalid);
     },
   );
 
-  it('counts as code if a shell could run part of its line', () => {
+  it('counts as code if a shell could execute part of a data table row', () => {
     const isCode = (field: string) => summaryOf(data({ lines: [['g1', field]] })).isCode;
     expect(['Human (GRCh38/hg38)', "x'; true", '$(true)'].map(isCode)).toEqual([false, true, true]);
   });
 });
 
-it("a signature counts only with the signer's own credential of this network, however old that is", async () => {
+it("a signature is valid only with the signer's own credential for this network, even an expired one", async () => {
   const [coordinator, node, other] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
   const check = (signer: NodeKey, issuer: NodeKey, network = 'net') => {
     const { token } = issueCredential(

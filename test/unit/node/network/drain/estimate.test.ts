@@ -14,11 +14,11 @@ it.each([
   [5, 2, 18],
   [6, 17, 65],
   [12, 0, 0],
-])('begun at %i:00, %i hours of copying at night take %i', (hour, work, takes) => {
+])('starting at %i:00, %i hours of night-only copying take %i hours', (hour, work, takes) => {
   expect(getWindowedDurationMs('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
 });
 
-it('an estimate goes by the cap or by the measured rate, whichever is lower', () => {
+it('an estimate uses the lower of the bandwidth limit and the measured rate', () => {
   expect(estimateReplicationTime(TO_SEND, undefined, LIMITS)).toMatchObject({
     ms: 40_000,
     firstMs: 10_000,
@@ -28,12 +28,12 @@ it('an estimate goes by the cap or by the measured rate, whichever is lower', ()
   expect(estimateReplicationTime(TO_SEND, 0.5e6, LIMITS)).toMatchObject({ ms: 80_000, basis: 'measured' });
 });
 
-it('an estimate counts the wait for the hours, and names it even when no rate is known', () => {
+it('an estimate includes the wait for the replication hours, and reports it even if no rate is known', () => {
   const limits = { ...LIMITS, hours: '22:00-06:00' };
   expect(estimateReplicationTime(TO_SEND, undefined, limits).ms).toBe(10 * HOUR_MS + 30_000);
   const unknown = estimateReplicationTime(TO_SEND, undefined, { ...limits, maxBytesPerSecond: null });
   expect(unknown.ms).toBeNull();
-  expect(describeReplicationLimits(unknown)[0]).toContain('wait 10.0 h for the hours 22:00-06:00');
+  expect(describeReplicationLimits(unknown)[0]).toContain('during 22:00-06:00 (replication.hours), which adds 10.0 h');
   expect(estimateReplicationTime(TO_SEND, 1e6, { ...limits, isLifted: true })).toMatchObject({
     ms: 40_000,
     basis: 'capped-before',

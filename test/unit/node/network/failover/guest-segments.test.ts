@@ -21,7 +21,7 @@ import { seededRandom } from '../../../../fixtures/protocol/wire/fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
 const key = (digit: number) => NodeKey.fromSeed(new Uint8Array(32).fill(digit));
-const [coordinator, home, standIn, other] = await Promise.all([key(1), key(2), key(3), key(4)]);
+const [coordinator, home, temporaryHome, other] = await Promise.all([key(1), key(2), key(3), key(4)]);
 const clock = manualClock();
 const random = seededRandom();
 const lease = issueLease(coordinator, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
@@ -30,23 +30,27 @@ function credentialOf({ peerId }: NodeKey, signer = coordinator): string {
   return issueCredential(signer, { network: 'lab', peerId, name: 'Lyon', nodeNumber: 2, location: null }, 0).token;
 }
 
-const guestLease = (more = {}) =>
-  issueTemporaryHomeLease(standIn, { lease, credential: credentialOf(standIn), ...more });
+const temporaryLease = (more = {}) =>
+  issueTemporaryHomeLease(temporaryHome, { lease, credential: credentialOf(temporaryHome), ...more });
 
-/** It writes whatever it is told to, as a broken member would. */
-function logOf(signer: NodeKey, token = '') {
+/** Opens an account log that writes under any given lease token without checking it, as a faulty member would. */
+function openLog(signer: NodeKey, token = '') {
   const trust = createSegmentAuthenticator({ signer, coordinator: () => coordinator.peerId });
   const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
   return openAccountLog({ store: new MemoryStore(), clock, random, log: silentLogger, leases, trust }, { folder: '' });
 }
 
-describe('a guest segment', () => {
-  it('is merged by the home; a holder of it alone knows the home, and that it lacks what lies below', async () => {
-    const [atHome, guest, holder] = await Promise.all([logOf(home, lease), logOf(standIn, guestLease()), logOf(other)]);
+describe('a segment written by a temporary home', () => {
+  it('is merged by the home node, and lets a holder identify the home node and detect missing earlier segments', async () => {
+    const [atHome, temporaryLog, holder] = await Promise.all([
+      openLog(home, lease),
+      openLog(temporaryHome, temporaryLease()),
+      openLog(other),
+    ]);
     await atHome.append(ACCOUNT, () => [historyCreated()]);
-    await copy(atHome, guest);
-    await guest.append(ACCOUNT, () => [historyRenamed('renamed as a guest')]);
-    for (const run of await runsFor(guest, atHome, ACCOUNT)) await holder.receive(run);
+    await copy(atHome, temporaryLog);
+    await temporaryLog.append(ACCOUNT, () => [historyRenamed('renamed as a guest')]);
+    for (const run of await runsFor(temporaryLog, atHome, ACCOUNT)) await holder.receive(run);
     expect(await findNewestLeaseToken(holder, ACCOUNT, coordinator.peerId)).toBe(lease);
     expect(await isAccountLogGapFree(holder, ACCOUNT)).toBe(false);
     await copy(holder, atHome);
@@ -54,32 +58,35 @@ describe('a guest segment', () => {
     expect((await atHome.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('renamed as a guest');
   });
 
-  const forged = issueLease(standIn, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
+  const forged = issueLease(temporaryHome, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
   it.each([
-    ['a credential of its own making', { credential: credentialOf(standIn, standIn) }, historyCreated()],
+    ['a self-signed credential', { credential: credentialOf(temporaryHome, temporaryHome) }, historyCreated()],
     ["another member's credential", { credential: credentialOf(other) }, historyCreated()],
-    ['a lease of its own making', { lease: forged }, historyCreated()],
+    ['a self-signed lease', { lease: forged }, historyCreated()],
     ['a new password', {}, { type: 'account.updated', payload: { id: ACCOUNT, passwordHash: 'x' } }],
-    ['a settled number', {}, { type: 'item.hid', payload: { kind: 'dataset', id: HISTORY, hid: 3 } }],
-  ])('is refused with %s', async (_what, enclosed, draft) => {
-    const [guest, holder] = await Promise.all([logOf(standIn, guestLease(enclosed)), logOf(other)]);
-    await guest.append(ACCOUNT, () => [draft]);
-    await expect(copy(guest, holder)).rejects.toMatchObject({ code: 'log/untrusted' });
+    ['a renumbered item', {}, { type: 'item.hid', payload: { kind: 'dataset', id: HISTORY, hid: 3 } }],
+  ])('is rejected with %s', async (_what, enclosed, draft) => {
+    const [temporaryLog, holder] = await Promise.all([
+      openLog(temporaryHome, temporaryLease(enclosed)),
+      openLog(other),
+    ]);
+    await temporaryLog.append(ACCOUNT, () => [draft]);
+    await expect(copy(temporaryLog, holder)).rejects.toMatchObject({ code: 'log/untrusted' });
     expect(await holder.vector(ACCOUNT)).toEqual({});
   });
 });
 
-it('a sign-in at a stand-in counts at other members only around an outage of the coordinator', () => {
+it('a session from a temporary home is valid at other members only around a coordinator outage', () => {
   const at = (signer: NodeKey, takesDetours: boolean, isMember = true) =>
     new Sessions(
       {
         ...{ clock, random, signer },
-        leases: { current: (account) => ({ account, epoch: 7, token: guestLease(), standIn: signer.peerId }) },
+        leases: { current: (account) => ({ account, epoch: 7, token: temporaryLease(), standIn: signer.peerId }) },
         trust: () => ({ issuers: [], coordinator: coordinator.peerId, admits: () => isMember, takesDetours }),
       },
       { sessionHours: 12 },
     );
-  const { token } = at(standIn, true).issue(ACCOUNT);
+  const { token } = at(temporaryHome, true).issue(ACCOUNT);
   expect(at(other, true).open(token)?.account).toBe(ACCOUNT);
   expect(at(other, false).open(token)).toBeUndefined();
   expect(at(other, true, false).open(token)).toBeUndefined();

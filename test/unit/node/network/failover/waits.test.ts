@@ -11,8 +11,8 @@ const signer = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
 const never = () => new Promise<never>(() => {});
 const nothing = async () => undefined;
 
-/** No other node ever answers. */
-function world() {
+/** Creates a fallback router whose requests to other nodes never get a response. */
+function createFixture() {
   const clock = new ManualClock();
   const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
   const guests = new FailoverAwareLeases({ store: new MemoryStore(), held: leases });
@@ -33,8 +33,8 @@ function world() {
   return { clock, guests, detours };
 }
 
-it('a stand-in whose log has no gap does not wait for a member that hangs', async () => {
-  const { clock, guests, detours } = world();
+it('a temporary home whose log has no gap does not wait for a member that hangs', async () => {
+  const { clock, guests, detours } = createFixture();
   const lease = { account: 'ada', epoch: 1, home: 'gone', token: 'lease' };
   const began = clock.monotonic();
   await drive(
@@ -45,8 +45,8 @@ it('a stand-in whose log has no gap does not wait for a member that hangs', asyn
   expect(clock.monotonic() - began).toBeLessThan(10_000);
 });
 
-it('a request is refused in time while its way is still being looked for', async () => {
-  const { clock, detours } = world();
+it('a request is rejected in time while the search for its route is still running', async () => {
+  const { clock, detours } = createFixture();
   const began = clock.monotonic();
   await expect(drive(clock, detours.wayTo({ login: 'ada' }, 'client'))).rejects.toMatchObject({
     code: 'detour/no-way',

@@ -7,13 +7,13 @@ import { MemoryStore } from '../../../../support/memory-store.js';
 
 const NONE = new Set<string>();
 
-function world(accounts: string[]) {
+function createFixture(accounts: string[]) {
   const store = new MemoryStore();
   const claimed: string[] = [];
   const keys: string[] = [];
-  const said: object[] = [];
+  const warnings: object[] = [];
   const state = { away: false, keysFail: false, taken: NONE, gone: NONE };
-  const logger: Logger = { ...silentLogger, warn: (data) => said.push(data) };
+  const logger: Logger = { ...silentLogger, warn: (data) => warnings.push(data) };
   const record = (account: string): DirectoryAccount => ({
     account,
     email: `${account}@b.se`,
@@ -51,20 +51,20 @@ function world(accounts: string[]) {
       },
       held,
     );
-  return { run, claimed, keys, said, state };
+  return { run, claimed, keys, warnings, state };
 }
 
-describe('accounts made before joining', () => {
-  it('claim their names and tell their keys and identities once', async () => {
-    const { run, claimed, keys } = world(['a', 'b']);
+describe('accounts created before joining', () => {
+  it('claim their names and register their keys and identities once', async () => {
+    const { run, claimed, keys } = createFixture(['a', 'b']);
     await run();
     await run(new Set(['a', 'b']));
     expect(claimed).toEqual(['a', 'b']);
     expect(keys).toEqual(['a k1', 'a i1', 'b k1', 'b i1']);
   });
 
-  it('tell their keys later when the directory went away in between', async () => {
-    const { run, claimed, keys, state } = world(['a']);
+  it('register their keys later if the directory became unreachable after the claim', async () => {
+    const { run, claimed, keys, state } = createFixture(['a']);
     state.keysFail = true;
     await run();
     state.keysFail = false;
@@ -73,26 +73,26 @@ describe('accounts made before joining', () => {
     expect(keys).toEqual(['a k1', 'a i1']);
   });
 
-  it('stay here when their name is taken, and do not keep the others from theirs', async () => {
-    const { run, claimed, said, state } = world(['a', 'b']);
+  it('stay local if their name is taken, without blocking other claims', async () => {
+    const { run, claimed, warnings, state } = createFixture(['a', 'b']);
     state.taken = new Set(['a']);
     await run();
     expect(claimed).toEqual(['b']);
-    expect(said).toHaveLength(1);
+    expect(warnings).toHaveLength(1);
   });
 
-  it('that went elsewhere are not claimed back', async () => {
-    const { run, claimed, state } = world(['a']);
+  it('are not claimed again after moving to another node', async () => {
+    const { run, claimed, state } = createFixture(['a']);
     state.gone = new Set(['a']);
     await run();
     expect(claimed).toEqual([]);
   });
 
-  it('wait when the directory is away', async () => {
-    const { run, claimed, said, state } = world(['a', 'b']);
+  it('wait while the directory is unreachable', async () => {
+    const { run, claimed, warnings, state } = createFixture(['a', 'b']);
     state.away = true;
     await run();
-    expect([claimed, said]).toEqual([[], []]);
+    expect([claimed, warnings]).toEqual([[], []]);
     state.away = false;
     await run();
     expect(claimed).toEqual(['a', 'b']);

@@ -12,8 +12,8 @@ async function open(store = new MemoryStore(), isOwn: (account: string) => boole
   return { leases, store };
 }
 
-describe('leases held', () => {
-  it('are there again after a restart, and so is what was lost', async () => {
+describe('held leases', () => {
+  it('survive a restart, as do the records of lost leases', async () => {
     const { leases, store } = await open();
     expect(await leases.grant(ACCOUNT, 5, 'five')).toBe(true);
     expect((await open(store)).leases.current(ACCOUNT)).toMatchObject({ epoch: 5, token: 'five' });
@@ -23,7 +23,7 @@ describe('leases held', () => {
     expect(again.movedTo(ACCOUNT)).toEqual({ epoch: 6, home: 'b' });
   });
 
-  it('refuse an epoch that is not above what is known, from a restored coordinator or an old message', async () => {
+  it('reject a stale epoch, as from a restored coordinator or an old message', async () => {
     const { leases } = await open();
     await leases.grant(ACCOUNT, 5, 'five');
     expect(await leases.grant(ACCOUNT, 4, 'four')).toBe(false);
@@ -36,7 +36,7 @@ describe('leases held', () => {
     expect(leases.movedTo(ACCOUNT)).toBeUndefined();
   });
 
-  it('end the own lease of an account that was made here before joining', async () => {
+  it('override the self-issued lease of an account created before joining', async () => {
     const { leases, store } = await open(new MemoryStore(), () => true);
     expect(leases.current(ACCOUNT)?.epoch).toBe(0);
     await leases.lose(ACCOUNT, 1, 'b');
@@ -44,7 +44,7 @@ describe('leases held', () => {
     expect((await open(store, () => true)).leases.current(ACCOUNT)).toBeUndefined();
   });
 
-  it('are not had before the disk has them, and are lost before it has', async () => {
+  it('take effect only once persisted, but are lost immediately', async () => {
     const { leases, store } = await open();
     const disk = deferred();
     store.hold = disk.promise;
@@ -62,7 +62,7 @@ describe('leases held', () => {
     await lost;
   });
 
-  it('are not brought back by a grant that was on its way to the disk when they were lost', async () => {
+  it('are not revived by a grant that was being written when they were lost', async () => {
     const { leases, store } = await open();
     const disk = deferred();
     store.hold = disk.promise;
@@ -75,7 +75,7 @@ describe('leases held', () => {
     expect((await open(store)).leases.movedTo(ACCOUNT)).toEqual({ epoch: 6, home: 'b' });
   });
 
-  it('that a full disk did not note as lost are noted when they are lost once more', async () => {
+  it('persist a loss on the next call if the first write failed', async () => {
     const { leases, store } = await open();
     await leases.grant(ACCOUNT, 5, 'five');
     store.failing = true;
@@ -87,7 +87,7 @@ describe('leases held', () => {
     expect((await open(store)).leases.movedTo(ACCOUNT)?.epoch).toBe(6);
   });
 
-  it('remember over a restart what is still to be done for an account that came or went', async () => {
+  it('persist the pending work for an arriving or departed account across a restart', async () => {
     const { leases, store } = await open();
     await leases.grant(ACCOUNT, 5, 'five', true);
     expect((await open(store)).leases.arriving()).toMatchObject([{ account: ACCOUNT, epoch: 5 }]);
@@ -103,7 +103,7 @@ describe('leases held', () => {
     expect((await open(store)).leases.toGive()).toHaveLength(1);
   });
 
-  it('never let two epochs be mixed up, whatever comes at once and whenever the machine dies', async () => {
+  it('always reflect the highest epoch, under any concurrency and after any restart', async () => {
     const step = fc.record({ what: fc.constantFrom('grant', 'lose'), epoch: fc.integer({ min: 1, max: 6 }) });
     await fc.assert(
       fc.asyncProperty(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 5 }), async (bursts) => {

@@ -4,35 +4,35 @@ import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-const QUIET = 60_000;
+const QUIET_MS = 60_000;
 
-describe('who was taken in while her own node was away', () => {
+describe('the failback of an account to its preferred node', () => {
   let clock: ManualClock;
-  let here: Set<string>;
-  let may: Set<string>;
-  let did: string[];
-  let refusal: Error | undefined;
+  let hosted: Set<string>;
+  let eligible: Set<string>;
+  let calls: string[];
+  let rejection: Error | undefined;
   let isLeaving: boolean;
   let isAsking: boolean;
   let changed: (account: string) => void;
-  let homecoming: AccountFailback;
+  let failback: AccountFailback;
 
   const pass = async (ms: number) => {
-    for (let left = ms; left > 0; left -= QUIET / 4) {
-      clock.advance(Math.min(left, QUIET / 4));
+    for (let left = ms; left > 0; left -= QUIET_MS / 4) {
+      clock.advance(Math.min(left, QUIET_MS / 4));
       for (let turn = 0; turn < 10; turn++) await yieldToEventLoop();
     }
   };
 
   beforeEach(async () => {
     clock = new ManualClock();
-    here = new Set(['ada', 'bob']);
-    may = new Set(['ada', 'bob']);
-    did = [];
-    refusal = undefined;
+    hosted = new Set(['ada', 'bob']);
+    eligible = new Set(['ada', 'bob']);
+    calls = [];
+    rejection = undefined;
     isLeaving = false;
     isAsking = false;
-    homecoming = new AccountFailback(
+    failback = new AccountFailback(
       {
         log: {
           onApplied: (listener) => {
@@ -41,20 +41,20 @@ describe('who was taken in while her own node was away', () => {
             return () => {};
           },
         },
-        leases: { current: (account) => (here.has(account) ? { account, epoch: 1, token: '' } : undefined) },
+        leases: { current: (account) => (hosted.has(account) ? { account, epoch: 1, token: '' } : undefined) },
         homes: {
-          seal: async (account) => void did.push(`seal ${account}`),
-          unseal: (account) => void did.push(`unseal ${account}`),
+          seal: async (account) => void calls.push(`seal ${account}`),
+          unseal: (account) => void calls.push(`unseal ${account}`),
           leave: async (account, _epoch, home) => {
-            did.push(`leave ${account} to ${home}`);
-            here.delete(account);
+            calls.push(`leave ${account} to ${home}`);
+            hosted.delete(account);
           },
         },
         uploads: { leave: async () => {}, stay: () => {} },
         coordinator: {
-          mayGoHome: async (accounts) => accounts.filter((account) => may.has(account)),
+          mayGoHome: async (accounts) => accounts.filter((account) => eligible.has(account)),
           goHome: async () => {
-            if (refusal !== undefined) throw refusal;
+            if (rejection !== undefined) throw rejection;
             return { home: 'uppsala', name: 'Uppsala', epoch: 2, url: null, reasons: [] };
           },
           reachable: () => true,
@@ -64,76 +64,76 @@ describe('who was taken in while her own node was away', () => {
         clock,
         logger: silentLogger,
       },
-      { quietMs: QUIET },
+      { quietMs: QUIET_MS },
     );
-    await homecoming.start();
-    homecoming.note('ada', 'uppsala');
+    await failback.start();
+    failback.note('ada', 'uppsala');
   });
-  afterEach(() => homecoming.stop());
+  afterEach(() => failback.stop());
 
-  it('goes back once she asks for nothing, and nobody else does', async () => {
+  it('happens once the user is idle, and moves no other account', async () => {
     for (let minutes = 0; minutes < 3; minutes++) {
-      await pass(QUIET / 2);
-      homecoming.asked('ada');
+      await pass(QUIET_MS / 2);
+      failback.asked('ada');
       changed('ada');
     }
-    expect(did).toEqual([]);
-    await pass(QUIET);
-    expect(did).toEqual(['seal ada', 'leave ada to uppsala']);
-    await pass(QUIET * 10);
-    expect(did).toHaveLength(2);
+    expect(calls).toEqual([]);
+    await pass(QUIET_MS);
+    expect(calls).toEqual(['seal ada', 'leave ada to uppsala']);
+    await pass(QUIET_MS * 10);
+    expect(calls).toHaveLength(2);
   });
 
-  it('goes back also behind a page that was left open', async () => {
+  it('happens even while an open page continues to poll', async () => {
     for (let minutes = 0; minutes < 11; minutes++) {
-      await pass(QUIET / 2);
-      homecoming.asked('ada');
+      await pass(QUIET_MS / 2);
+      failback.asked('ada');
     }
-    expect(did).toEqual([]);
-    await pass(QUIET / 2);
-    expect(did).toContain('leave ada to uppsala');
+    expect(calls).toEqual([]);
+    await pass(QUIET_MS / 2);
+    expect(calls).toContain('leave ada to uppsala');
   });
 
-  it('stays while she works without changing anything, and during one long request', async () => {
+  it('is postponed by read-only activity and by a long request', async () => {
     for (let turn = 0; turn < 16; turn++) {
-      await pass(QUIET / 2);
-      homecoming.asked('ada', true);
+      await pass(QUIET_MS / 2);
+      failback.asked('ada', true);
     }
     isAsking = true;
-    await pass(QUIET * 2);
-    expect(did).toEqual([]);
+    await pass(QUIET_MS * 2);
+    expect(calls).toEqual([]);
     isAsking = false;
-    await pass(QUIET / 4);
-    expect(did).toContain('leave ada to uppsala');
+    await pass(QUIET_MS / 4);
+    expect(calls).toContain('leave ada to uppsala');
   });
 
-  it('stays while her own node is not well, and is open to her again when the way back fails', async () => {
-    may.clear();
-    await pass(QUIET * 2);
-    expect(did).toEqual([]);
-    may.add('ada');
-    refusal = new Error('it is overloaded just now');
-    await pass(QUIET / 4);
-    expect(did).toEqual(['seal ada', 'unseal ada']);
-    refusal = undefined;
-    await pass(QUIET / 4);
-    expect(did.slice(2)).toEqual(['seal ada', 'leave ada to uppsala']);
+  it('is postponed while the preferred node is unhealthy, and unseals the account on failure', async () => {
+    eligible.clear();
+    await pass(QUIET_MS * 2);
+    expect(calls).toEqual([]);
+    eligible.add('ada');
+    rejection = new Error('it is overloaded just now');
+    await pass(QUIET_MS / 4);
+    expect(calls).toEqual(['seal ada', 'unseal ada']);
+    rejection = undefined;
+    await pass(QUIET_MS / 4);
+    expect(calls.slice(2)).toEqual(['seal ada', 'leave ada to uppsala']);
   });
 
-  it('goes back also when the word came before her account did', async () => {
-    here.delete('ada');
-    await pass(QUIET * 2);
-    here.add('ada');
-    await pass(QUIET / 4);
-    expect(did).toContain('leave ada to uppsala');
+  it('also happens if the preference arrived before the account', async () => {
+    hosted.delete('ada');
+    await pass(QUIET_MS * 2);
+    hosted.add('ada');
+    await pass(QUIET_MS / 4);
+    expect(calls).toContain('leave ada to uppsala');
   });
 
-  it('is left alone by a drain, and once she prefers this node', async () => {
+  it('is skipped during a drain, and once the user prefers this node', async () => {
     isLeaving = true;
-    await pass(QUIET * 2);
+    await pass(QUIET_MS * 2);
     isLeaving = false;
-    homecoming.note('ada', undefined);
-    await pass(QUIET * 2);
-    expect(did).toEqual([]);
+    failback.note('ada', undefined);
+    await pass(QUIET_MS * 2);
+    expect(calls).toEqual([]);
   });
 });

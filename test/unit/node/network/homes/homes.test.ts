@@ -55,20 +55,20 @@ class FakeHolders implements HolderList {
   }
 }
 
-/** A node whose log is real; others are logs that the courier copies from. */
-async function world() {
+/** Creates a home manager with a real account log. Other nodes are plain logs that the fake transport copies from. */
+async function createFixture() {
   const clock = new ManualClock();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
   const own = { current: () => undefined };
   const leases = new HeldLeases({ store: mine.store, own, isOwn: () => false });
   await leases.start();
-  // The log asks the fixture's leases; here the real ones decide.
+  // Make the log use the real `HeldLeases` instead of the fixture's leases.
   mine.leases.current = (account: string) => leases.current(account) as ReturnType<typeof mine.leases.current>;
   const others = new Map<string, TestLog>();
   const hanging = new Set<string>();
   const refusing = new Set<string>();
   const offered: string[] = [];
-  const told: string[] = [];
+  const events: string[] = [];
   const state = { offerFails: false, followerFails: 0, isOwnClaim: false, flush: async (_signal: AbortSignal) => {} };
   const courier: AccountLogTransport = {
     async pull(peer, account, signal, onVector) {
@@ -76,7 +76,7 @@ async function world() {
         await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
       }
       const other = others.get(peer);
-      if (other === undefined) throw new Error(`${peer} does not answer`);
+      if (other === undefined) throw new Error(`${peer} does not respond`);
       onVector?.(await other.log.vector(account));
       if (refusing.has(peer)) throw new Error(`${peer} went away in the middle`);
       await copy(other.log, mine.log, account);
@@ -90,10 +90,10 @@ async function world() {
   const follower: HomeChangeListener = {
     async adopted(account, view, from) {
       if (state.followerFails-- > 0) throw new Error('a full disk');
-      told.push(`adopted ${account} from ${from ?? 'a merge'}, ${view.items(HISTORY).datasets.length} datasets`);
+      events.push(`adopted ${account} from ${from ?? 'a merge'}, ${view.items(HISTORY).datasets.length} datasets`);
     },
     async released(account) {
-      told.push(`released ${account}`);
+      events.push(`released ${account}`);
     },
   };
   const holders = new FakeHolders();
@@ -132,7 +132,7 @@ async function world() {
     hanging,
     refusing,
     offered,
-    told,
+    events,
     state,
     other,
     lease,
@@ -140,9 +140,9 @@ async function world() {
   };
 }
 
-describe('an account that comes home', () => {
-  it('is not served half: without anybody who has its log, requests wait and then hear so; it comes by itself later', async () => {
-    const { clock, homes, other, others, holders, lease, told } = await world();
+describe('an arriving account', () => {
+  it('is not served while no holder has its log, and is adopted automatically once one appears', async () => {
+    const { clock, homes, other, others, holders, lease, events } = await createFixture();
     others.set('empty', await openTestLog({ node: 'empty', wrap: () => new MemoryStore() }));
     holders.set('empty');
     await expect(drive(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
@@ -155,12 +155,12 @@ describe('an account that comes home', () => {
     holders.set('empty', 'partner');
     await drive(clock, homes.whenHere(ACCOUNT));
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
-    expect(told).toEqual([`adopted ${ACCOUNT} from dead, 0 datasets`]);
+    expect(events).toEqual([`adopted ${ACCOUNT} from dead, 0 datasets`]);
     await homes.stop();
   });
 
-  it('does not wait for a holder that hangs once another has given it; what that one has more is merged', async () => {
-    const { clock, homes, other, holders, hanging, lease, told, mine } = await world();
+  it('does not wait for a hanging holder once another has sent the log, and merges later entries', async () => {
+    const { clock, homes, other, holders, hanging, lease, events, mine } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1)]);
     hanging.add('hung');
@@ -171,15 +171,15 @@ describe('an account that comes home', () => {
     const late = await other('late', 1);
     await late.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
     await copy(late.log, mine.log);
-    await driveUntil(clock, () => told.length === 2);
-    expect(told[1]).toBe(`adopted ${ACCOUNT} from a merge, 2 datasets`);
+    await driveUntil(clock, () => events.length === 2);
+    expect(events[1]).toBe(`adopted ${ACCOUNT} from a merge, 2 datasets`);
     const items = (await mine.log.view(ACCOUNT)).items(HISTORY).datasets;
     expect(items.map(({ hid, settledHid }) => settledHid ?? hid).sort()).toEqual([1, 2]);
     await homes.stop();
   });
 
-  it('is not served while a part is missing that a holder has announced and that can still be had', async () => {
-    const { clock, homes, other, holders, refusing, lease, told } = await world();
+  it('is not served while entries that a reachable holder has announced are missing', async () => {
+    const { clock, homes, other, holders, refusing, lease, events } = await createFixture();
     const some = await other('some', 1);
     await some.log.append(ACCOUNT, () => [historyCreated()]);
     const more = await other('more', 1);
@@ -193,12 +193,12 @@ describe('an account that comes home', () => {
     expect(homes.status(ACCOUNT)).toEqual({ at: 'arriving' });
     refusing.delete('more');
     await drive(clock, homes.whenHere(ACCOUNT));
-    expect(told).toEqual([`adopted ${ACCOUNT} from dead, 1 datasets`]);
+    expect(events).toEqual([`adopted ${ACCOUNT} from dead, 1 datasets`]);
     await homes.stop();
   });
 
-  it('is not served from an old replica here when nobody who must know has answered', async () => {
-    const { clock, homes, other, others, holders, mine, lease } = await world();
+  it('is not served from an old local replica until an authoritative holder has responded', async () => {
+    const { clock, homes, other, others, holders, mine, lease } = await createFixture();
     const old = await other('old', 1);
     await old.log.append(ACCOUNT, () => [historyCreated()]);
     await copy(old.log, mine.log, ACCOUNT);
@@ -210,8 +210,8 @@ describe('an account that comes home', () => {
     await homes.stop();
   });
 
-  it('that was claimed here and never written is at home at once: its first sign-in creates it', async () => {
-    const { clock, homes, others, holders, lease, state } = await world();
+  it('is adopted immediately if this node claimed it and it has no entries yet', async () => {
+    const { clock, homes, others, holders, lease, state } = await createFixture();
     others.set('repository', await openTestLog({ node: 'repository', wrap: () => new MemoryStore() }));
     holders.set('repository');
     state.isOwnClaim = true;
@@ -220,24 +220,24 @@ describe('an account that comes home', () => {
     await homes.stop();
   });
 
-  it('is refused under an epoch that is not above what this node knows', async () => {
-    const { clock, homes, leases, other, holders, lease, told } = await world();
+  it('is rejected under a stale epoch', async () => {
+    const { clock, homes, leases, other, holders, lease, events } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
     await drive(clock, homes.adopt(ACCOUNT, undefined, lease(5)));
     await expect(homes.adopt(ACCOUNT, undefined, lease(4))).rejects.toMatchObject({ code: 'homes/superseded' });
-    // The same word again is no second take-over.
+    // A repeated command does not adopt the account again.
     await homes.adopt(ACCOUNT, undefined, lease(5));
-    expect(told).toHaveLength(1);
+    expect(events).toHaveLength(1);
     await drive(clock, homes.leave(ACCOUNT, 6, 'b'));
     await expect(homes.adopt(ACCOUNT, undefined, lease(6))).rejects.toMatchObject({ code: 'homes/superseded' });
     expect(leases.movedTo(ACCOUNT)).toEqual({ epoch: 6, home: 'b' });
     await homes.stop();
   });
 
-  it('is not taken over any more when somebody else became its home meanwhile', async () => {
-    const { clock, homes, holders, hanging, lease, told } = await world();
+  it('is not adopted if another node has become its home meanwhile', async () => {
+    const { clock, homes, holders, hanging, lease, events } = await createFixture();
     hanging.add('hung');
     holders.set('hung');
     const adopted = homes.adopt(ACCOUNT, undefined, lease(2));
@@ -245,12 +245,12 @@ describe('an account that comes home', () => {
     await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
     await expect(drive(clock, adopted)).rejects.toMatchObject({ code: 'homes/no-holder' });
     await driveUntil(clock, () => homes.status(ACCOUNT).at === 'elsewhere');
-    expect(told).toEqual([`released ${ACCOUNT}`]);
+    expect(events).toEqual([`released ${ACCOUNT}`]);
     await homes.stop();
   });
 
-  it('follows the newest of two words that come one upon the other', async () => {
-    const { clock, homes, leases, other, holders, hanging, others, lease } = await world();
+  it('gets the newer lease of two overlapping adoptions', async () => {
+    const { clock, homes, leases, other, holders, hanging, others, lease } = await createFixture();
     hanging.add('hung');
     holders.set('hung');
     const first = homes.adopt(ACCOUNT, undefined, lease(2));
@@ -265,8 +265,8 @@ describe('an account that comes home', () => {
     await homes.stop();
   });
 
-  it('has all that follows done, however often that fails first', async () => {
-    const { clock, homes, leases, other, holders, lease, told, state } = await world();
+  it('is retried until the adoption listeners succeed', async () => {
+    const { clock, homes, leases, other, holders, lease, events, state } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
@@ -274,7 +274,7 @@ describe('an account that comes home', () => {
     await expect(drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)))).rejects.toThrow('a full disk');
     expect(leases.isArriving(ACCOUNT)).toBe(true);
     await driveUntil(clock, () => homes.status(ACCOUNT).at === 'here');
-    expect(told).toHaveLength(1);
+    expect(events).toHaveLength(1);
     await driveUntil(clock, () => !leases.isArriving(ACCOUNT));
     await homes.stop();
   });
@@ -282,38 +282,38 @@ describe('an account that comes home', () => {
 
 describe('a merge', () => {
   async function atHome() {
-    const made = await world();
-    const good = await made.other('good', 1);
+    const fixture = await createFixture();
+    const good = await fixture.other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1)]);
-    made.holders.set('good');
-    await drive(made.clock, made.homes.adopt(ACCOUNT, undefined, made.lease(2)));
-    made.told.length = 0;
-    const back = await made.other('back', 1);
+    fixture.holders.set('good');
+    await drive(fixture.clock, fixture.homes.adopt(ACCOUNT, undefined, fixture.lease(2)));
+    fixture.events.length = 0;
+    const back = await fixture.other('back', 1);
     await back.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
-    return { ...made, back };
+    return { ...fixture, back };
   }
 
-  it('is tried again when it fails', async () => {
-    const { clock, mine, told, state, back, homes } = await atHome();
+  it('is retried when it fails', async () => {
+    const { clock, mine, events, state, back, homes } = await atHome();
     state.followerFails = 2;
     await copy(back.log, mine.log);
-    await driveUntil(clock, () => told.length > 0);
-    expect(told).toEqual([`adopted ${ACCOUNT} from a merge, 2 datasets`]);
+    await driveUntil(clock, () => events.length > 0);
+    expect(events).toEqual([`adopted ${ACCOUNT} from a merge, 2 datasets`]);
     await homes.stop();
   });
 
-  it('waits while the account is sealed, and is done when it stays here after all', async () => {
-    const { clock, mine, told, back, homes } = await atHome();
+  it('waits while the account is sealed, and runs when it is unsealed', async () => {
+    const { clock, mine, events, back, homes } = await atHome();
     await homes.seal(ACCOUNT, never);
     await copy(back.log, mine.log);
     await drive(clock, Promise.resolve());
-    expect(told).toEqual([]);
+    expect(events).toEqual([]);
     homes.unseal(ACCOUNT);
-    await driveUntil(clock, () => told.length > 0);
+    await driveUntil(clock, () => events.length > 0);
     await homes.stop();
   });
 
-  it('lets a large change end before the account is sealed, also when its request goes on with another', async () => {
+  it('lets a bulk change finish before the account is sealed, even if its request starts another', async () => {
     const { clock, mine, homes, changes } = await atHome();
     const write = (first: number) => {
       const steps = Array.from({ length: 3 * BULK_SLICE_WEIGHT_MAX }, (_, at) =>
@@ -333,18 +333,18 @@ describe('a merge', () => {
     await homes.stop();
   });
 
-  it('is made of what holders have got meanwhile, when somebody says so', async () => {
-    const { clock, told, homes, holders } = await atHome();
+  it('fetches new entries from holders when a catch-up is requested', async () => {
+    const { clock, events, homes, holders } = await atHome();
     holders.set('good', 'back');
     await drive(clock, homes.catchUp(ACCOUNT));
-    await driveUntil(clock, () => told.length > 0);
+    await driveUntil(clock, () => events.length > 0);
     await homes.stop();
   });
 });
 
 describe('an account that leaves', () => {
-  it('goes to its new home although a log partner hangs', async () => {
-    const { clock, homes, leases, lease, offered, state, other, holders } = await world();
+  it('is sent to its new home node although a log partner hangs', async () => {
+    const { clock, homes, leases, lease, offered, state, other, holders } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
@@ -358,37 +358,37 @@ describe('an account that leaves', () => {
     await homes.stop();
   });
 
-  it('is offered again to a home that could not take it, and not at each turn of the holders', async () => {
-    const { clock, homes, leases, lease, offered, state, other, holders } = await world();
+  it('is offered again at intervals after a failure, not on every change of the holder list', async () => {
+    const { clock, homes, leases, lease, offered, state, other, holders } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
     await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     state.offerFails = true;
     await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
-    const tries = offered.length;
+    const attempts = offered.length;
     for (let second = 0; second < 30; second++) {
       holders.set('good', 'b');
       await driveUntil(clock, () => true);
       clock.advance(1000);
       await new Promise((resolve) => setImmediate(resolve));
     }
-    expect(offered.length - tries).toBeGreaterThanOrEqual(2);
-    expect(offered.length - tries).toBeLessThanOrEqual(4);
+    expect(offered.length - attempts).toBeGreaterThanOrEqual(2);
+    expect(offered.length - attempts).toBeLessThanOrEqual(4);
     state.offerFails = false;
     await driveUntil(clock, () => leases.toGive().length === 0);
     await homes.stop();
   });
 
-  it('sends on to its home what comes here by mistake afterwards', async () => {
-    const { clock, homes, leases, lease, mine, offered, other, holders } = await world();
+  it('has late entries from earlier epochs forwarded to its new home node', async () => {
+    const { clock, homes, leases, lease, mine, offered, other, holders } = await createFixture();
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good', 'b');
     await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
     const before = offered.length;
-    // What its present home writes and gives to its log partner is no such thing.
+    // Entries that the current home node sends to this node as its log partner are not forwarded.
     const home = await other('home', 3);
     await home.log.append(ACCOUNT, () => [datasetCreated('00000000000000c3', 2)]);
     await copy(home.log, mine.log);
@@ -403,27 +403,27 @@ describe('an account that leaves', () => {
   });
 });
 
-describe('a node that comes back', () => {
+describe('a restarted node', () => {
   const other = '00000000000000a2';
   const homeOf = async () => ({ home: 'elsewhere', epoch: 9 });
 
-  /** Two accounts were here when it went, and it has just started again. */
+  /** Creates a node that has just restarted with leases for two accounts. */
   async function back() {
-    const at = await world();
+    const at = await createFixture();
     at.homes.endCheck();
     for (const account of [ACCOUNT, other]) await at.leases.grant(account, 1, leaseToken(account, 1, 'me'));
     at.homes.beginCheck();
     return at;
   }
 
-  it('serves no account before the coordinator has confirmed it, and each from that moment on', async () => {
+  it('serves each account as soon as the coordinator has confirmed it, and not before', async () => {
     const { homes, clock, lease } = await back();
     expect([homes.status(ACCOUNT), homes.status(other)]).toEqual([{ at: 'checking' }, { at: 'checking' }]);
     let isServed = false;
     const waiting = homes.whenHere(ACCOUNT).then(() => {
       isServed = true;
     });
-    // Half of the list has come; asking for the rest takes longer than a start waits.
+    // Only half of the lease list has arrived, and the rest takes longer than startup waits.
     homes.confirm(other, 1);
     expect(homes.status(other)).toEqual({ at: 'here' });
     await homes.whenHere(other);
@@ -439,30 +439,30 @@ describe('a node that comes back', () => {
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
   });
 
-  it('tells who waits that the account is elsewhere now, and after ten seconds to come again', async () => {
+  it('fails waiting requests when the account has moved, or with a retryable error after ten seconds', async () => {
     const { homes, clock } = await back();
     const late = expect(homes.whenHere(other)).rejects.toMatchObject({ code: 'homes/checking', kind: 'unavailable' });
     clock.advance(10_000);
     await late;
     const moved = expect(homes.whenHere(ACCOUNT)).rejects.toMatchObject({ code: 'homes/moved' });
-    let asked = 0;
-    let goOn: () => void = () => {};
+    let lookups = 0;
+    let resume: () => void = () => {};
     const slow = new Promise<void>((resolve) => {
-      goOn = resolve;
+      resume = resolve;
     });
     const done = homes.reconcile(new Map(), async () => {
-      if (asked++ > 0) await slow;
+      if (lookups++ > 0) await slow;
       return { home: 'elsewhere', epoch: 9 };
     });
-    // It does not wait for the account behind it.
+    // The first account's request does not wait for the lookup of the second account.
     await moved;
     expect([homes.status(ACCOUNT).at, homes.status(other).at]).toEqual(['elsewhere', 'checking']);
-    goOn();
+    resume();
     await done;
     expect(homes.status(other).at).toBe('elsewhere');
   });
 
-  it('serves what it has while the coordinator is away, and what it is granted meanwhile at once', async () => {
+  it('serves its accounts while the coordinator is unreachable, and newly granted ones immediately', async () => {
     const { homes, leases } = await back();
     const third = '00000000000000a3';
     await leases.grant(third, 4, leaseToken(third, 4, 'me'));
@@ -474,19 +474,19 @@ describe('a node that comes back', () => {
   });
 
   it.each<[string, (homes: AccountHomeManager) => void]>([
-    ['it is confirmed', (homes) => homes.confirm(ACCOUNT, 1)],
-    ['the coordinator is away', (homes) => homes.endCheck()],
-  ])('settles no numbers before %s: its new home may just be doing so the other way round', async (_case, goOn) => {
-    const { homes, mine, told, clock, other } = await back();
+    ['the lease is confirmed', (homes) => homes.confirm(ACCOUNT, 1)],
+    ['the coordinator is found unreachable', (homes) => homes.endCheck()],
+  ])('renumbers no items before %s, because a new home node may renumber them differently', async (_case, resume) => {
+    const { homes, mine, events, clock, other } = await back();
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1)]);
     const home = await other('home', 1);
     await home.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
     await copy(home.log, mine.log);
     await driveUntil(clock, () => true);
     const numbers = async () => (await mine.log.view(ACCOUNT)).items(HISTORY).datasets.map(getHistoryItemNumber).sort();
-    expect([await numbers(), told]).toEqual([[1, 1], []]);
-    goOn(homes);
-    await driveUntil(clock, () => told.length > 0);
+    expect([await numbers(), events]).toEqual([[1, 1], []]);
+    resume(homes);
+    await driveUntil(clock, () => events.length > 0);
     expect(await numbers()).toEqual([1, 2]);
     await homes.stop();
   });

@@ -7,8 +7,8 @@ import { issueLease } from '../../../../../protocol/trust/lease.js';
 
 const ACCOUNT = '00000000000000a1';
 
-describe('who made an account', () => {
-  it('is said by the lease that is held, when the coordinator signed it', async () => {
+describe("an account's origin node", () => {
+  it('is read from the held lease if the coordinator signed it', async () => {
     const [node, maker, coordinator] = [await NodeKey.generate(), await NodeKey.generate(), await NodeKey.generate()];
     const lease = { account: ACCOUNT, epoch: 5, node: node.peerId, origin: maker.peerId };
     const originsOn = (signer: NodeKey) => {
@@ -20,12 +20,12 @@ describe('who made an account', () => {
     expect(originsOn(node).of(ACCOUNT)).toBeUndefined();
   });
 
-  it('is known before a lease is held, once one was seen', () => {
+  it('is cached from any lease seen, before one is held', () => {
     const origins = new AccountOriginCache({ leases: { current: () => undefined }, coordinator: () => undefined });
     expect(origins.of(ACCOUNT)).toBeUndefined();
     origins.note({ account: ACCOUNT, epoch: 5, node: 'n', origin: 'm', issuedAt: 1 });
     expect(origins.of(ACCOUNT)).toBe('m');
-    // However many were seen since: what is needed now was noted last.
+    // Seeing a lease again refreshes its cache entry, so the oldest other entry is evicted.
     for (let n = 0; n < 9_999; n++) origins.note({ account: `${n}`, epoch: 5, node: 'n', origin: 'o', issuedAt: 1 });
     origins.note({ account: ACCOUNT, epoch: 5, node: 'n', origin: 'm', issuedAt: 1 });
     origins.note({ account: 'one more', epoch: 5, node: 'n', origin: 'o', issuedAt: 1 });
@@ -34,7 +34,7 @@ describe('who made an account', () => {
 });
 
 describe('entries of epoch 0 that a member pushes', () => {
-  it('are judged by what is known here, else by the directory; what it vouched for goes on without it', async () => {
+  it('are validated against the locally known origin, or else the directory, whose approvals are cached', async () => {
     const known = new Map<string, string>();
     let isAway = false;
     const directory = {
@@ -46,20 +46,20 @@ describe('entries of epoch 0 that a member pushes', () => {
     const check = new AccountOriginValidator({ known: (account) => known.get(account), directory });
     const by = (node: string) => check.whyNot('pusher', { account: ACCOUNT, node });
     expect(await by('maker')).toBeUndefined();
-    expect(await by('stranger')).toContain('another node than made');
+    expect(await by('stranger')).toContain('a node that did not create the account');
     isAway = true;
     expect(await by('maker')).toBeUndefined();
     await expect(by('stranger')).rejects.toMatchObject({ code: 'directory/away' });
     known.set(ACCOUNT, 'other');
-    expect(await by('maker')).toContain('another node than made');
+    expect(await by('maker')).toContain('a node that did not create the account');
   });
 
-  it('of an account that nobody has claimed are asked for again: whoever claims it decides', async () => {
+  it('are validated again each time while the account is unclaimed', async () => {
     let claimed: { origin: string } | undefined;
     const check = new AccountOriginValidator({ known: () => undefined, directory: { byId: async () => claimed } });
     const mine = () => check.whyNot('forger', { account: ACCOUNT, node: 'forger' });
     expect(await mine()).toBeUndefined();
     claimed = { origin: 'maker' };
-    expect(await mine()).toContain('another node than made');
+    expect(await mine()).toContain('a node that did not create the account');
   });
 });

@@ -6,18 +6,18 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 let owners: string[];
 let clock: ManualClock;
 let pulled: string[];
-let questions: number;
+let queries: number;
 let sharing: string[];
-let answers: (account: string) => Promise<void>;
+let respond: (account: string) => Promise<void>;
 let homes: RemoteAccountReader;
 
 beforeEach(() => {
   clock = new ManualClock();
   pulled = [];
-  questions = 0;
+  queries = 0;
   owners = ['00000000000000a1', '00000000000000a2'];
   sharing = [];
-  answers = async () => {};
+  respond = async () => {};
   homes = new RemoteAccountReader({
     self: 'here',
     directory: {
@@ -25,7 +25,7 @@ beforeEach(() => {
       ownerOf: async () => undefined,
       sharedWith: async () => sharing,
       published: async () => {
-        questions += 1;
+        queries += 1;
         return owners;
       },
     },
@@ -33,7 +33,7 @@ beforeEach(() => {
     courier: {
       pull: async (_home, account) => {
         pulled.push(account);
-        await answers(account);
+        await respond(account);
         return 0;
       },
     },
@@ -41,37 +41,37 @@ beforeEach(() => {
   });
 });
 
-it('what is published at other nodes is brought before it is listed: every owner again after five seconds', async () => {
+it('items published on other nodes are fetched before listing, and refreshed after five seconds', async () => {
   await homes.refreshPublished();
   expect(pulled).toEqual(owners);
   clock.advance(4999);
   await homes.refreshPublished();
-  expect(questions).toBe(1);
+  expect(queries).toBe(1);
   owners.push('00000000000000a3');
   clock.advance(1);
   await homes.refreshPublished();
-  expect([questions, pulled.length]).toEqual([2, 5]);
+  expect([queries, pulled.length]).toEqual([2, 5]);
   clock.advance(5000);
   await homes.refreshPublished();
-  expect([questions, pulled.length]).toEqual([3, 8]);
+  expect([queries, pulled.length]).toEqual([3, 8]);
 });
 
-it('a list does not wait for a home that is silent', async () => {
-  const asked = new Promise<void>((resolve) => {
-    answers = () => {
+it('a listing does not wait for an unresponsive home node', async () => {
+  const requested = new Promise<void>((resolve) => {
+    respond = () => {
       resolve();
       return new Promise(() => {});
     };
   });
   const listed = homes.refreshPublished();
-  await asked;
+  await requested;
   clock.advance(3000);
   await listed;
 });
 
-it('homes that do not answer hold up a list of shared histories once, and not each of them', async () => {
+it('unresponsive home nodes delay a list of shared histories once, not once each', async () => {
   sharing = Array.from({ length: 100 }, (_, at) => `owner ${at}`);
-  answers = async () => clock.advance(10_000);
+  respond = async () => clock.advance(10_000);
   await homes.refreshSharedWith('someone');
   // Only the first batch of concurrent checks has begun.
   expect(pulled).toEqual(sharing.slice(0, 32));

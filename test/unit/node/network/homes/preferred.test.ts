@@ -4,7 +4,7 @@ import { Scene } from '../../../../sim/mutations/scene.js';
 import { requestAt, Web } from '../../../../sim/web.js';
 import { World } from '../../../../sim/world.js';
 
-it('a user chooses her node, and her account goes there when she is idle', async () => {
+it('a user chooses a preferred node, and the account moves there when idle', async () => {
   const world = await World.create({ seed: 'directed', nodes: 2 });
   try {
     const scene = new Scene(world, new Web(world));
@@ -14,26 +14,26 @@ it('a user chooses her node, and her account goes there when she is idle', async
     origin.createDoors =
       createDoors &&
       (async (deps) => {
-        const doors = await createDoors(deps);
-        server = doors.httpServer;
-        return doors;
+        const adapters = await createDoors(deps);
+        server = adapters.httpServer;
+        return adapters;
       });
     await world.found();
     const anna = await scene.user('anna', origin);
     const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
-    const ask = async (node?: string, who: object = { 'x-api-key': key }) => {
-      if (server === undefined) throw new Error('the node has no door');
-      const headers = { ...who, 'content-type': 'application/json' };
+    const request = async (node?: string, credentials: object = { 'x-api-key': key }) => {
+      if (server === undefined) throw new Error('the node has no HTTP server');
+      const headers = { ...credentials, 'content-type': 'application/json' };
       const options = { method: node ? 'PUT' : 'GET', path: '/api/node/preferred', headers };
-      const answer = await world.until(requestAt(server, options, node ? JSON.stringify({ node }) : ''));
-      return { status: answer.statusCode, ...JSON.parse(await world.until(text(answer))) };
+      const response = await world.until(requestAt(server, options, node ? JSON.stringify({ node }) : ''));
+      return { status: response.statusCode, ...JSON.parse(await world.until(text(response))) };
     };
     const nodes = [origin, chosen].map(({ name, key }) => ({ id: key.peerId, name }));
-    expect(await ask()).toEqual({ status: 200, preferred: origin.key.peerId, nodes });
-    expect(await ask(chosen.key.peerId, {})).toMatchObject({ status: 403 });
-    expect(await ask('no id')).toMatchObject({ status: 400 });
-    expect(await ask(world.coordinator.key.peerId)).toMatchObject({ status: 400 });
-    expect(await ask(chosen.key.peerId)).toMatchObject({ status: 200, preferred: chosen.key.peerId });
+    expect(await request()).toEqual({ status: 200, preferred: origin.key.peerId, nodes });
+    expect(await request(chosen.key.peerId, {})).toMatchObject({ status: 403 });
+    expect(await request('no id')).toMatchObject({ status: 400 });
+    expect(await request(world.coordinator.key.peerId)).toMatchObject({ status: 400 });
+    expect(await request(chosen.key.peerId)).toMatchObject({ status: 200, preferred: chosen.key.peerId });
     await scene.untilAt(anna, chosen);
   } finally {
     await world.end();

@@ -22,15 +22,15 @@ const RECORD: NetworkRecord = {
   joinedAt: 1,
 };
 
-describe('what joining gave', () => {
-  it('is there again after a restart, and nothing before', async () => {
+describe('the network record', () => {
+  it('is absent before joining, and is read back once written', async () => {
     const store = new MemoryStore();
     expect(await readNetworkRecord(store)).toBeUndefined();
     await writeNetworkRecord(store, RECORD);
     expect(await readNetworkRecord(store)).toEqual(RECORD);
   });
 
-  it('is not taken for "no network" when it is damaged', async () => {
+  it('is not mistaken for "no network" when it is damaged', async () => {
     const store = new MemoryStore();
     for (const value of ['{"network": 7}', 'no json']) {
       await store.commit([{ ns: 'network', key: 'record', value }]);
@@ -39,11 +39,11 @@ describe('what joining gave', () => {
   });
 });
 
-describe('the keys under which API keys are sealed', () => {
+describe('the keys that encrypt API keys', () => {
   const random = seededRandom(1);
   const sealer = (byte: number) => new SecretCipher(Buffer.alloc(32, byte), { random });
 
-  it('open what was sealed before joining, and let every other node open what is sealed afterwards', () => {
+  it('decrypt secrets from before joining, and let other nodes decrypt only those from after joining', () => {
     const uppsala = new KeyRing(sealer(1), { random });
     const before = uppsala.seal('key', 'account');
     uppsala.use('ab'.repeat(32));

@@ -6,9 +6,12 @@ import {
 import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 
-/** A node with accounts at home under these epochs, others that went to `other`, and a directory that takes what it is told. */
-function world(held: Record<string, number>, gone: Record<string, number> = {}) {
-  const told: string[] = [];
+/**
+ * Creates a fake node and a directory that records its calls. `held` has the epochs of the node's accounts, and `gone`
+ * those of accounts that moved to the node `other`.
+ */
+function createFixture(held: Record<string, number>, gone: Record<string, number> = {}) {
+  const calls: string[] = [];
   const lease = (account: string) => ({ account, epoch: held[account] ?? -1, token: `lease ${held[account]}` });
   const deps: DirectoryResyncDeps = {
     self: 'me',
@@ -27,37 +30,37 @@ function world(held: Record<string, number>, gone: Record<string, number> = {}) 
     directory: {
       restore: async ({ account, email, lease: token }) => {
         if (account === 'taken') throw directoryErrors('email-taken');
-        told.push(`${email} ${token}`);
+        calls.push(`${email} ${token}`);
         const home = account === 'outdated' ? 'other' : 'me';
         return { account, email, username: account, passwordHash: 'hash', home, epoch: held[account] ?? 0 };
       },
       wentOn: async (account, { epoch, home }) => {
-        told.push(`${account} went to ${home} ${epoch}`);
+        calls.push(`${account} went to ${home} ${epoch}`);
       },
       putKey: async ({ hash, revoked }) => {
-        told.push(`${hash} ${revoked}`);
+        calls.push(`${hash} ${revoked}`);
       },
     },
     logger: silentLogger,
   };
-  return { deps, told };
+  return { deps, calls };
 }
 
 const listing = (all: Record<string, number>) =>
   new Map(Object.entries(all).map(([account, epoch]) => [account, { epoch, token: `lease ${epoch}` }]));
 
-describe('reminding a restored directory', () => {
-  it('says nothing when it knows everything', async () => {
-    const { deps, told } = world({ a: 3 });
+describe('resynchronising a restored directory', () => {
+  it('sends nothing when the directory is up to date', async () => {
+    const { deps, calls } = createFixture({ a: 3 });
     await resyncRestoredDirectory(deps, listing({ a: 3 }), false);
-    expect(told).toEqual([]);
+    expect(calls).toEqual([]);
   });
 
-  it('tells of accounts that it lacks or has under an older lease, and where others went', async () => {
-    const { deps, told } = world({ a: 3, b: 9, c: 4, outdated: 2 }, { d: 8 });
+  it('reports accounts that are missing, have an older lease, or have moved', async () => {
+    const { deps, calls } = createFixture({ a: 3, b: 9, c: 4, outdated: 2 }, { d: 8 });
     const listed = listing({ a: 3, b: 5, d: 7 });
     await resyncRestoredDirectory(deps, listed, false);
-    expect(told).toEqual([
+    expect(calls).toEqual([
       'd went to other 8',
       'b@example.org lease 9',
       'key of b true',
@@ -72,9 +75,9 @@ describe('reminding a restored directory', () => {
     expect(listed).toEqual(listing({ a: 3, b: 9, c: 4 }));
   });
 
-  it('tells of all in a new term, and goes on past one whose address somebody else has', async () => {
-    const { deps, told } = world({ taken: 1, a: 3 });
+  it('reports all accounts in a new term, and continues past one whose e-mail address is taken', async () => {
+    const { deps, calls } = createFixture({ taken: 1, a: 3 });
     await resyncRestoredDirectory(deps, listing({ a: 3 }), true);
-    expect(told).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
+    expect(calls).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
   });
 });

@@ -23,8 +23,8 @@ const open = (node: string) => openTestLog({ node, wrap: () => new MemoryStore()
 const hids = async (test: Awaited<ReturnType<typeof open>>) =>
   new Map((await test.log.view(ACCOUNT)).items(HISTORY).datasets.map((item) => [item.id, getHistoryItemNumber(item)]));
 
-describe('settling numbers', () => {
-  it('ends every collision at once, changes nothing that is alone, and is the same on every node afterwards', async () => {
+describe('resolving item number collisions', () => {
+  it('resolves all collisions in one pass, leaves unique numbers unchanged, and converges on every node', async () => {
     const side = fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 6 });
     await fc.assert(
       fc.asyncProperty(side, side, async (ours, theirs) => {
@@ -47,7 +47,7 @@ describe('settling numbers', () => {
         for (const [id, hid] of before) {
           if (numbers.filter((other) => other === hid).length === 1) expect(after.get(id)).toBe(hid);
         }
-        // Every number that was there is still somebody's.
+        // Every number that was in use is still assigned to an item.
         expect([...new Set(numbers)].every((hid) => [...after.values()].includes(hid))).toBe(true);
         expect(resolveHidCollisions(await a.log.view(ACCOUNT), [HISTORY])).toEqual([]);
         await copy(a.log, b.log);
@@ -58,7 +58,7 @@ describe('settling numbers', () => {
     );
   });
 
-  it('leaves the number to whoever was created first, whatever the ids say', async () => {
+  it('leaves the number with the item that was created first, regardless of ids', async () => {
     const test = await open('a');
     await test.log.append(ACCOUNT, () => [
       historyCreated(),
@@ -70,16 +70,16 @@ describe('settling numbers', () => {
   });
 });
 
-describe('merging what was made during a partition', () => {
-  /** The home merges whatever comes, as a node does; resolves when all that came so far is settled. */
+describe('merging items created during a partition', () => {
+  /** Creates a home node that merges incoming entries. `settled` runs a transfer and waits for its merge. */
   async function home() {
     const test = await open('a');
-    let told = () => {};
+    let notifyMerged = () => {};
     let left = 0;
     const merges = new RemoteEntryMerger({
       log: test.log,
       isHere: () => true,
-      onMerged: async () => told(),
+      onMerged: async () => notifyMerged(),
       clock: systemClock,
       logger: silentLogger,
     });
@@ -88,19 +88,19 @@ describe('merging what was made during a partition', () => {
       left += 1;
       merges.cameIn(account, entries);
     });
-    const settled = async (bring: () => Promise<unknown>) => {
+    const settled = async (transfer: () => Promise<unknown>) => {
       left = 0;
       const merged = new Promise<void>((resolve) => {
-        told = resolve;
+        notifyMerged = resolve;
       });
-      await bring();
+      await transfer();
       if (left > 0) await merged;
       await merges.stop();
     };
     return { test, merges, settled };
   }
 
-  it('leaves every number that is on the screen, gives each item one of its own, and is done with the first settling', async () => {
+  it('retains every number that the user has seen, and makes all numbers unique in one pass', async () => {
     const numbers = fc.array(fc.record({ hid: fc.integer({ min: 1, max: 5 }), createdAt: fc.nat(3) }), {
       minLength: 1,
       maxLength: 4,
@@ -117,7 +117,7 @@ describe('merging what was made during a partition', () => {
         for (const [index, items] of sides.entries()) {
           const other = await open(`b${index}`);
           await other.log.append(ACCOUNT, () => drafts(index + 1, items));
-          // A home that was cut off has settled what it saw, too.
+          // The partitioned home node has also resolved its own collisions.
           await other.log.append(ACCOUNT, (view) => resolveHidCollisions(view, [HISTORY]));
           others.push(other);
         }
@@ -130,22 +130,22 @@ describe('merging what was made during a partition', () => {
             clock: systemClock,
             logger: silentLogger,
           });
-          const came = { histories: new Set<string>(), items: new Set<string>() };
+          const incoming = { histories: new Set<string>(), items: new Set<string>() };
           const release = a.log.onApplied(({ entries, own }) => {
             if (own) return;
             for (const { payload } of entries) {
-              if (typeof payload.history === 'string') came.histories.add(payload.history);
-              came.items.add(String(payload.id));
+              if (typeof payload.history === 'string') incoming.histories.add(payload.history);
+              incoming.items.add(String(payload.id));
             }
           });
           await copy(other.log, a.log);
           release();
-          await merges.settle(ACCOUNT, came.histories, came.items);
+          await merges.settle(ACCOUNT, incoming.histories, incoming.items);
           const after = await hids(a);
           for (const [id, hid] of screen) expect(after.get(id)).toBe(hid);
           expect(new Set(after.values()).size).toBe(after.size);
           const view = await a.log.view(ACCOUNT);
-          expect(resolveHidCollisions(view, [HISTORY], came.items)).toEqual([]);
+          expect(resolveHidCollisions(view, [HISTORY], incoming.items)).toEqual([]);
           expect(resolveHidCollisions(view, [HISTORY])).toEqual([]);
           screen = after;
         }
@@ -156,7 +156,7 @@ describe('merging what was made during a partition', () => {
     );
   });
 
-  it('takes the new number from what came in, by itself, even if that was made first and settled where it was', async () => {
+  it('renumbers the incoming item automatically, even if it is older and was already renumbered', async () => {
     const { test, settled } = await home();
     await test.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(0xa1), 1, { createdAt: 20 })]);
     const other = await open('b');
@@ -171,7 +171,7 @@ describe('merging what was made during a partition', () => {
     );
   });
 
-  it('looks at the history of an item that only a new number came in for', async () => {
+  it('checks the history of an item for which only a renumbering arrived', async () => {
     const { test, settled } = await home();
     await test.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(0xa1), 1)]);
     const other = await open('b');

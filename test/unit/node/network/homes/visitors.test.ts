@@ -1,4 +1,4 @@
-/** Somebody who worked as a visitor at one node, and has an account at home at another. */
+/** Tests a user who worked anonymously on one node and then signs in to an account that is homed on another. */
 import { afterEach, expect, it } from 'vitest';
 import { AnonymousUsers } from '../../../../../node/accounts/anonymous-users.js';
 import type { Session } from '../../../../../node/accounts/auth/session.js';
@@ -8,7 +8,7 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 import { ACCOUNT, type TestNode, until, World } from '../../../../support/homes-world.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
-const VISITOR = '00000000000000d1';
+const ANONYMOUS_ACCOUNT = '00000000000000d1';
 const DAY_MS = 24 * 3_600_000;
 
 let world: World;
@@ -21,18 +21,25 @@ afterEach(async () => {
   await world.end();
 });
 
-async function visitorsAt(node: TestNode, home: () => string | undefined): Promise<AnonymousUsers> {
+async function startAnonymousUsers(node: TestNode, home: () => string | undefined): Promise<AnonymousUsers> {
   const { log: accountLog, leases, host, lanes } = node;
   const visitors = new AnonymousUsers({
-    ...{ store: new MemoryStore(), accountLog, leases, clock, log: silentLogger, ids: { next: () => VISITOR } },
+    ...{
+      store: new MemoryStore(),
+      accountLog,
+      leases,
+      clock,
+      log: silentLogger,
+      ids: { next: () => ANONYMOUS_ACCOUNT },
+    },
     ...{ mayCome: () => true, mayStay: () => true, onCome: () => {}, elsewhere: () => calls },
   });
-  const nobody = () => Promise.reject(new Error('nobody asks for this'));
+  const unexpected = () => Promise.reject(new Error('unexpected call'));
   const calls: AccountCalls = new AccountCalls({
     ...{ host, visitors, courier: lanes, clock, log: silentLogger },
-    passwords: { mailTo: nobody, choose: nobody },
-    entrance: { enter: nobody },
-    landings: { answer: nobody },
+    passwords: { mailTo: unexpected, choose: unexpected },
+    entrance: { enter: unexpected },
+    landings: { answer: unexpected },
     member: () => undefined,
     homeOf: async () => home(),
     isHome: (account) => leases.current(account) !== undefined,
@@ -43,12 +50,12 @@ async function visitorsAt(node: TestNode, home: () => string | undefined): Promi
   return visitors;
 }
 
-it('finds what she made in her account, also when its home could not be asked for a month', async () => {
+it("an anonymous user's data is moved to the account, even if its home node was unreachable for a month", async () => {
   world = await World.create();
   const [a, b] = [await world.node('Uppsala'), await world.node('Freiburg')];
   await world.meet();
   let home: string | undefined;
-  const [here, there] = [await visitorsAt(a, () => home), await visitorsAt(b, () => home)];
+  const [here, there] = [await startAnonymousUsers(a, () => home), await startAnonymousUsers(b, () => home)];
   await b.createAccount(1);
   await b.log.append(ACCOUNT, () => [
     {
@@ -56,34 +63,39 @@ it('finds what she made in her account, also when its home could not be asked fo
       payload: { id: ACCOUNT, email: 'mia@example.org', username: 'mia', passwordHash: 'h', createdAt: 1 },
     },
   ]);
-  const { epoch, token } = world.lease(VISITOR, 1, a);
-  await a.leases.grant(VISITOR, epoch, token);
-  await here.open(VISITOR);
+  const { epoch, token } = world.lease(ANONYMOUS_ACCOUNT, 1, a);
+  await a.leases.grant(ANONYMOUS_ACCOUNT, epoch, token);
+  await here.open(ANONYMOUS_ACCOUNT);
   const [history, dataset] = ['00000000000000d2', '00000000000000d3'];
-  const made = { createdAt: 1, name: 'as a visitor' };
-  await a.log.append(VISITOR, () => [
-    { type: 'history.created', payload: { ...made, id: history } },
-    { type: 'dataset.created', payload: { ...made, id: dataset, history, hid: 1, uuid: dataset, extension: 'txt' } },
+  const fields = { createdAt: 1, name: 'as a visitor' };
+  await a.log.append(ANONYMOUS_ACCOUNT, () => [
+    { type: 'history.created', payload: { ...fields, id: history } },
+    { type: 'dataset.created', payload: { ...fields, id: dataset, history, hid: 1, uuid: dataset, extension: 'txt' } },
   ]);
 
-  const session = { account: VISITOR, id: '00000000000000d4', issuedAt: clock.now(), visitor: true } as Session;
+  const session = {
+    account: ANONYMOUS_ACCOUNT,
+    id: '00000000000000d4',
+    issuedAt: clock.now(),
+    visitor: true,
+  } as Session;
   expect(await here.viewOf(session)).toBeDefined();
   await here.signedIn(session, ACCOUNT);
-  // What she made now might not follow what is on its way.
+  // The anonymous session is closed, because new data could miss the pending transfer.
   expect(await here.viewOf(session)).toBeUndefined();
   daysLater = 31;
   await here.forgetOld();
-  expect((await a.log.view(VISITOR)).get('dataset', dataset)?.purged).toBe(false);
+  expect((await a.log.view(ANONYMOUS_ACCOUNT)).get('dataset', dataset)?.purged).toBe(false);
 
   home = b.key.peerId;
-  await until(world, 'it has gone to her account', async () => {
+  await until(world, 'the data has moved to the account', async () => {
     await here.forgetOld();
-    return (await a.log.view(VISITOR)).get('dataset', dataset)?.purged === true;
+    return (await a.log.view(ANONYMOUS_ACCOUNT)).get('dataset', dataset)?.purged === true;
   });
   const view = await b.log.view(ACCOUNT);
-  const [moved] = [...view.list('history')].filter(({ name }) => name === made.name);
+  const [moved] = [...view.list('history')].filter(({ name }) => name === fields.name);
   expect(view.get('account', ACCOUNT)?.currentHistory).toBe(moved?.id);
-  expect(view.items(moved?.id ?? '').datasets).toMatchObject([{ name: made.name, purged: false }]);
-  // An account of somebody who has signed up is nobody's visit.
+  expect(view.items(moved?.id ?? '').datasets).toMatchObject([{ name: fields.name, purged: false }]);
+  // A registered account cannot be imported as anonymous data.
   await expect(there.takeIn(ACCOUNT, ACCOUNT)).rejects.toMatchObject({ code: 'accounts/not-found' });
 });

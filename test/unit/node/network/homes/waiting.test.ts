@@ -9,16 +9,16 @@ let waiting: StrandedChangesTracker | undefined;
 
 afterEach(() => waiting?.stop());
 
-async function asked(answers: (StrandedChanges[] | Error)[]) {
+async function startTracker(responses: (StrandedChanges[] | Error)[]) {
   const clock = new ManualClock();
   const came: string[] = [];
   let asks = 0;
   waiting = new StrandedChangesTracker({
     ask: async () => {
       asks += 1;
-      const answer = answers.shift() ?? [];
-      if (answer instanceof Error) throw answer;
-      return answer;
+      const response = responses.shift() ?? [];
+      if (response instanceof Error) throw response;
+      return response;
     },
     onCame: async (account) => void came.push(account),
     clock,
@@ -32,10 +32,10 @@ async function asked(answers: (StrandedChanges[] | Error)[]) {
   return { waiting, came, again, asks: () => asks };
 }
 
-describe('what waits at a node that is gone', () => {
-  it('is asked again when it could not be asked at the arrival, and until it has come', async () => {
+describe('changes stranded on a lost node', () => {
+  it('are polled for until they have arrived, even if the first query failed', async () => {
     const away = new Error('away');
-    const { waiting, came, again, asks } = await asked([away, [AT_UPPSALA], away, []]);
+    const { waiting, came, again, asks } = await startTracker([away, [AT_UPPSALA], away, []]);
     await waiting.look(ANNA);
     expect(waiting.of(ANNA)).toEqual([]);
     await again();
@@ -48,8 +48,8 @@ describe('what waits at a node that is gone', () => {
     expect(asks()).toBe(4);
   });
 
-  it('is not asked again when nothing does', async () => {
-    const { waiting, again, asks } = await asked([[]]);
+  it('are not polled for if there are none', async () => {
+    const { waiting, again, asks } = await startTracker([[]]);
     await waiting.look(ANNA);
     await again();
     expect(asks()).toBe(1);

@@ -7,11 +7,11 @@ import { evenRandom } from '../../../../fixtures/node/network/drain/world.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
 
-describe('blobs of an account that came here', () => {
+describe('the blobs of an adopted account', () => {
   let clock: ManualClock;
   let holders: FakeHolders;
   let lanes: FakeLanes;
-  let here: Set<string>;
+  let stored: Set<string>;
   let unwanted: Set<string>;
   let confirmed: string[];
   let found: string[];
@@ -21,7 +21,7 @@ describe('blobs of an account that came here', () => {
   const turns = async () => {
     for (let n = 0; n < 20; n++) await new Promise((resolve) => setImmediate(resolve));
   };
-  /** As its owner does: whenever something changed. */
+  /** Runs one step of the finder, as the replicator does after every change. */
   const step = async () => {
     const waitMs = finder.step();
     await turns();
@@ -40,14 +40,14 @@ describe('blobs of an account that came here', () => {
     holders.of('off').connected = false;
     holders.of('leaving').serving = false;
     lanes = new FakeLanes(holders);
-    here = new Set();
+    stored = new Set();
     unwanted = new Set();
     confirmed = [];
     found = [];
     background = new BackgroundTasks({ log: silentLogger });
     finder = new BlobFinder(
       {
-        blobs: { has: (blob) => here.has(blob) },
+        blobs: { has: (blob) => stored.has(blob) },
         ledger: {
           confirmBlobs: async (peer, _storeId, blobs) => {
             for (const blob of blobs) confirmed.push(`${blob} at ${peer}`);
@@ -68,7 +68,7 @@ describe('blobs of an account that came here', () => {
   });
   afterEach(() => background.stop());
 
-  it('are asked for at those who count, the repository first, and what they have is confirmed', async () => {
+  it('are looked up at eligible holders, the repository first, and the copies found are confirmed', async () => {
     holders.of('repo').blobs.add('x');
     for (const blob of ['x', 'y']) holders.of('a').blobs.add(blob);
     finder.ask(['x', 'y', 'z']);
@@ -79,7 +79,7 @@ describe('blobs of an account that came here', () => {
     expect([finder.isAsking('x'), found]).toEqual([false, ['x', 'y', 'z']]);
   });
 
-  it('are asked for in questions of some thousand each, and all of them', async () => {
+  it('are all looked up, in batches of a few thousand', async () => {
     const many = Array.from({ length: 10_000 }, (_, n) => `b${n}`);
     finder.ask(many);
     await step();
@@ -87,7 +87,7 @@ describe('blobs of an account that came here', () => {
     expect(found).toHaveLength(10_000);
   });
 
-  it('are asked for at others when one holder fails, and not brought before somebody was asked', async () => {
+  it('are looked up at other holders when one fails, and are not fetched before the lookup', async () => {
     holders.of('repo').failing = true;
     holders.of('a').blobs.add('x');
     finder.find('x');
@@ -99,7 +99,7 @@ describe('blobs of an account that came here', () => {
     expect(lanes.fetched).toEqual(['x']);
   });
 
-  it('are brought a few at a time, and not when they are here or not wanted any more', async () => {
+  it('are fetched a few at a time, unless they are already stored or no longer needed', async () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((name) => `blob ${name}`);
     let open: () => void = () => {};
     const opened = new Promise<void>((resolve) => {
@@ -107,12 +107,12 @@ describe('blobs of an account that came here', () => {
     });
     lanes.onFetch = async (blob) => {
       await opened;
-      here.add(blob);
+      stored.add(blob);
     };
     finder.ask(names);
     await step();
     for (const blob of names) finder.find(blob);
-    here.add('blob f');
+    stored.add('blob f');
     unwanted.add('blob g');
     await step();
     expect(lanes.fetched).toHaveLength(4);
@@ -123,7 +123,7 @@ describe('blobs of an account that came here', () => {
     expect(found.filter((blob) => blob === 'blob f')).toHaveLength(2);
   });
 
-  it('that could not be brought rest with growing pauses, and are forgotten when other holders come', async () => {
+  it('are retried with backoff after a failed fetch, and looked up again when the holders change', async () => {
     lanes.onFetch = async () => {
       throw new Error('nobody has it');
     };
@@ -147,7 +147,7 @@ describe('blobs of an account that came here', () => {
     expect(lanes.asked.filter(({ peer }) => peer === 'a')).toHaveLength(2);
   });
 
-  it('do not wait for a holder that says nothing', async () => {
+  it('do not wait indefinitely for an unresponsive holder', async () => {
     holders.of('repo').hold = new Promise(() => {});
     holders.of('a').blobs.add('x');
     finder.ask(['x']);

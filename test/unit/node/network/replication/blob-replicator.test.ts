@@ -7,13 +7,15 @@ import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
 
-async function world(change: { copies?: number; hours?: string; maySendTo?: string[]; holders?: FakeHolder[] } = {}) {
+async function createFixture(
+  overrides: { copies?: number; hours?: string; maySendTo?: string[]; holders?: FakeHolder[] } = {},
+) {
   const clock = new ManualClock();
   const store = new MemoryStore();
   const ledger = new Ledger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders(
-    change.holders ?? [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
+    overrides.holders ?? [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
   );
   const lanes = new FakeLanes(holders);
   const here = new Set<string>();
@@ -28,10 +30,10 @@ async function world(change: { copies?: number; hours?: string; maySendTo?: stri
       logger: silentLogger,
     },
     {
-      copies: change.copies ?? 2,
-      maySendTo: change.maySendTo ?? null,
+      copies: overrides.copies ?? 2,
+      maySendTo: overrides.maySendTo ?? null,
       pushDeadlineMs: 60_000,
-      hours: change.hours ?? null,
+      hours: overrides.hours ?? null,
       paused: false,
     },
   );
@@ -42,16 +44,16 @@ async function world(change: { copies?: number; hours?: string; maySendTo?: stri
   };
   const copies = async (blob: string) =>
     ((await ledger.blob(blob))?.confirmations ?? []).map(({ peer }) => peer).sort();
-  const safe = () => ledger.count(change.copies ?? 2, (peer) => peer).atRisk.blobs === 0;
+  const safe = () => ledger.count(overrides.copies ?? 2, (peer) => peer).atRisk.blobs === 0;
   return { clock, store, ledger, holders, lanes, here, replicator, track, copies, safe };
 }
 
 const names = (count: number, prefix = 'blob') =>
   Array.from({ length: count }, (_, index) => `${prefix}${String(index).padStart(6, '0')}`);
 
-describe('copying blobs', () => {
-  it('brings each to two institutions, many small ones to a push', async () => {
-    const { clock, lanes, replicator, track, safe } = await world();
+describe('blob replication', () => {
+  it('copies each blob to two institutions, and batches small blobs', async () => {
+    const { clock, lanes, replicator, track, safe } = await createFixture();
     await track(...names(1000));
     await driveUntil(clock, safe);
     expect(lanes.sent.filter(({ peer }) => peer === 'repo')).toHaveLength(2);
@@ -60,8 +62,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('looks at nothing but the blobs that changed, with twenty thousand of them', async () => {
-    const { clock, ledger, lanes, replicator, track, safe, holders } = await world();
+  it('examines only the changed blobs among twenty thousand', async () => {
+    const { clock, ledger, lanes, replicator, track, safe, holders } = await createFixture();
     replicator.setPaused(true);
     await track(...names(20_000));
     for (const peer of ['repo', 'b']) await ledger.confirmBlobs(peer, `store of ${peer}`, names(20_000));
@@ -69,29 +71,29 @@ describe('copying blobs', () => {
     expect(safe()).toBe(true);
     await track('the first');
     await driveUntil(clock, safe);
-    const walked = vi.spyOn(ledger, 'slice');
-    const looked = vi.spyOn(ledger, 'find');
+    const sliceSpy = vi.spyOn(ledger, 'slice');
+    const findSpy = vi.spyOn(ledger, 'find');
     lanes.sent.length = 0;
     await track('one more');
     await driveUntil(clock, safe);
-    // The peer book speaks each second, of loads mostly.
+    // The peer book emits a change every second, mostly for load updates.
     for (let i = 0; i < 100; i++) {
       holders.of('b').freeBytes -= 1;
       holders.changed();
       await new Promise((resolve) => setImmediate(resolve));
     }
-    // Nor when a holder comes that changes nothing for them.
+    // A new holder that does not affect the safe blobs must not trigger a scan either.
     holders.all.push(new FakeHolder('late'));
     holders.changed();
     await new Promise((resolve) => setImmediate(resolve));
-    expect(walked).not.toHaveBeenCalled();
-    expect(looked.mock.calls.flatMap(([blobs]) => [...blobs]).filter((blob) => blob.startsWith('blob'))).toEqual([]);
+    expect(sliceSpy).not.toHaveBeenCalled();
+    expect(findSpy.mock.calls.flatMap(([blobs]) => [...blobs]).filter((blob) => blob.startsWith('blob'))).toEqual([]);
     expect(lanes.sent.flatMap(({ blobs }) => blobs)).toEqual(['one more', 'one more']);
     await replicator.stop();
   });
 
-  it('sends what nobody has before further copies of what somebody has', async () => {
-    const { clock, ledger, lanes, replicator, track, safe } = await world({ copies: 3 });
+  it('sends first copies before additional copies', async () => {
+    const { clock, ledger, lanes, replicator, track, safe } = await createFixture({ copies: 3 });
     replicator.setPaused(true);
     await track(...names(300, 'old'), ...names(20, 'new'));
     await ledger.confirmBlobs('repo', 'store of repo', names(300, 'old'));
@@ -102,8 +104,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('is not held up by thousands that nobody may take', async () => {
-    const { clock, holders, copies, replicator, track } = await world();
+  it('is not blocked by thousands of blobs that every holder rejects', async () => {
+    const { clock, holders, copies, replicator, track } = await createFixture();
     for (const peer of ['repo', 'b', 'c']) {
       holders.of(peer).refuses = (blob) => (blob.startsWith('blob') ? 'blobs/not-allowed' : undefined);
     }
@@ -114,8 +116,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('says who refuses what, goes elsewhere, and offers it again after a minute', async () => {
-    const { clock, holders, copies, lanes, replicator, track } = await world();
+  it('reports rejections, uses another holder, and offers the blob again after a minute', async () => {
+    const { clock, holders, copies, lanes, replicator, track } = await createFixture();
     holders.of('repo').refuses = () => 'blobs/no-space';
     await track('x');
     await driveUntil(clock, async () => (await copies('x')).length === 2, 10);
@@ -124,18 +126,18 @@ describe('copying blobs', () => {
     holders.of('b').refuses = () => 'blobs/no-space';
     await track('y');
     await driveUntil(clock, async () => (await copies('y')).length === 1, 10);
-    const tries = lanes.sent.length;
+    const attempts = lanes.sent.length;
     holders.of('repo').refuses = () => undefined;
     clock.advance(50_000);
     await new Promise((resolve) => setImmediate(resolve));
-    expect(lanes.sent).toHaveLength(tries);
+    expect(lanes.sent).toHaveLength(attempts);
     await driveUntil(clock, async () => (await copies('y')).length === 2);
     await replicator.stop();
   });
 
-  it('offers at once what was refused for want of room when a holder has more', async () => {
+  it('sends a blob as soon as a full holder has free space again', async () => {
     const holders = [new FakeHolder('b'), new FakeHolder('c')];
-    const { clock, copies, replicator, track, holders: all, lanes } = await world({ holders });
+    const { clock, copies, replicator, track, holders: all, lanes } = await createFixture({ holders });
     all.of('c').freeBytes = 5;
     all.changed();
     await track('x');
@@ -149,8 +151,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('waits a little for a blob that is coming to the holder from somebody else', async () => {
-    const { clock, holders, copies, replicator, track } = await world();
+  it('waits briefly for a blob that the holder is receiving from another node', async () => {
+    const { clock, holders, copies, replicator, track } = await createFixture();
     let busy = 3;
     holders.of('repo').refuses = () => (busy-- > 0 ? 'blobs/busy' : undefined);
     await track('x');
@@ -160,21 +162,21 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('lets a holder that fails rest, longer each time, and goes elsewhere when it goes on failing', async () => {
-    const { clock, holders, copies, lanes, replicator, track } = await world();
+  it('backs off from a failing holder, and uses another one if the failures continue', async () => {
+    const { clock, holders, copies, lanes, replicator, track } = await createFixture();
     holders.of('repo').failing = true;
     await track('x');
     await driveUntil(clock, async () => (await copies('x')).length === 2);
     expect(await copies('x')).toEqual(['b', 'c']);
-    const tries = lanes.sent.filter(({ peer }) => peer === 'repo').length;
-    expect(tries).toBeGreaterThanOrEqual(3);
-    expect(tries).toBeLessThan(8);
+    const attempts = lanes.sent.filter(({ peer }) => peer === 'repo').length;
+    expect(attempts).toBeGreaterThanOrEqual(3);
+    expect(attempts).toBeLessThan(8);
     await replicator.stop();
   });
 
-  it('counts a machine of its own institution for nothing', async () => {
+  it('does not count a copy on a node of its own institution', async () => {
     const holders = [new FakeHolder('sister', 'own'), new FakeHolder('b'), new FakeHolder('c')];
-    const { clock, ledger, copies, replicator, track } = await world({ holders });
+    const { clock, ledger, copies, replicator, track } = await createFixture({ holders });
     await track('x');
     await ledger.confirmBlobs('sister', 'store of sister', ['x']);
     await driveUntil(clock, async () => (await copies('x')).length === 3);
@@ -182,8 +184,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('copies again what a holder lost with its old store', async () => {
-    const { clock, ledger, holders, copies, replicator, track, safe } = await world();
+  it('resends the blobs that a holder lost with its old store', async () => {
+    const { clock, ledger, holders, copies, replicator, track, safe } = await createFixture();
     await track(...names(10));
     await driveUntil(clock, safe);
     holders.of('repo').storeId = 'another';
@@ -196,7 +198,7 @@ describe('copying blobs', () => {
   });
 
   it('sends nothing while it is paused', async () => {
-    const { clock, lanes, replicator, track, safe } = await world();
+    const { clock, lanes, replicator, track, safe } = await createFixture();
     replicator.setPaused(true);
     await track('x');
     clock.advance(200_000);
@@ -207,17 +209,19 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('outside its hours sends only what nobody has, and in an urgent drain everything', async () => {
+  it('sends only first copies outside the replication hours, except in an urgent drain', async () => {
     const at = (hour: number) => `${String(hour % 24).padStart(2, '0')}:00`;
     const hour = new Date(new ManualClock().now()).getHours();
-    const { clock, copies, lanes, replicator, track, safe } = await world({ hours: `${at(hour + 3)}-${at(hour + 4)}` });
-    const begun = clock.now();
+    const { clock, copies, lanes, replicator, track, safe } = await createFixture({
+      hours: `${at(hour + 3)}-${at(hour + 4)}`,
+    });
+    const startedAt = clock.now();
     await track('x');
     await driveUntil(clock, async () => (await copies('x')).length === 1);
     expect(lanes.sent).toHaveLength(1);
     await driveUntil(clock, safe, 60_000);
-    expect(clock.now() - begun).toBeGreaterThan(2 * 3_600_000);
-    await driveUntil(clock, () => clock.now() - begun > 5 * 3_600_000, 600_000);
+    expect(clock.now() - startedAt).toBeGreaterThan(2 * 3_600_000);
+    await driveUntil(clock, () => clock.now() - startedAt > 5 * 3_600_000, 600_000);
     await track('y');
     await driveUntil(clock, async () => (await copies('y')).length === 1);
     replicator.setCopies(2, true);
@@ -228,7 +232,7 @@ describe('copying blobs', () => {
   });
 
   it('stops in the middle of a push that hangs', async () => {
-    const { holders, lanes, replicator, track } = await world();
+    const { holders, lanes, replicator, track } = await createFixture();
     holders.of('repo').hold = new Promise(() => {});
     await track('x');
     await new Promise((resolve) => setImmediate(resolve));
@@ -236,8 +240,8 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('does not take a full disk of its own for a fault of the holder’s for ever', async () => {
-    const { clock, store, lanes, replicator, track, safe } = await world();
+  it('recovers after its own disk was full, without permanently blaming the holder', async () => {
+    const { clock, store, lanes, replicator, track, safe } = await createFixture();
     await track('x');
     store.failure = new Error('no space left');
     await drive(clock, Promise.resolve());
@@ -253,9 +257,9 @@ describe('copying blobs', () => {
   });
 });
 
-describe('blobs of an account that came here', () => {
-  it('are asked for before anything is sent or fetched', async () => {
-    const { clock, ledger, holders, lanes, replicator, copies, safe } = await world();
+describe('the blobs of an adopted account', () => {
+  it('are looked up at holders before anything is sent or fetched', async () => {
+    const { clock, ledger, holders, lanes, replicator, copies, safe } = await createFixture();
     const blobs = names(5000);
     for (const peer of ['repo', 'c']) for (const blob of blobs) holders.of(peer).blobs.add(blob);
     replicator.survey(await ledger.track(blobs.map((blob) => ({ blob, size: 1 }))));
@@ -267,8 +271,8 @@ describe('blobs of an account that came here', () => {
     await replicator.stop();
   });
 
-  it('are brought, and copied, when too few have them; those here are not brought', async () => {
-    const { clock, ledger, holders, lanes, here, replicator, safe } = await world();
+  it('are copied if they lack copies, and fetched first unless stored locally', async () => {
+    const { clock, ledger, holders, lanes, here, replicator, safe } = await createFixture();
     holders.of('c').blobs.add('far');
     lanes.onFetch = async (blob) => {
       here.add(blob);
@@ -285,8 +289,8 @@ describe('blobs of an account that came here', () => {
     await replicator.stop();
   });
 
-  it('are asked for also after a restart, which has forgotten that they came', async () => {
-    const first = await world();
+  it('are also looked up after a restart, which loses the pending lookups', async () => {
+    const first = await createFixture();
     first.replicator.setPaused(true);
     await first.ledger.track([{ blob: 'far', size: 1 }]);
     await first.replicator.stop();
@@ -304,14 +308,14 @@ describe('blobs of an account that came here', () => {
     await replicator.stop();
   });
 
-  it('that cannot be fetched are tried again with growing pauses, and asked for anew when somebody comes', async () => {
-    const { clock, ledger, holders, lanes, here, replicator, safe } = await world();
+  it('are retried with backoff after a failed fetch, and looked up again when a holder appears', async () => {
+    const { clock, ledger, holders, lanes, here, replicator, safe } = await createFixture();
     lanes.onFetch = () => Promise.reject(new Error('nobody has it'));
     replicator.survey(await ledger.track([{ blob: 'far', size: 1 }]));
     await driveUntil(clock, () => lanes.fetched.length > 0);
-    const begun = clock.now();
+    const startedAt = clock.now();
     await driveUntil(clock, () => lanes.fetched.length >= 6);
-    expect(clock.now() - begun).toBeGreaterThan(5000);
+    expect(clock.now() - startedAt).toBeGreaterThan(5000);
     const late = new FakeHolder('late');
     late.blobs.add('far');
     holders.all.push(late);
@@ -324,8 +328,8 @@ describe('blobs of an account that came here', () => {
     await replicator.stop();
   });
 
-  it('are not waited for at a holder that does not answer', async () => {
-    const { clock, ledger, holders, replicator, safe } = await world();
+  it('do not wait indefinitely for an unresponsive holder', async () => {
+    const { clock, ledger, holders, replicator, safe } = await createFixture();
     holders.of('b').hold = new Promise(() => {});
     for (const peer of ['repo', 'c']) holders.of(peer).blobs.add('far');
     replicator.survey(await ledger.track([{ blob: 'far', size: 1 }]));

@@ -9,12 +9,12 @@ import { FakeHolder, FakeHolders } from './lanes.js';
 
 const NOTHING = { changes: 0, objects: 0, bytes: 0 };
 
-function world() {
+function createFixture() {
   const clock = new ManualClock();
   const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository')]);
   const only = { changes: 2, objects: 1, bytes: 10 };
-  const told: unknown[] = [];
-  const logger = Object.assign(Object.create(silentLogger), { warn: (data: unknown) => told.push(data) });
+  const warnings: unknown[] = [];
+  const logger = Object.assign(Object.create(silentLogger), { warn: (data: unknown) => warnings.push(data) });
   const state = { left: only, isPaused: false, isStuck: false };
   const ledger = new Ledger({ store: new MemoryStore(), clock });
   const replication = { onlyHere: () => state.left };
@@ -32,11 +32,11 @@ function world() {
       },
       { waitMs: 5000, signal },
     );
-  return { clock, holders, ledger, only, state, told, leave, spent: () => clock.now() - begun };
+  return { clock, holders, ledger, only, state, warnings, leave, spent: () => clock.now() - begun };
 }
 
-it('a stop waits until others have what only this node has', async () => {
-  const { clock, state, ledger, told, leave } = world();
+it('the flush at shutdown waits until all local-only data has a copy elsewhere', async () => {
+  const { clock, state, ledger, warnings, leave } = createFixture();
   const left = leave();
   let isOver = false;
   void left.then(() => {
@@ -47,43 +47,43 @@ it('a stop waits until others have what only this node has', async () => {
   expect(isOver).toBe(false);
   state.left = NOTHING;
   await ledger.confirmLog('writer', 'repo', 2, 's');
-  expect([await left, told]).toEqual([true, []]);
+  expect([await left, warnings]).toEqual([true, []]);
 });
 
-it('it ends with its signal', async () => {
-  const { clock, leave, spent } = world();
+it('the flush stops when its signal is aborted', async () => {
+  const { clock, leave, spent } = createFixture();
   expect([await drive(clock, leave(AbortSignal.abort())), spent()]).toEqual([false, 0]);
 });
 
-it('it waits no longer than its time, and says what nobody else has', async () => {
-  const { clock, only, told, leave, spent } = world();
+it('the flush stops at its timeout, and logs the unreplicated data', async () => {
+  const { clock, only, warnings, leave, spent } = createFixture();
   expect(await drive(clock, leave())).toBe(false);
-  expect(told).toEqual([only]);
+  expect(warnings).toEqual([only]);
   expect(spent()).toBeGreaterThanOrEqual(5000);
 });
 
-it('it does not wait for files that no holder has room for, but for changes', async () => {
-  const { clock, state, told, leave, spent, ledger } = world();
+it('the flush waits for log entries, but not for files that no holder has space for', async () => {
+  const { clock, state, warnings, leave, spent, ledger } = createFixture();
   state.isStuck = true;
   const left = leave();
   clock.advance(1000);
   await new Promise((resolve) => setImmediate(resolve));
-  expect(told).toEqual([]);
+  expect(warnings).toEqual([]);
   state.left = { ...state.left, changes: 0 };
   await ledger.confirmLog('writer', 'repo', 2, 's');
-  expect([await left, told, spent()]).toEqual([false, [state.left], 1000]);
+  expect([await left, warnings, spent()]).toEqual([false, [state.left], 1000]);
 });
 
-it.each(['nobody can be reached', 'copying is paused', 'the last one goes'])(
-  'it does not wait when %s',
+it.each(['no holder is reachable', 'copying is paused', 'the last holder disconnects'])(
+  'the flush does not wait when %s',
   async (when) => {
-    const { holders, state, only, told, leave, spent } = world();
+    const { holders, state, only, warnings, leave, spent } = createFixture();
     state.isPaused = when === 'copying is paused';
     const [repo] = holders.all as [FakeHolder];
-    repo.connected = when !== 'nobody can be reached';
+    repo.connected = when !== 'no holder is reachable';
     const left = leave();
-    repo.connected &&= when !== 'the last one goes';
+    repo.connected &&= when !== 'the last holder disconnects';
     holders.changed();
-    expect([await left, told, spent()]).toEqual([false, [only], 0]);
+    expect([await left, warnings, spent()]).toEqual([false, [only], 0]);
   },
 );

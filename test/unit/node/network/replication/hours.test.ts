@@ -9,11 +9,11 @@ it.each([
   ['08:30-09:00', '08:29', false],
   ['08:30-09:00', '08:45', true],
   ['07:00-07:00', '12:00', true],
-])('the hours %s at %s: %s', (hours, time, expected) => {
+])('the time window %s contains %s: %s', (hours, time, expected) => {
   expect(TIME_WINDOW_PATTERN.test(hours)).toBe(true);
   expect(isWithinTimeWindow(hours, new Date(`2026-12-23T${time}:00`))).toBe(expected);
 });
 
-it.each(['24:00-06:00', '22-6', '22:00', '22:00-06:60'])('%s are no hours', (text) => {
+it.each(['24:00-06:00', '22-6', '22:00', '22:00-06:60'])('%s is not a valid time window', (text) => {
   expect(TIME_WINDOW_PATTERN.test(text)).toBe(false);
 });

@@ -16,8 +16,11 @@ afterEach(async () => {
   for (const part of running.splice(0)) await part.stop();
 });
 
-/** `held`: the holders, a letter each → the blobs that they have and have confirmed. */
-async function world(held: Record<string, string[]>) {
+/**
+ * Creates the fixture. Each key of `held` is a set of holders, one letter each; its value lists the blobs they have
+ * confirmed.
+ */
+async function createFixture(held: Record<string, string[]>) {
   const clock = new ManualClock();
   const store = new MemoryStore();
   const ledger = new Ledger({ store, clock });
@@ -33,37 +36,37 @@ async function world(held: Record<string, string[]>) {
   const lane = new FakeLanes(holders);
   const deps = { store, ledger, lane, holders, clock, logger };
   const start = async () => {
-    const inventories = new HolderCopyAuditor(deps, { self: 'self', intervalMs: DAY_MS });
-    await inventories.start();
-    running.push(inventories);
-    return inventories;
+    const auditor = new HolderCopyAuditor(deps, { self: 'self', intervalMs: DAY_MS });
+    await auditor.start();
+    running.push(auditor);
+    return auditor;
   };
-  const until = (holds: () => boolean | Promise<boolean>) => driveUntil(clock, holds, 300_000);
+  const until = (condition: () => boolean | Promise<boolean>) => driveUntil(clock, condition, 300_000);
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
   const askedOf = (peer: string) => lane.asked.filter((one) => one.peer === peer).flatMap(({ blobs }) => blobs);
   const copies = async (blob: string) => (await ledger.blob(blob))?.confirmations.map(({ peer }) => peer).join('');
   return { ...deps, start, until, pass, askedOf, copies };
 }
 
-describe('inventories', () => {
-  it('are compared once a day, each holder about what it has confirmed', async () => {
-    const { start, pass, askedOf } = await world({ ab: ['x'], ac: ['y'] });
-    const inventories = await start();
-    expect(inventories.endedAgoMs()).toBeNull();
+describe('holder audits', () => {
+  it('run once a day, and query each holder for the blobs it has confirmed', async () => {
+    const { start, pass, askedOf } = await createFixture({ ab: ['x'], ac: ['y'] });
+    const auditor = await start();
+    expect(auditor.endedAgoMs()).toBeNull();
     await pass(2 * DAY_MS);
     expect([...'abc'].map((peer) => askedOf(peer).join(''))).toEqual(['xyxy', 'xx', 'yy']);
-    expect(inventories.endedAgoMs()).toBeLessThan(DAY_MS);
+    expect(auditor.endedAgoMs()).toBeLessThan(DAY_MS);
   });
 
-  it('have their times spread over the day', () => {
+  it('are spread over the day', () => {
     const hours = Array.from({ length: 1000 }, (_, n) =>
       Math.floor(getNextScheduledSlot(`peer ${n}`, 0, DAY_MS) / HOUR_MS),
     );
     expect([new Set(hours).size, Math.max(...hours)]).toEqual([24, 23]);
   });
 
-  it('show what a holder has lost, which is copied again', async () => {
-    const { start, until, ...deps } = await world({ ab: ['x', 'y'] });
+  it('detect blobs that a holder has lost, which are then replicated again', async () => {
+    const { start, until, ...deps } = await createFixture({ ab: ['x', 'y'] });
     const replicator = new BlobReplicator(
       { ...deps, blobs: { has: () => true }, random },
       { copies: 2, maySendTo: null, pushDeadlineMs: DAY_MS, paused: false },
@@ -76,23 +79,23 @@ describe('inventories', () => {
     expect(deps.lane.sent.flatMap(({ blobs }) => blobs)).toEqual(['x']);
   });
 
-  it('go on after a restart where they stood', async () => {
+  it('resume where they stopped after a restart', async () => {
     const blobs = Array.from({ length: 1500 }, (_, n) => `blob ${n}`);
-    const { start, until, askedOf, lane, clock } = await world({ a: blobs });
+    const { start, until, askedOf, lane, clock } = await createFixture({ a: blobs });
     const first = await start();
     clock.advance(DAY_MS);
     await driveUntil(clock, () => lane.asked.length > 0, 1);
     await first.stop();
     expect(askedOf('a')).toHaveLength(1000);
     const second = await start();
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     await until(() => second.endedAgoMs() !== null);
     expect(askedOf('a').sort()).toEqual(blobs.sort());
-    expect(clock.monotonic() - begun).toBeLessThan(HOUR_MS);
+    expect(clock.monotonic() - startedAt).toBeLessThan(HOUR_MS);
   });
 
-  it('are compared by a node that was off when it was time', async () => {
-    const { start, pass, askedOf, clock } = await world({ a: ['x'] });
+  it('run at startup if the node was stopped at the scheduled time', async () => {
+    const { start, pass, askedOf, clock } = await createFixture({ a: ['x'] });
     await (await start()).stop();
     clock.advance(DAY_MS);
     await start();
@@ -100,8 +103,8 @@ describe('inventories', () => {
     expect(askedOf('a')).toEqual(['x']);
   });
 
-  it('let nothing lapse for silence, and are compared soon after the holder is back', async () => {
-    const { start, pass, holders, copies } = await world({ abc: ['x'] });
+  it('retain the confirmations of an unresponsive holder, and run soon after it returns', async () => {
+    const { start, pass, holders, copies } = await createFixture({ abc: ['x'] });
     for (const holder of holders.all) holder.blobs.clear();
     holders.of('a').connected = false;
     holders.of('b').failing = true;
@@ -114,8 +117,8 @@ describe('inventories', () => {
     expect(await copies('x')).toBe('');
   });
 
-  it('do not keep alive what nothing needs', async () => {
-    const { start, pass, askedOf, ledger } = await world({ a: ['needed', 'purged'] });
+  it('skip blobs that are no longer needed', async () => {
+    const { start, pass, askedOf, ledger } = await createFixture({ a: ['needed', 'purged'] });
     await ledger.release(['purged'], async () => false);
     await start();
     await pass(DAY_MS + HOUR_MS);
@@ -123,9 +126,9 @@ describe('inventories', () => {
   });
 });
 
-describe('an answer', () => {
-  it('does not undo a confirmation or a release that came while it was on its way', async () => {
-    const { ledger, copies } = await world({ a: ['again', 'lost', 'purged'] });
+describe('an audit response', () => {
+  it('does not undo a confirmation or release that happened during the query', async () => {
+    const { ledger, copies } = await createFixture({ a: ['again', 'lost', 'purged'] });
     await ledger.compare('a', ['again', 'lost', 'purged'], async () => {
       await ledger.confirmBlobs('a', 'store of a', ['again']);
       await ledger.release(['purged'], async () => false);
@@ -134,8 +137,8 @@ describe('an answer', () => {
     expect(await Promise.all(['again', 'lost', 'purged'].map(copies))).toEqual(['a', '', undefined]);
   });
 
-  it('out of another store lets everything lapse, unless a newer store has confirmed meanwhile', async () => {
-    const { ledger, copies } = await world({ ab: ['x', 'y'] });
+  it('from a different store invalidates all confirmations, unless a newer store has confirmed meanwhile', async () => {
+    const { ledger, copies } = await createFixture({ ab: ['x', 'y'] });
     await ledger.compare('a', ['x'], async () => ({ storeId: 'new', held: ['x'] }));
     await ledger.compare('b', ['x'], async () => {
       await ledger.confirmBlobs('b', 'new', ['y']);

@@ -1,4 +1,4 @@
-/** Holders that keep what they are sent in memory, and lanes to them that a test can disturb. */
+/** In-memory holders, and a fake replication transport to them into which tests can inject failures. */
 import type {
   AccountLogPushChannel,
   BlobPushResult,
@@ -12,17 +12,17 @@ import type {
 
 export class FakeHolder {
   readonly blobs = new Set<string>();
-  /** writer → position. */
+  /** Stored journal position by writer id. */
   readonly journals = new Map<string, number>();
   storeId: string;
   serving = true;
   connected = true;
   freeBytes = 1e12;
-  /** Every call fails. */
+  /** Whether every call to this holder fails. */
   failing = false;
-  /** Calls wait for it. */
+  /** If set, calls to this holder block until the promise resolves. */
   hold: Promise<void> | undefined;
-  /** Code of a refusal, by blob. */
+  /** Returns the error code with which this holder rejects a blob, or undefined if it accepts the blob. */
   refuses: (blob: string) => string | undefined = () => undefined;
 
   constructor(
@@ -70,7 +70,7 @@ export class FakeLanes implements BlobTransferChannel, JournalPushChannel, Accou
   readonly positions: string[] = [];
   readonly offered: { peer: string; account: string }[] = [];
   readonly fetched: string[] = [];
-  /** What each blob weighs under a cap. */
+  /** Size in bytes that each sent blob is charged against the rate limiter. */
   blobBytes = 1000;
   onFetch: (blob: string) => Promise<void> = async () => {};
 
@@ -116,8 +116,8 @@ export class FakeLanes implements BlobTransferChannel, JournalPushChannel, Accou
   async push(peer: string, push: LogPush, signal: AbortSignal) {
     this.pushed.push({ peer, push });
     const holder = await this.reach(peer, signal);
-    const here = holder.journals.get(push.writer) ?? 0;
-    if (push.after <= here) holder.journals.set(push.writer, Math.max(here, push.through));
+    const stored = holder.journals.get(push.writer) ?? 0;
+    if (push.after <= stored) holder.journals.set(push.writer, Math.max(stored, push.through));
     return { position: holder.journals.get(push.writer) ?? 0, storeId: holder.storeId };
   }
 

@@ -5,10 +5,10 @@ import type { StoreOp } from '../../../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
-/** A disk of which a failed write may come back when the store is opened again, which the next write does. */
-class DoubtfulStore extends MemoryStore {
+/** A store whose failed write is either lost, or appears at the next write as if the store had been reopened. */
+class FlakyStore extends MemoryStore {
   fails: 'lost' | 'comes back' | undefined;
-  /** Writes until it fails. */
+  /** Number of writes that succeed before the failure. */
   left = 0;
   private hidden: StoreOp[] = [];
 
@@ -29,7 +29,7 @@ const blobs = fc.uniqueArray(blob, { minLength: 1 });
 const peer = fc.constantFrom(...PEERS);
 const storeId = fc.constantFrom('one', 'two');
 
-const act = fc.oneof(
+const anyAction = fc.oneof(
   fc.record({ do: fc.constant('track' as const), blobs, size: fc.nat(100) }),
   fc.record({ do: fc.constant('confirm' as const), peer, storeId, blobs }),
   fc.record({ do: fc.constant('confirm' as const), peer, storeId: fc.constant('one'), blobs }),
@@ -43,9 +43,9 @@ const act = fc.oneof(
     left: fc.nat(2),
   }),
 );
-type Act = typeof act extends fc.Arbitrary<infer T> ? T : never;
+type Action = typeof anyAction extends fc.Arbitrary<infer T> ? T : never;
 
-/** p1 and p2 are one institution; one holder may not count now. */
+/** Failure domain lookups. p1 and p2 share an institution, and each lookup but the first excludes one holder. */
 const views = [undefined, ...PEERS].map((absent) => (name: string) => {
   if (name === absent) return undefined;
   return name === 'p2' ? 'p1' : name;
@@ -60,7 +60,7 @@ async function copiesIn(ledger: Ledger): Promise<Copies> {
   return copies;
 }
 
-/** What a plain walk over every blob says. */
+/** Asserts that the ledger's counts and under-replicated sets match a full scan of its blobs. */
 async function expectCounted(ledger: Ledger, now: number): Promise<void> {
   const tracked = new Map<string, Parameters<typeof getConfirmedFailureDomains>[0]>();
   for await (const [id, one] of ledger.tracked()) tracked.set(id, one);
@@ -94,8 +94,8 @@ async function expectCounted(ledger: Ledger, now: number): Promise<void> {
   }
 }
 
-/** The same by the simplest means. */
-function change(copies: Copies, stores: Map<string, string>, one: Act, now: number): void {
+/** Applies an action to the simple reference model of the ledger. */
+function applyToModel(copies: Copies, stores: Map<string, string>, one: Action, now: number): void {
   const forget = (name: string) => {
     for (const { peers } of copies.values()) peers.delete(name);
   };
@@ -114,18 +114,18 @@ function change(copies: Copies, stores: Map<string, string>, one: Act, now: numb
 }
 
 describe('the ledger', () => {
-  it('counts what a walk over every blob counts, whatever comes in between', async () => {
+  it('has the same counts as a full scan after any sequence of operations and failures', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(act, { minLength: 1, maxLength: 25 }), async (acts) => {
-        const store = new DoubtfulStore();
+      fc.asyncProperty(fc.array(anyAction, { minLength: 1, maxLength: 25 }), async (actions) => {
+        const store = new FlakyStore();
         const clock = new ManualClock();
         let ledger = new Ledger({ store, clock });
         await ledger.start();
         let expected: Copies = new Map();
         const stores = new Map<string, string>();
-        for (const one of acts) {
+        for (const one of actions) {
           clock.advance(10);
-          const carryOut = async () => {
+          const perform = async () => {
             if (one.do === 'track') await ledger.track(one.blobs.map((id) => ({ blob: id, size: one.size })));
             else if (one.do === 'confirm') await ledger.confirmBlobs(one.peer, one.storeId, one.blobs);
             else if (one.do === 'lapse') await ledger.lapse(one.peer, one.storeId);
@@ -138,12 +138,12 @@ describe('the ledger', () => {
             }
           };
           try {
-            await carryOut();
-            change(expected, stores, one, clock.now());
+            await perform();
+            applyToModel(expected, stores, one, clock.now());
           } catch {
-            // Half of it may be there; the next attempt, on a disk that works, does the whole.
+            // The failed action may be partly persisted; a retry on a working disk must complete it.
             await ledger.track([{ blob: 'a', size: 1 }]);
-            await carryOut();
+            await perform();
             expected = await copiesIn(ledger);
             if (one.do === 'confirm') stores.set(one.peer, one.storeId);
             if (one.do === 'lapse' && one.storeId === undefined) stores.delete(one.peer);
@@ -157,7 +157,7 @@ describe('the ledger', () => {
   });
 });
 
-describe('what an earlier version noted', () => {
+describe('ledger rows from an earlier version', () => {
   const json = (ns: string, key: string, value: unknown) => ({ ns, key, value: JSON.stringify(value) });
   const old = [
     json('ledger.blobs', 'a', { size: 1, since: 5 }),
@@ -170,7 +170,7 @@ describe('what an earlier version noted', () => {
     json('ledger.cursor', 'w', 7),
   ];
 
-  async function expectWhole(store: MemoryStore): Promise<void> {
+  async function expectMigrated(store: MemoryStore): Promise<void> {
     const clock = new ManualClock();
     const ledger = new Ledger({ store, clock });
     await ledger.start();
@@ -193,9 +193,9 @@ describe('what an earlier version noted', () => {
     await expectCounted(ledger, clock.now());
   }
 
-  it('is taken over whole, wherever the first start is cut', async () => {
+  it('are migrated completely, wherever the first start is interrupted', async () => {
     for (let cut = 0; ; cut++) {
-      const store = new DoubtfulStore();
+      const store = new FlakyStore();
       await store.commit(old);
       store.left = cut;
       store.fails = cut % 2 === 0 ? 'lost' : 'comes back';
@@ -203,14 +203,14 @@ describe('what an earlier version noted', () => {
         () => true,
         () => false,
       );
-      await expectWhole(store);
+      await expectMigrated(store);
       if (!ended) continue;
       expect(cut).toBeGreaterThan(3);
       return;
     }
   });
 
-  it('is counted too when that version ran again in between', async () => {
+  it('are also counted if that version ran again after the migration', async () => {
     const store = new MemoryStore();
     const before = new Ledger({ store, clock: new ManualClock() });
     await before.start();
@@ -220,6 +220,6 @@ describe('what an earlier version noted', () => {
     ]);
     await before.confirmBlobs('p1', 's1', ['a']);
     await store.commit([{ ns: 'ledger.blobs', key: 'released', delete: true }, ...old]);
-    await expectWhole(store);
+    await expectMigrated(store);
   });
 });

@@ -25,7 +25,7 @@ afterEach(removeTestLogs);
 
 const OTHER = '00000000000000a2';
 
-async function world(
+async function createFixture(
   all = [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
   more: { siblings?: number } = {},
 ) {
@@ -57,8 +57,8 @@ async function world(
   return { clock, store, mine, ledger, holders, lanes, replicator, position, came, make };
 }
 
-describe('sending the journal', () => {
-  it('goes to the repository and two partners in other institutions, woken by each append', async () => {
+describe('journal replication', () => {
+  it('sends each append to the repository and two partners in other institutions', async () => {
     const holders = [
       new FakeHolder('repo', 'repository', 'repository'),
       new FakeHolder('sister', 'own'),
@@ -66,7 +66,7 @@ describe('sending the journal', () => {
       new FakeHolder('c'),
       new FakeHolder('c2', 'c'),
     ];
-    const { clock, mine, replicator, position, lanes } = await world(holders);
+    const { clock, mine, replicator, position, lanes } = await createFixture(holders);
     await replicator.start();
     expect(replicator.partners()).toHaveLength(3);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
@@ -78,22 +78,24 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('goes to siblings as well where they are asked for, to the next when one dies, and is no safer for it', async () => {
-    const sisters = ['s1', 's2', 's3'].map((peer) => new FakeHolder(peer, 'own'));
-    const { clock, mine, replicator, position, ledger, holders } = await world(sisters, { siblings: 2 });
+  it('can also use nodes of the same institution, replaces one that dies, and does not count them as safe copies', async () => {
+    const localPeers = ['s1', 's2', 's3'].map((peer) => new FakeHolder(peer, 'own'));
+    const { clock, mine, replicator, position, ledger, holders } = await createFixture(localPeers, { siblings: 2 });
     await replicator.start();
     expect(replicator.partners()).toHaveLength(2);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
     await drive(clock, replicator.flushed(new AbortController().signal));
     holders.of(replicator.partners()[0] as string).connected = false;
     holders.changed();
-    await driveUntil(clock, () => sisters.every(({ peer }) => position(peer) === 1));
+    await driveUntil(clock, () => localPeers.every(({ peer }) => position(peer) === 1));
     expect(ledger.safeLogPosition(mine.log.writer, 1, createServingDomainLookup(holders))).toBe(0);
     await replicator.stop();
   });
 
-  it('moves many positions a push although two accounts are written in turn', async () => {
-    const { clock, mine, replicator, position, lanes } = await world([new FakeHolder('repo', 'r', 'repository')]);
+  it('sends many entries per push when the writes of two accounts are interleaved', async () => {
+    const { clock, mine, replicator, position, lanes } = await createFixture([
+      new FakeHolder('repo', 'r', 'repository'),
+    ]);
     await Promise.all([ACCOUNT, OTHER].map((account) => mine.log.append(account, () => [historyCreated()])));
     for (let i = 0; i < 400; i++) {
       for (const account of [ACCOUNT, OTHER]) {
@@ -105,25 +107,25 @@ describe('sending the journal', () => {
     const [journal] = await mine.log.writers();
     await replicator.start();
     await driveUntil(clock, () => position('repo') === journal?.last);
-    // Some 3.2 MB at 1 MiB a push.
+    // The journal has about 3.2 MB, and a push carries up to 1 MiB.
     expect(lanes.pushed.length).toBeLessThanOrEqual(6);
     const entries = lanes.pushed.flatMap(({ push }) => push.runs).reduce((sum, run) => sum + run.entries.length, 0);
     expect(entries).toBeLessThan((journal?.last ?? 0) * 1.3);
     await replicator.stop();
   });
 
-  it('sends a rush of hundreds of users in one push, without a turn of the event loop for each', async () => {
-    const { mine } = await world();
+  it('sends a burst from hundreds of accounts in one push, and reads them concurrently', async () => {
+    const { mine } = await createFixture();
     const accounts = Array.from({ length: 300 }, (_, number) => hex(0x1000 + number));
     for (const draft of [historyCreated(), historyRenamed('a'), historyRenamed('b')]) {
       await Promise.all(accounts.map((account) => mine.log.append(account, () => [draft])));
     }
     let [reading, most] = [0, 0];
     const log: Parameters<typeof buildNextJournalPush>[0] = {
-      journal: (...asked) => mine.log.journal(...asked),
-      read: (...asked) => {
+      journal: (...args) => mine.log.journal(...args),
+      read: (...args) => {
         most = Math.max(most, ++reading);
-        return mine.log.read(...asked).finally(() => reading--);
+        return mine.log.read(...args).finally(() => reading--);
       },
     };
     expect((await buildNextJournalPush(log, mine.log.writer, 0))?.through).toBe(900);
@@ -131,7 +133,7 @@ describe('sending the journal', () => {
   });
 
   it('fills its pushes when the entries of hundreds of accounts do not fit into one', async () => {
-    const { mine } = await world();
+    const { mine } = await createFixture();
     const drafts = [1, 2, 3].map((hid) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(3000) }));
     await Promise.all(Array.from({ length: 300 }, (_, number) => mine.log.append(hex(0x1000 + number), () => drafts)));
     const first = await buildNextJournalPush(mine.log, mine.log.writer, 0);
@@ -140,8 +142,10 @@ describe('sending the journal', () => {
     expect((await buildNextJournalPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
   });
 
-  it('gets through a line that is too slow for a full push', async () => {
-    const { clock, mine, replicator, position, lanes } = await world([new FakeHolder('repo', 'r', 'repository')]);
+  it('uses smaller pushes on a connection that is too slow for a full one', async () => {
+    const { clock, mine, replicator, position, lanes } = await createFixture([
+      new FakeHolder('repo', 'r', 'repository'),
+    ]);
     const large = (hid: number) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(30_000) });
     await mine.log.append(ACCOUNT, () => Array.from({ length: 40 }, (_, index) => large(index + 1)));
     const push = lanes.push.bind(lanes);
@@ -153,7 +157,9 @@ describe('sending the journal', () => {
   });
 
   it('fits each push into a message, with hundreds of accounts and with the largest entries', async () => {
-    const { clock, mine, replicator, position, lanes } = await world([new FakeHolder('repo', 'r', 'repository')]);
+    const { clock, mine, replicator, position, lanes } = await createFixture([
+      new FakeHolder('repo', 'r', 'repository'),
+    ]);
     for (let i = 0; i < 600; i++) {
       const large = { annotation: i % 10 === 0 ? 'ü'.repeat(30_000) : '' };
       await mine.log.append(hex(0x1000 + i), () => [historyCreated(), datasetCreated(hex(0xc000 + i), 1, large)]);
@@ -176,8 +182,8 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('does not knock at every append at a partner that fails, and goes on by itself when it answers', async () => {
-    const { clock, mine, replicator, position, holders, lanes } = await world([
+  it('backs off from a failing partner despite new appends, and resumes when it responds', async () => {
+    const { clock, mine, replicator, position, holders, lanes } = await createFixture([
       new FakeHolder('repo', 'r', 'repository'),
     ]);
     holders.of('repo').failing = true;
@@ -193,8 +199,8 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('does not wait for a partner that hangs before it serves the others', async () => {
-    const { clock, mine, replicator, position, holders } = await world();
+  it('does not let a hanging partner delay the others', async () => {
+    const { clock, mine, replicator, position, holders } = await createFixture();
     holders.of('b').hold = new Promise(() => {});
     await replicator.start();
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
@@ -207,8 +213,8 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('begins again for a holder with another store', async () => {
-    const { clock, mine, ledger, replicator, position, holders } = await world([
+  it('starts from the beginning for a holder with a different store', async () => {
+    const { clock, mine, ledger, replicator, position, holders } = await createFixture([
       new FakeHolder('repo', 'r', 'repository'),
     ]);
     await replicator.start();
@@ -226,8 +232,8 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('holds back while it is paused, and is then behind', async () => {
-    const { clock, mine, replicator, position } = await world();
+  it('sends nothing while paused, and catches up afterwards', async () => {
+    const { clock, mine, replicator, position } = await createFixture();
     await replicator.start();
     replicator.setPaused(true);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
@@ -239,9 +245,9 @@ describe('sending the journal', () => {
     await replicator.stop();
   });
 
-  it('changes partners when one goes, and takes nobody whom the operator excludes', async () => {
+  it('replaces a partner that disconnects', async () => {
     const holders = ['b', 'c', 'd'].map((peer) => new FakeHolder(peer));
-    const { clock, mine, replicator, position, holders: all } = await world(holders);
+    const { clock, mine, replicator, position, holders: all } = await createFixture(holders);
     await replicator.start();
     const before = replicator.partners();
     expect(before).toHaveLength(2);
@@ -255,16 +261,16 @@ describe('sending the journal', () => {
   });
 });
 
-describe('what others wrote for an account at home here', () => {
+describe('entries that other nodes wrote for an account homed on this node', () => {
   async function withForeign() {
-    const made = await world();
+    const fixture = await createFixture();
     const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
     await former.log.append(ACCOUNT, () => [historyCreated()]);
-    await copy(former.log, made.mine.log);
-    return { ...made, former };
+    await copy(former.log, fixture.mine.log);
+    return { ...fixture, former };
   }
 
-  it('does not hold the journal up', async () => {
+  it('do not block journal replication', async () => {
     const { clock, mine, lanes, replicator, position } = await withForeign();
     let offers = 0;
     lanes.offerAccount = (_peer, _account, signal) => {
@@ -279,7 +285,7 @@ describe('what others wrote for an account at home here', () => {
     await replicator.stop();
   });
 
-  it('goes to every partner once, and again when there is more of it', async () => {
+  it('are sent to every partner once, and again when more arrive', async () => {
     const { clock, mine, lanes, replicator, former } = await withForeign();
     await replicator.start();
     await driveUntil(clock, () => lanes.offered.length === 3);
@@ -292,7 +298,7 @@ describe('what others wrote for an account at home here', () => {
     await replicator.stop();
   });
 
-  it('is at risk until enough institutions have it, also after a restart, and again when there is more of it', async () => {
+  it('are at risk until enough institutions have them, including those that arrive after a restart', async () => {
     const { clock, mine, replicator, former, holders, make, ledger } = await withForeign();
     await former.log.append(ACCOUNT, () => [historyRenamed('twice')]);
     await copy(former.log, mine.log);
@@ -301,11 +307,11 @@ describe('what others wrote for an account at home here', () => {
     await replicator.start();
     await driveUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 2);
     await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
-    // This home and one holder have it: that is one copy too few.
+    // Only this node and one holder have the entries, which is one copy too few.
     expect([replicator.foreignAtRisk(1, domainOf), replicator.foreignAtRisk(2, domainOf)]).toEqual([0, 2]);
     holders.of('b').failing = false;
     await driveUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 0);
-    // A holder that does not serve any more counts for nothing, nor do two in one institution.
+    // A holder that has stopped serving does not count, and two in one institution count once.
     expect(replicator.foreignAtRisk(2, (peer) => (peer === 'b' ? undefined : peer))).toBe(2);
     expect(replicator.foreignAtRisk(2, () => 'one')).toBe(2);
     await replicator.stop();
@@ -320,7 +326,7 @@ describe('what others wrote for an account at home here', () => {
     await again.stop();
   });
 
-  it('is noted in the ledger, so a restart does not ask everybody again; another store of a holder does', async () => {
+  it("are not offered again after a restart, unless a holder's store has changed", async () => {
     const { clock, lanes, replicator, make, holders, ledger } = await withForeign();
     await replicator.start();
     await driveUntil(clock, () => lanes.offered.length === 3);
@@ -341,7 +347,7 @@ describe('what others wrote for an account at home here', () => {
     await third.stop();
   });
 
-  it('goes again to a partner that was restored, whoever lets its confirmations lapse', async () => {
+  it('are resent to a restored partner when its confirmations are invalidated', async () => {
     const { clock, replicator, holders, ledger } = await withForeign();
     await replicator.start();
     await driveUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
@@ -352,7 +358,7 @@ describe('what others wrote for an account at home here', () => {
     await replicator.stop();
   });
 
-  it('waits for a partner that fails, and is not sent for accounts at home elsewhere', async () => {
+  it('are retried for a failing partner, and not sent while the account is homed elsewhere', async () => {
     const { clock, mine, lanes, replicator, holders, ledger, came } = await withForeign();
     mine.leases.epoch = undefined;
     await replicator.start();

@@ -1,4 +1,4 @@
-/** What must not grow with the network, tried with some hundred members. */
+/** Tests with 200 members that the cost of replication does not grow with the size of the network. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { isBlobHeldByAnyPeer } from '../../../../../node/network/replication/blob-finder.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
@@ -18,7 +18,7 @@ afterEach(async () => {
   for (const part of running.splice(0)) await part.stop();
 });
 
-async function world() {
+async function createFixture() {
   const clock = new ManualClock();
   const ledger = new Ledger({ store: new MemoryStore(), clock });
   await ledger.start();
@@ -46,8 +46,8 @@ async function world() {
 const names = (count: number, prefix = 'blob') => Array.from({ length: count }, (_, n) => `${prefix} ${n}`);
 
 describe('with many members', () => {
-  it('nobody lists them each second, for a report or because one is missing', async () => {
-    const { clock, peers, holders, pass } = await world();
+  it('neither reports nor a missing holder cause repeated scans of the member list', async () => {
+    const { clock, peers, holders, pass } = await createFixture();
     peers.of('node 1').connected = false;
     peers.changed();
     await pass(20_000);
@@ -63,9 +63,9 @@ describe('with many members', () => {
   });
 });
 
-describe('a new home among many members', () => {
-  it('asks those with whom the blobs were placed, and sends nothing again', async () => {
-    const { clock, peers, holders, lane, replicator, track, atRisk } = await world();
+describe('a new home node among many members', () => {
+  it('queries the likely holders of each blob, and resends nothing', async () => {
+    const { clock, peers, holders, lane, replicator, track, atRisk } = await createFixture();
     const blobs = names(20);
     for (const blob of blobs) {
       peers.of('repo').blobs.add(blob);
@@ -83,8 +83,8 @@ describe('a new home among many members', () => {
 });
 
 describe('pushes to many members', () => {
-  it('are eight at a time, of which one is always free for the repository, and everybody has a turn', async () => {
-    const { clock, nodes, peers, lane, track, atRisk, pass } = await world();
+  it('run eight at a time, reserve one slot for the repository, and eventually reach every member', async () => {
+    const { clock, nodes, peers, lane, track, atRisk, pass } = await createFixture();
     let open = () => {};
     const hold = new Promise<void>((resolve) => {
       open = resolve;

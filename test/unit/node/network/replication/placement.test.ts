@@ -42,7 +42,7 @@ describe('placement', () => {
     expect(chooseHolders(request(), [holder('a'), holder('b')]).missing).toBe(0);
   });
 
-  it('says why each candidate was passed over', () => {
+  it('reports why each candidate was skipped', () => {
     const { passedOver, missing } = chooseHolders(request({ maySendTo: ['a'] }), [
       holder('x', { serving: false }),
       holder('y', { connected: false }),
@@ -60,7 +60,7 @@ describe('placement', () => {
     expect(missing).toBe(2);
   });
 
-  it('never puts two copies into one domain, nor on an unfit holder, nor more than wanted', () => {
+  it('never chooses two holders in one failure domain, an ineligible holder, or more holders than needed', () => {
     fc.assert(
       fc.property(
         anyHolders,
@@ -81,7 +81,7 @@ describe('placement', () => {
     );
   });
 
-  it('does not depend on the order of the candidates, and moves nothing between those that stay', () => {
+  it('is independent of candidate order, and stable when another candidate is removed', () => {
     fc.assert(
       fc.property(anyHolders, fc.string(), (holders, key) => {
         const all = holders.map((one) => ({
@@ -95,7 +95,7 @@ describe('placement', () => {
         expect(peers(chooseHolders(request({ key, copies: 1 }), [...all].reverse()).chosen)).toEqual(before);
         const without = all.filter(({ peer }) => peer !== before[0]);
         const loser = without[0];
-        // Removing one that was not chosen changes nothing.
+        // Removing a candidate that was not chosen must not change the result.
         if (loser)
           expect(
             peers(

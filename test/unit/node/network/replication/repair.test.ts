@@ -19,8 +19,15 @@ afterEach(async () => {
   for (const part of running.splice(0)) await part.stop();
 });
 
-/** `held`: blob → the holders that have confirmed it, a letter each. Blobs called "far" are not here. */
-async function world(held: Record<string, string>, options: Partial<BlobReplicatorOptions> = {}, members = 'abc') {
+/**
+ * Creates the fixture. `held` maps each blob to its confirmed holders, one letter each. Blobs named "far…" are not
+ * stored locally.
+ */
+async function createFixture(
+  held: Record<string, string>,
+  options: Partial<BlobReplicatorOptions> = {},
+  members = 'abc',
+) {
   const clock = new ManualClock();
   const ledger = new Ledger({ store: new MemoryStore(), clock });
   await ledger.start();
@@ -29,10 +36,10 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
     for (const peer of by) await ledger.confirmBlobs(peer, `store of ${peer}`, [blob]);
   }
   const all = new FakeHolders([...members].map((peer) => new FakeHolder(peer)));
-  const said = new Map<string, Pick<PeerStatus, 'state' | 'awayUntil'>>();
+  const statuses = new Map<string, Pick<PeerStatus, 'state' | 'awayUntil'>>();
   const peers = Object.assign(all, {
     liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
-    status: (peer: string) => said.get(peer),
+    status: (peer: string) => statuses.get(peer),
   });
   const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: GRACE_MS });
   const lane = Object.assign(new FakeLanes(all), { blobBytes: BYTES });
@@ -48,21 +55,21 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
     for (const peer of some) all.of(peer).connected = connected;
     all.changed();
   };
-  /** Resolves with the time that it took. */
-  const until = async (holds: () => boolean) => {
-    const begun = clock.monotonic();
-    await driveUntil(clock, holds, 1000);
-    return clock.monotonic() - begun;
+  /** Advances the clock until the condition is true, and returns the elapsed milliseconds. */
+  const until = async (condition: () => boolean) => {
+    const startedAt = clock.monotonic();
+    await driveUntil(clock, condition, 1000);
+    return clock.monotonic() - startedAt;
   };
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
   const atRisk = (copies = options.copies ?? 2) =>
     ledger.count(copies, createServingDomainLookup(holders)).atRisk.blobs;
-  return { clock, ledger, all, said, lane, replicator, users, connect, until, pass, atRisk };
+  return { clock, ledger, all, statuses, lane, replicator, users, connect, until, pass, atRisk };
 }
 
-describe('a holder that does not answer', () => {
+describe('an unresponsive holder', () => {
   it('leaves its copies at risk, and they are replaced after the grace period at the capped rate', async () => {
-    const { lane, replicator, connect, until, pass, atRisk } = await world({ x: 'ab', y: 'ab', z: 'ac' });
+    const { lane, replicator, connect, until, pass, atRisk } = await createFixture({ x: 'ab', y: 'ab', z: 'ac' });
     connect('b', false);
     expect(await until(() => atRisk() === 2)).toBeLessThan(15_000);
     await pass(GRACE_MS - MINUTE_MS);
@@ -73,16 +80,16 @@ describe('a holder that does not answer', () => {
     expect((await until(() => atRisk() === 0)) / 1000).toBeCloseTo(200, -1);
   });
 
-  it('costs no copy when it comes back in time, and counts while it is away as announced', async () => {
-    const { clock, all, said, lane, connect, pass, atRisk } = await world({ x: 'ab' });
-    said.set('b', { state: 'serving', awayUntil: clock.now() + 40 * MINUTE_MS });
+  it('causes no copying if it returns in time, and still counts during an announced absence', async () => {
+    const { clock, all, statuses, lane, connect, pass, atRisk } = await createFixture({ x: 'ab' });
+    statuses.set('b', { state: 'serving', awayUntil: clock.now() + 40 * MINUTE_MS });
     connect('b', false);
     await pass(39 * MINUTE_MS);
     expect(atRisk()).toBe(0);
     await pass(20 * MINUTE_MS);
     expect(atRisk()).toBe(1);
     for (const state of ['joining', 'serving'] as const) {
-      said.set('b', { state });
+      statuses.set('b', { state });
       all.of('b').serving = state === 'serving';
       connect('b', true);
       await pass(2000);
@@ -90,8 +97,8 @@ describe('a holder that does not answer', () => {
     expect([atRisk(), lane.sent]).toEqual([0, []]);
   });
 
-  it('is not given up by a node that was cut off itself', async () => {
-    const { lane, connect, pass } = await world({ x: 'ab' });
+  it('is not declared lost by a node that was itself disconnected', async () => {
+    const { lane, connect, pass } = await createFixture({ x: 'ab' });
     connect('abc', false);
     await pass(GRACE_MS + MINUTE_MS);
     connect('ac', true);
@@ -100,8 +107,8 @@ describe('a holder that does not answer', () => {
   });
 
   it.each(['missing', 'away'])('is not waited for by a drain when it is %s', async (absence) => {
-    const { clock, all, said, replicator, connect, until } = await world({ x: 'ab' });
-    if (absence === 'away') said.set('b', { state: 'serving', awayUntil: clock.now() + GRACE_MS });
+    const { clock, all, statuses, replicator, connect, until } = await createFixture({ x: 'ab' });
+    if (absence === 'away') statuses.set('b', { state: 'serving', awayUntil: clock.now() + GRACE_MS });
     connect('b', false);
     replicator.setCopies(2, false, true);
     expect(await until(() => all.of('c').blobs.has('x'))).toBeLessThan(15_000);
@@ -109,15 +116,19 @@ describe('a holder that does not answer', () => {
 });
 
 describe('repair', () => {
-  it('takes the rarest first', async () => {
-    const { lane, connect, until, atRisk } = await world({ common: 'abc', rare: 'acd' }, { copies: 3 }, 'abcde');
+  it('copies the blobs with the fewest copies first', async () => {
+    const { lane, connect, until, atRisk } = await createFixture(
+      { common: 'abc', rare: 'acd' },
+      { copies: 3 },
+      'abcde',
+    );
     connect('cd', false);
     await until(() => lane.sent.length > 0 && atRisk() === 0);
     expect(lane.sent.filter(({ peer }) => peer === 'e').flatMap(({ blobs }) => blobs)).toEqual(['rare', 'common']);
   });
 
-  it('holds up neither new data nor a blob whose last other copy goes meanwhile', async () => {
-    const { ledger, all, lane, connect, until } = await world({ x: 'ab' });
+  it('delays neither new data nor a blob that loses its last remote copy meanwhile', async () => {
+    const { ledger, all, lane, connect, until } = await createFixture({ x: 'ab' });
     connect('b', false);
     await until(() => lane.sent.length > 0);
     await ledger.track([{ blob: 'new', size: BYTES }]);
@@ -126,14 +137,14 @@ describe('repair', () => {
     expect(await until(() => all.of('c').blobs.has('x'))).toBeLessThan(15_000);
   });
 
-  it('replaces a lapsed confirmation without the grace period, at the capped rate', async () => {
-    const { ledger, until, atRisk } = await world({ x: 'ab' });
+  it('replaces an invalidated confirmation without the grace period, at the capped rate', async () => {
+    const { ledger, until, atRisk } = await createFixture({ x: 'ab' });
     await ledger.lapse('b', undefined, ['x']);
     expect((await until(() => atRisk() === 0)) / 1000).toBeCloseTo(100, -1);
   });
 
-  it('fetches what a lost home left at the capped rate, and never from a node that drains', async () => {
-    const { ledger, all, lane, until } = await world({});
+  it('fetches the blobs of a lost home node at the capped rate, and never from a draining node', async () => {
+    const { ledger, all, lane, until } = await createFixture({});
     const fetch = vi.spyOn(lane, 'fetch');
     all.of('b').serving = false;
     const far = ['far 1', 'far 2', 'far 3'];
@@ -144,9 +155,9 @@ describe('repair', () => {
   });
 });
 
-describe('caps and hours', () => {
-  it('hold in a drain, until it is urgent: then a push under way speeds up', async () => {
-    const { replicator, until, pass, atRisk } = await world({ x: '' }, { maxBytesPerSecond: 1000 });
+describe('bandwidth limits and replication hours', () => {
+  it('apply during a drain until it becomes urgent, which speeds up a push in progress', async () => {
+    const { replicator, until, pass, atRisk } = await createFixture({ x: '' }, { maxBytesPerSecond: 1000 });
     replicator.setCopies(2, false, true);
     await pass(MINUTE_MS);
     expect(atRisk(1)).toBe(1);
@@ -154,8 +165,8 @@ describe('caps and hours', () => {
     expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
   });
 
-  it.each(['nobody asks any more', 'the node leaves'])('give way to users, until %s', async (end) => {
-    const { replicator, users, until, pass, atRisk } = await world({ x: '' }, { busyBytesPerSecond: 1000 });
+  it.each(['the users are idle', 'the node leaves'])('give priority to user requests until %s', async (end) => {
+    const { replicator, users, until, pass, atRisk } = await createFixture({ x: '' }, { busyBytesPerSecond: 1000 });
     await pass(MINUTE_MS);
     expect(atRisk(1)).toBe(1);
     if (end === 'the node leaves') replicator.setCopies(2, false, true);
@@ -163,10 +174,10 @@ describe('caps and hours', () => {
     expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
   });
 
-  it('end a further copy that is under way when the hours end, also in a drain', async () => {
+  it('abort an additional copy in progress when the hours end, even during a drain', async () => {
     const at = (ms: number) => new Date(new ManualClock().now() + ms).toTimeString().slice(0, 5);
     const hours = `${at(0)}-${at(MINUTE_MS)}`;
-    const { lane, replicator, pass, atRisk } = await world({ x: 'a' }, { maxBytesPerSecond: 1000, hours });
+    const { lane, replicator, pass, atRisk } = await createFixture({ x: 'a' }, { maxBytesPerSecond: 1000, hours });
     replicator.setCopies(2, false, true);
     await pass(5 * MINUTE_MS);
     expect([lane.sent.length, atRisk()]).toEqual([1, 1]);
@@ -174,22 +185,22 @@ describe('caps and hours', () => {
 });
 
 describe('fetches for a repair', () => {
-  /** Each takes 100 s of the cap. */
+  /** Creates a fixture with `count` inherited remote blobs, each of which takes 100 s at the repair rate limit. */
   async function inherited(count: number) {
-    const found = await world({});
+    const fixture = await createFixture({});
     const far = Array.from({ length: count }, (_, n) => `far ${n}`);
-    for (const blob of far) found.all.of('a').blobs.add(blob);
-    await found.ledger.inherit(far.map((blob) => ({ blob, size: BYTES })));
-    return found;
+    for (const blob of far) fixture.all.of('a').blobs.add(blob);
+    await fixture.ledger.inherit(far.map((blob) => ({ blob, size: BYTES })));
+    return fixture;
   }
 
-  it('cost nothing of the cap when they fail', async () => {
+  it('do not count against the rate limit when they fail', async () => {
     const { lane, until } = await inherited(3);
     lane.onFetch = () => Promise.reject(new Error('nobody has it'));
     expect(await until(() => lane.fetched.length === 3)).toBeLessThan(20_000);
   });
 
-  it('hold up no other fetch while they wait for the cap', async () => {
+  it('do not delay other fetches while they wait for the rate limit', async () => {
     const { ledger, all, lane, until, pass } = await inherited(8);
     await pass(10_000);
     all.of('a').blobs.add('far and new');
@@ -197,7 +208,7 @@ describe('fetches for a repair', () => {
     expect(await until(() => lane.fetched.includes('far and new'))).toBeLessThan(20_000);
   });
 
-  it('wait no longer once it is urgent', async () => {
+  it('ignore the rate limit once replication is urgent', async () => {
     const { lane, replicator, until, pass } = await inherited(8);
     await pass(10_000);
     replicator.setCopies(2, true, false);

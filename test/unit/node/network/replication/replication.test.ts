@@ -36,9 +36,9 @@ const content = (...blobs: string[]) => ({
   },
 });
 
-async function world() {
+async function createFixture() {
   const clock = new ManualClock();
-  // Two stores, so that the ledger's can fail alone.
+  // Use separate stores, so that the ledger's store can fail while the log's still works.
   const store = new MemoryStore();
   const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
   const ledger = new Ledger({ store, clock });
@@ -61,16 +61,16 @@ async function world() {
       },
       { copies: 2 },
     );
-  /** Both holders have the journal up to here. */
+  /** Records that both holders have the journal up to `position`. */
   const confirmLog = async (position: number, writer = mine.log.writer) => {
     for (const peer of ['repo', 'b']) await ledger.confirmLog(writer, peer, position, 's');
   };
   return { clock, store, mine, ledger, holders, make, replication: make(), foreign, confirmLog };
 }
 
-describe('replication', () => {
-  it('is answerable for every blob that an entry of its own names, and shows when it is safe', async () => {
-    const { clock, mine, ledger, replication, confirmLog } = await world();
+describe('durability tracking', () => {
+  it("tracks every blob that this node's entries refer to, and reports when a dataset is safe", async () => {
+    const { clock, mine, ledger, replication, confirmLog } = await createFixture();
     await replication.start();
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x', 'y'))]);
     await driveUntil(clock, async () => (await ledger.blob('y')) !== undefined);
@@ -98,8 +98,8 @@ describe('replication', () => {
     await replication.stop();
   });
 
-  it('counts no copy at another machine of this institution', async () => {
-    const { ledger, holders, replication } = await world();
+  it('does not count a copy on another node of the same institution', async () => {
+    const { ledger, holders, replication } = await createFixture();
     holders.all.push(new FakeHolder('sister', 'own'));
     await ledger.track([{ blob: 'x', size: 10 }]);
     await ledger.confirmBlobs('sister', 's', ['x']);
@@ -110,12 +110,12 @@ describe('replication', () => {
     expect(replication.status().atRisk.blobs).toBe(0);
   });
 
-  it('never calls a file safe that was linked and not copied', async () => {
-    const { mine, replication, confirmLog } = await world();
+  it('never reports a linked file as safe', async () => {
+    const { mine, replication, confirmLog } = await createFixture();
     await replication.start();
     const linked = { node: 'here', nodeName: 'Uppsala', uri: 'gxfiles://runs/a', size: 1, changedAt: 1 };
-    const made = { content: { ...content().content, linked } };
-    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, made)]);
+    const created = { content: { ...content().content, linked } };
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, created)]);
     await confirmLog(2);
     const view = await mine.log.view(ACCOUNT);
     const dataset = view.items(HISTORY).datasets[0];
@@ -127,89 +127,89 @@ describe('replication', () => {
     await replication.stop();
   });
 
-  describe('calls a dataset safe only when the log that tells of it is', () => {
+  describe('reports a dataset as safe only when its log entries are safe', () => {
     const [FIRST, SECOND] = ['00000000000000c1', '00000000000000c2'];
 
     async function withOneSafe() {
-      const made = await world();
-      const { clock, mine, ledger, make, confirmLog } = made;
+      const created = await createFixture();
+      const { clock, mine, ledger, make, confirmLog } = created;
       const replication = make();
       await replication.start();
       await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(FIRST, 1, content('x'))]);
       await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
       for (const peer of ['repo', 'b']) await ledger.confirmBlobs(peer, 's', ['x']);
       await confirmLog(2);
-      const word = async (id: string, by = replication) => {
+      const getState = async (id: string, by = replication) => {
         const view = await mine.log.view(ACCOUNT);
         return (await by.durability(view, view.get('dataset', id) as never)).state;
       };
-      expect(await word(FIRST)).toBe('safe');
-      return { ...made, replication, word };
+      expect(await getState(FIRST)).toBe('safe');
+      return { ...created, replication, getState };
     }
 
-    it('a copy of bytes that all have is at risk until its own entry is there, and what was safe stays so', async () => {
-      const { mine, confirmLog, replication, word } = await withOneSafe();
-      const asked: Promise<string>[] = [];
+    it('a copy of a safe dataset is at risk until its own entry is replicated, and the original stays safe', async () => {
+      const { mine, confirmLog, replication, getState } = await withOneSafe();
+      const states: Promise<string>[] = [];
       const copying = mine.log.append(ACCOUNT, () => {
-        // Others see it in memory before it is on the disk.
-        queueMicrotask(() => asked.push(word(SECOND)));
+        // Readers can see the new dataset in memory before it is on disk.
+        queueMicrotask(() => states.push(getState(SECOND)));
         return [datasetCreated(SECOND, 2, content('x'))];
       });
       await copying;
-      expect(await Promise.all(asked)).toEqual(['at-risk']);
-      expect([await word(FIRST), await word(SECOND)]).toEqual(['safe', 'at-risk']);
+      expect(await Promise.all(states)).toEqual(['at-risk']);
+      expect([await getState(FIRST), await getState(SECOND)]).toEqual(['safe', 'at-risk']);
       expect(replication.status().logAtRisk).toBe(1 + 3);
       await confirmLog(3);
-      expect(await word(SECOND)).toBe('safe');
+      expect(await getState(SECOND)).toBe('safe');
       await replication.stop();
     });
 
-    it('a change of it is one of the things that must be there', async () => {
-      const { mine, confirmLog, replication, word } = await withOneSafe();
+    it('an update puts the dataset at risk until that entry is replicated', async () => {
+      const { mine, confirmLog, replication, getState } = await withOneSafe();
       await mine.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: FIRST, name: 'new' } }]);
-      expect(await word(FIRST)).toBe('at-risk');
+      expect(await getState(FIRST)).toBe('at-risk');
       await confirmLog(3);
-      expect(await word(FIRST)).toBe('safe');
+      expect(await getState(FIRST)).toBe('safe');
       await replication.stop();
     });
 
-    it('what others wrote for the account counts too', async () => {
-      const { foreign, replication, word } = await withOneSafe();
+    it('entries that other nodes wrote for the account must be safe too', async () => {
+      const { foreign, replication, getState } = await withOneSafe();
       foreign.isSafe = false;
-      expect(await word(FIRST)).toBe('at-risk');
+      expect(await getState(FIRST)).toBe('at-risk');
       await replication.stop();
     });
 
-    it('a former process left entries that nobody has', async () => {
-      const { mine, make, replication, ledger, word, confirmLog } = await withOneSafe();
+    it('entries from before a restart must be safe too', async () => {
+      const { mine, make, replication, ledger, getState, confirmLog } = await withOneSafe();
       await replication.stop();
       await mine.log.append(ACCOUNT, () => [datasetCreated(SECOND, 2, content('x'))]);
       const former = mine.log.writer;
       const log = Object.assign(Object.create(mine.log), { writtenBy: () => ({ writer: 'next', position: 0 }) });
       const again = make(ledger, log);
       await again.start();
-      expect(await word(SECOND, again)).toBe('at-risk');
+      expect(await getState(SECOND, again)).toBe('at-risk');
       await confirmLog(3, former);
-      expect(await word(SECOND, again)).toBe('safe');
+      expect(await getState(SECOND, again)).toBe('safe');
       await again.stop();
     });
 
-    it('a holder that leaves takes its word along', async () => {
-      const { holders, replication, word } = await withOneSafe();
+    it('the confirmations of a holder that stops serving do not count', async () => {
+      const { holders, replication, getState } = await withOneSafe();
       holders.of('b').serving = false;
-      expect(await word(FIRST)).toBe('at-risk');
+      expect(await getState(FIRST)).toBe('at-risk');
       await replication.stop();
     });
   });
 
-  it('counts an accepted upload that is still a file of this node as at risk', async () => {
-    const { foreign, replication } = await world();
+  it('counts an accepted upload that is not processed yet as at risk', async () => {
+    const { foreign, replication } = await createFixture();
     foreign.uploadsLeft = 2;
     expect(replication.status().atRisk).toMatchObject({ blobs: 2 });
   });
 
-  it('counts an entry whose bytes are not in the ledger yet as at risk', async () => {
-    const { store, mine, replication, ledger, confirmLog, clock } = await world();
+  it('counts an entry whose blobs are not in the ledger yet as at risk', async () => {
+    const { store, mine, replication, ledger, confirmLog, clock } = await createFixture();
     await replication.start();
     store.failure = new Error('no space left');
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
@@ -221,8 +221,8 @@ describe('replication', () => {
     await replication.stop();
   });
 
-  it('goes on after its ledger could not be written for a while', async () => {
-    const { clock, store, mine, ledger, replication } = await world();
+  it('resumes after ledger writes have failed for a while', async () => {
+    const { clock, store, mine, ledger, replication } = await createFixture();
     await replication.start();
     store.failure = new Error('no space left');
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
@@ -236,8 +236,8 @@ describe('replication', () => {
     await replication.stop();
   });
 
-  it('finds at its start what was written before a crash and never noted', async () => {
-    const { mine, ledger, replication } = await world();
+  it('tracks blobs at startup that were not recorded before a crash', async () => {
+    const { mine, ledger, replication } = await createFixture();
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
     expect(await ledger.blob('x')).toBeUndefined();
     await replication.start();
@@ -245,8 +245,8 @@ describe('replication', () => {
     await replication.stop();
   });
 
-  it('is answerable for what others wrote once the account is at home here, and says what is new', async () => {
-    const { mine, replication } = await world();
+  it('tracks the blobs of an adopted account, and reports which are new', async () => {
+    const { mine, replication } = await createFixture();
     const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
     const build = { id: '00000000000000d1', createdAt: 1, key: 'mine', name: 'Mine', chromosomes: 1 };
     await former.log.append(ACCOUNT, () => [
@@ -261,8 +261,8 @@ describe('replication', () => {
     expect(await fresh()).toEqual([]);
   });
 
-  it('takes the size of a file from its entry, also when the log of a job is the same bytes', async () => {
-    const { mine, ledger, replication } = await world();
+  it("uses the file size from the dataset's entry, even if a job log is the same blob", async () => {
+    const { mine, ledger, replication } = await createFixture();
     const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
     const [job, output] = ['00000000000000e1', '00000000000000c1'];
     await former.log.append(ACCOUNT, () => [
@@ -276,7 +276,7 @@ describe('replication', () => {
     expect([...(await ledger.find(['x', 'y'])).values()].map(({ size }) => size)).toEqual([7, 10]);
   });
 
-  it('knows every place in which an entry names a blob', () => {
+  it('finds all blob references in an entry', () => {
     const files = content('x').content;
     expect(getReferencedBlobs({ type: 'dataset.created', payload: { content: files } })).toEqual([
       { blob: 'x', size: 10 },

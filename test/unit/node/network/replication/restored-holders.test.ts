@@ -8,19 +8,19 @@ import { MemoryStore } from '../../../../support/memory-store.js';
 let stop: () => Promise<void> = async () => {};
 afterEach(() => stop());
 
-it('what a holder confirmed before it was restored counts no longer, and what the others confirmed does', async () => {
+it("a restored holder's earlier confirmations are invalidated, and those of other holders are retained", async () => {
   const ledger = new Ledger({ store: new MemoryStore(), clock: new ManualClock() });
   await ledger.track([{ blob: 'b', size: 1 }]);
   await ledger.confirmBlobs('restored', 'old', ['b']);
   await ledger.confirmBlobs('other', 'same', ['b']);
   await ledger.confirmLog('writer', 'restored', 7, 'old');
-  let tell: () => void = () => {};
+  let notify: () => void = () => {};
   const statuses = [{ peerId: 'restored', storeId: 'old' }, { peerId: 'other', storeId: 'same' }, { peerId: 'older' }];
   const holders = new RestoredHolderDetector({
     holders: {
       statuses: () => statuses,
       onChange: (listener) => {
-        tell = listener;
+        notify = listener;
         return () => {};
       },
     },
@@ -30,9 +30,9 @@ it('what a holder confirmed before it was restored counts no longer, and what th
   stop = () => holders.stop();
   await holders.start();
   const lapsed = new Promise<void>((resolve) => ledger.onChange(() => resolve()));
-  tell();
+  notify();
   statuses[0] = { peerId: 'restored', storeId: 'new' };
-  tell();
+  notify();
   await lapsed;
   expect((await ledger.blob('b'))?.confirmations.map(({ peer }) => peer)).toEqual(['other']);
   expect(ledger.logConfirmation('writer', 'restored')).toBeUndefined();

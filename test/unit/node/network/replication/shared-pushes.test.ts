@@ -4,8 +4,8 @@ import type { AccountLog } from '../../../../../protocol/log/account-log.js';
 
 const key = { account: 'a'.repeat(16), epoch: 1, writer: 'b'.repeat(16) };
 
-/** A journal of one segment, which counts how often it is read. */
-function journalOf(length: number) {
+/** Creates a push cache over a fake single-segment journal that counts its reads. */
+function createFixture(length: number) {
   const state = { length, reads: 0, isBroken: false };
   const log: Pick<AccountLog, 'journal' | 'read'> = {
     async journal(_writer, first, limit) {
@@ -24,29 +24,29 @@ function journalOf(length: number) {
   return { state, through };
 }
 
-describe('pushes that partners share', () => {
-  it('makes a long one once for all partners, and then lets go of it', async () => {
-    const { state, through } = journalOf(500);
+describe('the journal push cache', () => {
+  it('builds a large push once for all partners, and then evicts it', async () => {
+    const { state, through } = createFixture(500);
     expect([await through(0), await through(0), await through(0)]).toEqual([500, 500, 500]);
     expect(state.reads).toBe(1);
     await through(0);
     expect(state.reads).toBe(2);
   });
 
-  it('gives a later partner all that there is in place of a short one', async () => {
-    const { state, through } = journalOf(3);
+  it('rebuilds a small push for a later partner, to include new entries', async () => {
+    const { state, through } = createFixture(3);
     expect(await Promise.all([through(0), through(0)])).toEqual([3, 3]);
     state.length = 9;
     expect([await through(0), state.reads]).toEqual([9, 2]);
   });
 
-  it('gives a slow line a narrow one of its own', async () => {
-    const { through } = journalOf(500);
+  it('builds a separate, smaller push for a slow connection', async () => {
+    const { through } = createFixture(500);
     expect([await through(0), await through(0, 1 / 16)]).toEqual([500, 128]);
   });
 
-  it('keeps no failure, and only a few that nobody came for', async () => {
-    const { state, through } = journalOf(500);
+  it('caches no failures, and only a few uncollected pushes', async () => {
+    const { state, through } = createFixture(500);
     state.isBroken = true;
     await expect(through(0)).rejects.toThrow('the store failed');
     state.isBroken = false;
