@@ -21,7 +21,7 @@ import { createHandlerPool } from './real-handlers.js';
 
 const READS = '@r\nACGT\n+\nIIII\n';
 const FASTA = '>one\nACGT\n';
-/** `printf '@r\nACGT\n+\nIIII\n' | bzip2`. */
+/** The output of `printf '@r\nACGT\n+\nIIII\n' | bzip2`. */
 const READS_BZ2 = Buffer.from('QlpoOTFBWSZTWcBDNIMAAANWgEAQAAhooAQAEAAgADEAMCAaYhVsCSjON+LuSKcKEhgIZpBg', 'base64');
 
 const wrapper = (id: string, command: string, inputs: string, output = 'format_source="i"') => `
@@ -55,7 +55,7 @@ const WRAPPERS = {
 
 let folder: string;
 let toolbox: Toolbox;
-let world: World;
+let fixture: World;
 let pool: HandlerPool;
 
 beforeAll(async () => {
@@ -70,37 +70,37 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  world = await World.create();
-  await begin();
+  fixture = await World.create();
+  await startNode();
 });
 
 afterEach(async () => {
-  await world.jobs.stop();
+  await fixture.jobs.stop();
   await pool.stop();
   await removeWorlds();
 });
 
-async function begin(): Promise<void> {
+async function startNode(): Promise<void> {
   pool = createHandlerPool();
-  world.executor = pool;
-  world.deps = { toolbox, ...world.deps };
+  fixture.executor = pool;
+  fixture.deps = { toolbox, ...fixture.deps };
   await pool.start();
-  await world.open();
+  await fixture.open();
 }
 
-/** Does not wait for its end. */
+/** Submits an upload and returns the dataset id without waiting for the job to finish. */
 async function upload(name: string, bytes: Uint8Array | string, extension = 'auto'): Promise<string> {
-  const path = join(world.folder, `${nextId()}-${name}`);
+  const path = join(fixture.folder, `${nextId()}-${name}`);
   writeFileSync(path, bytes);
   const plain = { genomeBuild: 'phix', toPosixLines: true, spaceToTab: false, autoDecompress: true, tags: [] };
   const items = [{ name, extension, ...plain, source: { kind: 'file' as const, path } }];
-  const { outputs } = await world.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
+  const { outputs } = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
   return outputs.output0 ?? '';
 }
 
-async function uploaded(...given: Parameters<typeof upload>): Promise<string> {
+async function uploadAndWait(...given: Parameters<typeof upload>): Promise<string> {
   const dataset = await upload(...given);
-  await world.ended((await world.view()).get('dataset', dataset)?.job ?? '');
+  await fixture.ended((await fixture.view()).get('dataset', dataset)?.job ?? '');
   return dataset;
 }
 
@@ -108,22 +108,22 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; outpu
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
   const tables = { table: () => undefined };
-  const context = createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
+  const context = createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  const submitted = await world.jobs.submit(ANNA, plan.submissions, plan.implicit);
+  const submitted = await fixture.jobs.submit(ANNA, plan.submissions, plan.implicit);
   return submitted.map(({ job, outputs }) => ({ job, output: outputs.o ?? '' }));
 }
 
-async function result(id: string, inputs: JsonObject): Promise<string> {
+async function runAndReadOutput(id: string, inputs: JsonObject): Promise<string> {
   const [one] = await run(id, inputs);
-  const outcome = await world.ended(one?.job ?? '');
+  const outcome = await fixture.ended(one?.job ?? '');
   expect(outcome).toMatchObject({ state: 'ok' });
-  return (await world.bytes(one?.output ?? '')).toString();
+  return (await fixture.bytes(one?.output ?? '')).toString();
 }
 
-async function conversions(): Promise<{ job: JobRecord; dataset: DatasetRecord | undefined }[]> {
-  const view = await world.view();
+async function listConversions(): Promise<{ job: JobRecord; dataset: DatasetRecord | undefined }[]> {
+  const view = await fixture.view();
   return [...view.list('job')]
     .filter(({ tool }) => toolbox.tool(tool)?.section.id === 'convert')
     .map((job) => ({ job, dataset: view.get('dataset', job.outputs.output1 ?? '') }));
@@ -131,11 +131,11 @@ async function conversions(): Promise<{ job: JobRecord; dataset: DatasetRecord |
 
 const hda = (id: string) => ({ src: 'hda', id });
 
-async function listOf(...datasets: string[]): Promise<string> {
+async function createList(...datasets: string[]): Promise<string> {
   const idle = { local: () => undefined, touchedAt: () => 0 };
   const ids = { next: nextId };
   const collections = new Collections({
-    log: world.log,
+    log: fixture.log,
     ids,
     clock: systemClock,
     activity: idle,
@@ -146,17 +146,17 @@ async function listOf(...datasets: string[]): Promise<string> {
   return (await collections.create(ANNA, { ...options, elements })).id;
 }
 
-describe('a dataset that a tool cannot read', () => {
-  it('is converted by a hidden job of its own, once, and the next run reads the same', async () => {
-    const dataset = await uploaded('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
+describe('a dataset in a format that the tool does not accept', () => {
+  it('is converted once by a hidden job, and later runs reuse the result', async () => {
+    const dataset = await uploadAndWait('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
     const [one] = await run('plain', { i: hda(dataset) });
-    expect(await world.ended(one?.job ?? '')).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(one?.output ?? '')).toString()).toBe(READS);
-    const view = await world.view();
+    expect(await fixture.ended(one?.job ?? '')).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(one?.output ?? '')).toString()).toBe(READS);
+    const view = await fixture.view();
     expect(view.get('dataset', one?.output ?? '')).toMatchObject({ extension: 'fastqsanger', name: 'plain on data 1' });
-    const [made, ...more] = await conversions();
+    const [converted, ...more] = await listConversions();
     expect(more).toEqual([]);
-    expect(made?.dataset).toMatchObject({
+    expect(converted?.dataset).toMatchObject({
       name: 'reads.fastq.gz',
       extension: 'fastqsanger',
       genomeBuild: 'phix',
@@ -166,106 +166,108 @@ describe('a dataset that a tool cannot read', () => {
     expect(view.nextHid(HISTORY)).toBe(4);
     expect(resolveHidCollisions(view, [HISTORY])).toEqual([]);
 
-    expect(await result('plain', { i: hda(dataset) })).toBe(READS);
-    // The same bytes under another name are the same.
-    const again = await uploaded('copy.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
-    expect(await result('plain', { i: hda(again) })).toBe(READS);
-    expect(await conversions()).toHaveLength(1);
+    expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
+    // A dataset with the same content and a different name reuses the conversion.
+    const again = await uploadAndWait('copy.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
+    expect(await runAndReadOutput('plain', { i: hda(again) })).toBe(READS);
+    expect(await listConversions()).toHaveLength(1);
   });
 
-  it('is unpacked whatever packed it', async () => {
-    const dataset = await uploaded('reads.fastq.bz2', READS_BZ2, 'fastqsanger.bz2');
-    expect(await result('plain', { i: hda(dataset) })).toBe(READS);
+  it('is decompressed from bzip2 too', async () => {
+    const dataset = await uploadAndWait('reads.fastq.bz2', READS_BZ2, 'fastqsanger.bz2');
+    expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
   });
 
-  it('is converted in two steps where one does not lead there, and each is kept', async () => {
-    const dataset = await uploaded('a.fa.gz', gzipSync(FASTA), 'fasta.gz');
-    expect(await result('table', { i: hda(dataset) })).toBe('one\tACGT\n');
-    expect(await result('table', { i: hda(dataset) })).toBe('one\tACGT\n');
-    const made = (await conversions()).map(({ dataset: one }) => [one?.extension, one?.hid, one?.visible]);
-    expect(made.sort()).toEqual([
+  it('is converted in two steps if there is no direct converter, and both results are reused', async () => {
+    const dataset = await uploadAndWait('a.fa.gz', gzipSync(FASTA), 'fasta.gz');
+    expect(await runAndReadOutput('table', { i: hda(dataset) })).toBe('one\tACGT\n');
+    expect(await runAndReadOutput('table', { i: hda(dataset) })).toBe('one\tACGT\n');
+    const converted = (await listConversions()).map(({ dataset: one }) => [one?.extension, one?.hid, one?.visible]);
+    expect(converted.sort()).toEqual([
       ['fasta', 3, false],
       ['tabular', 4, false],
     ]);
   });
 
-  it('is not given to the tool as it is when it is packed and nothing leads there', async () => {
+  it('fails the job if it is compressed and no converter applies', async () => {
     const dataset = await upload('a.fa.gz', gzipSync(FASTA), 'fasta.gz');
     const [one] = await run('alignments', { i: hda(dataset) });
-    const outcome = await world.ended(one?.job ?? '');
+    const outcome = await fixture.ended(one?.job ?? '');
     expect(outcome.state).toBe('error');
-    expect(outcome.message).toMatch(/^Dataset 1 \(a\.fa\.gz\) is fasta\.gz, .*converted to bam.*It is compressed/);
+    expect(outcome.message).toMatch(
+      /^Dataset 1 \(a\.fa\.gz\) could not be converted from fasta\.gz to bam.*The dataset is compressed/,
+    );
   });
 
   it('is converted when its datatype is known only after the run was submitted', async () => {
     const dataset = await upload('reads.fastq.gz', gzipSync(READS));
-    expect(await result('plain', { i: hda(dataset) })).toBe(READS);
+    expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
   });
 
-  it('is converted in lists, however the tool takes them', async () => {
-    const packed = await uploaded('a.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
-    const plain = await uploaded('b.fastq', READS.replace('@r', '@s'), 'fastqsanger');
-    const list = { src: 'hdca', id: await listOf(packed, plain) };
+  it('is converted inside a list, whether the list is a multiple, collection or mapped input', async () => {
+    const compressed = await uploadAndWait('a.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
+    const plain = await uploadAndWait('b.fastq', READS.replace('@r', '@s'), 'fastqsanger');
+    const list = { src: 'hdca', id: await createList(compressed, plain) };
     const both = READS + READS.replace('@r', '@s');
-    expect(await result('several', { i: list })).toBe(both);
-    expect(await result('several', { i: [hda(packed), hda(plain)] })).toBe(both);
-    expect(await result('list', { c: { i: list } })).toBe(`s0 fastqsanger s1 fastqsanger ${both}`);
+    expect(await runAndReadOutput('several', { i: list })).toBe(both);
+    expect(await runAndReadOutput('several', { i: [hda(compressed), hda(plain)] })).toBe(both);
+    expect(await runAndReadOutput('list', { c: { i: list } })).toBe(`s0 fastqsanger s1 fastqsanger ${both}`);
     const mapped = await run('plain', { i: { batch: true, values: [list] } });
-    for (const { job } of mapped) expect(await world.ended(job)).toMatchObject({ state: 'ok' });
-    const texts = await Promise.all(mapped.map(async ({ output }) => (await world.bytes(output)).toString()));
+    for (const { job } of mapped) expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
+    const texts = await Promise.all(mapped.map(async ({ output }) => (await fixture.bytes(output)).toString()));
     expect(texts.join('')).toBe(both);
-    expect(await conversions()).toHaveLength(1);
+    expect(await listConversions()).toHaveLength(1);
   });
 
-  it('stays as it is for another parameter that can read it', async () => {
-    const dataset = await uploaded('a.fa', FASTA, 'fasta');
-    const text = await result('both', { i: hda(dataset), table: hda(dataset) });
+  it('is passed unconverted to another parameter that accepts it', async () => {
+    const dataset = await uploadAndWait('a.fa', FASTA, 'fasta');
+    const text = await runAndReadOutput('both', { i: hda(dataset), table: hda(dataset) });
     expect(text).toBe(`${FASTA}one\tACGT\nfasta tabular a.fa 1\n`);
   });
 
   it('fails the run when it cannot be converted, with the reason, and the next run tries again', async () => {
-    const dataset = await uploaded('open.csv', 'name,note\na,"no end\n', 'csv');
+    const dataset = await uploadAndWait('open.csv', 'name,note\na,"no end\n', 'csv');
     for (const count of [1, 2]) {
       const [one] = await run('table', { i: hda(dataset) });
-      const outcome = await world.ended(one?.job ?? '');
+      const outcome = await fixture.ended(one?.job ?? '');
       expect(outcome.state).toBe('error');
-      expect(outcome.message).toMatch(/^Dataset 1 \(open\.csv\) .*could not be converted to tabular.*quot/);
-      expect(await conversions()).toHaveLength(count);
+      expect(outcome.message).toMatch(/^Dataset 1 \(open\.csv\) could not be converted from csv to tabular.*quot/);
+      expect(await listConversions()).toHaveLength(count);
     }
   });
 
-  it('is converted anew when what was made of it was deleted', async () => {
-    const dataset = await uploaded('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
-    await result('plain', { i: hda(dataset) });
-    const [made] = await conversions();
-    await world.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: made?.dataset?.id ?? '' } }]);
-    expect(await result('plain', { i: hda(dataset) })).toBe(READS);
-    expect(await conversions()).toHaveLength(2);
+  it('is converted again after the converted dataset is purged', async () => {
+    const dataset = await uploadAndWait('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
+    await runAndReadOutput('plain', { i: hda(dataset) });
+    const [converted] = await listConversions();
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: converted?.dataset?.id ?? '' } }]);
+    expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
+    expect(await listConversions()).toHaveLength(2);
   });
 
-  it('is not waited for where the program for it is missing: the run is refused by name', async () => {
+  it("causes the run to be rejected if the converter's program is missing, naming the program", async () => {
     const options = { path: '/nowhere', environment: null, container: null };
-    world.deps.programs = new RequirementResolver({ clock: systemClock }, options);
-    await world.close();
+    fixture.deps.programs = new RequirementResolver({ clock: systemClock }, options);
+    await fixture.close();
     await pool.stop();
-    await begin();
-    const dataset = await uploaded('a.sam', '@SQ\tSN:c\tLN:100\n', 'sam');
+    await startNode();
+    const dataset = await uploadAndWait('a.sam', '@SQ\tSN:c\tLN:100\n', 'sam');
     await expect(run('alignments', { i: hda(dataset) })).rejects.toThrow(
-      /\(a\.sam\) is sam, and could not be converted to bam.*samtools/,
+      /\(a\.sam\) could not be converted from sam to bam.*samtools/,
     );
   });
 
-  it('is converted although the node dies in the middle', async () => {
-    const dataset = await uploaded('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
-    world.jobs.stopTaking();
+  it('is converted even if the node crashes during the conversion', async () => {
+    const dataset = await uploadAndWait('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
+    fixture.jobs.stopTaking();
     const [one] = await run('plain', { i: hda(dataset) });
-    await world.until(async () => ((await conversions()).length > 0 ? true : undefined));
-    await world.crash();
+    await fixture.until(async () => ((await listConversions()).length > 0 ? true : undefined));
+    await fixture.crash();
     await pool.stop();
-    await begin();
-    expect(await world.ended(one?.job ?? '')).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(one?.output ?? '')).toString()).toBe(READS);
-    expect(await conversions()).toHaveLength(1);
-    expect(getHistoryItemNumber((await conversions())[0]?.dataset as DatasetRecord)).toBe(3);
+    await startNode();
+    expect(await fixture.ended(one?.job ?? '')).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(one?.output ?? '')).toString()).toBe(READS);
+    expect(await listConversions()).toHaveLength(1);
+    expect(getHistoryItemNumber((await listConversions())[0]?.dataset as DatasetRecord)).toBe(3);
   });
 });

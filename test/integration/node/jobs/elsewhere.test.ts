@@ -21,22 +21,22 @@ import { ManualClock } from '../../../support/manual-clock.js';
 const GRACE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-class Words {
+class FakePeers {
   readonly clock = new ManualClock();
-  readonly words = new Map<string, PeerLivenessInfo>();
+  readonly liveness = new Map<string, PeerLivenessInfo>();
   registered = true;
-  /** What node B answers about jobs; undefined: nothing. */
+  /** The job status that node B reports. When undefined, the query fails. */
   answer: RemoteJobStatus | undefined = 'running';
   readonly asked: string[][] = [];
   private readonly listeners = new Set<() => void>();
 
-  say(word: PeerLivenessInfo | undefined): void {
-    if (word === undefined) this.words.delete('node-b');
-    else this.words.set('node-b', word);
-    this.tell();
+  setLiveness(report: PeerLivenessInfo | undefined): void {
+    if (report === undefined) this.liveness.delete('node-b');
+    else this.liveness.set('node-b', report);
+    this.notify();
   }
 
-  tell(): void {
+  notify(): void {
     for (const listener of this.listeners) listener();
   }
 
@@ -48,7 +48,7 @@ class Words {
   }
 
   status(peer: string): PeerLivenessInfo | undefined {
-    return this.words.get(peer);
+    return this.liveness.get(peer);
   }
 
   onChange(listener: () => void): () => void {
@@ -57,85 +57,85 @@ class Words {
   }
 }
 
-const there: PeerLivenessInfo = { state: 'draining', routable: true, boot: 4 };
-const silent: PeerLivenessInfo = { ...there, routable: false };
-const watches: RemoteJobMonitor[] = [];
+const reachable: PeerLivenessInfo = { state: 'draining', routable: true, boot: 4 };
+const silent: PeerLivenessInfo = { ...reachable, routable: false };
+const monitors: RemoteJobMonitor[] = [];
 
 afterEach(async () => {
-  for (const watch of watches.splice(0)) await watch.stop();
+  for (const monitor of monitors.splice(0)) await monitor.stop();
   await removeWorlds();
 });
 
-/** Node B ran a job, and node A became the account's home. */
-async function home(word: PeerLivenessInfo | undefined = there) {
-  const world = await (await World.create()).open();
-  world.fake.slotCount = 0;
-  const { job } = await world.submit('a');
-  await world.jobs.across.release(ANNA);
-  world.leases.set(ANNA, 2);
-  await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', boot: 4 }]]));
-  world.fake.slotCount = 2;
-  const words = new Words();
-  words.say(word);
-  const watch = await watching(world, words);
-  return { world, job, words, watch };
+/** Sets up node A as the account's new home node while one of its jobs is still running on node B. */
+async function setUpNewHome(report: PeerLivenessInfo | undefined = reachable) {
+  const fixture = await (await World.create()).open();
+  fixture.fake.slotCount = 0;
+  const { job } = await fixture.submit('a');
+  await fixture.jobs.across.release(ANNA);
+  fixture.leases.set(ANNA, 2);
+  await fixture.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', boot: 4 }]]));
+  fixture.fake.slotCount = 2;
+  const peers = new FakePeers();
+  peers.setLiveness(report);
+  const monitor = await startMonitor(fixture, peers);
+  return { fixture, job, peers, monitor };
 }
 
-/** Started, and its first look is over. */
-async function watching(world: World, words: Words): Promise<RemoteJobMonitor> {
+/** Starts a remote job monitor and waits for its first check. */
+async function startMonitor(fixture: World, peers: FakePeers): Promise<RemoteJobMonitor> {
   const deps = {
-    jobs: world.jobs.across,
-    ask: (...question: Parameters<Words['ask']>) => words.ask(...question),
-    peers: words,
-    coordinator: words,
-    clock: words.clock,
+    jobs: fixture.jobs.across,
+    ask: (...question: Parameters<FakePeers['ask']>) => peers.ask(...question),
+    peers,
+    coordinator: peers,
+    clock: peers.clock,
     logger: silentLogger,
   };
-  const watch = new RemoteJobMonitor(deps, { graceMs: GRACE_MS });
-  watches.push(watch);
-  await watch.start();
-  await turn();
-  return watch;
+  const monitor = new RemoteJobMonitor(deps, { graceMs: GRACE_MS });
+  monitors.push(monitor);
+  await monitor.start();
+  await nextTick();
+  return monitor;
 }
 
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const nextTick = () => new Promise((resolve) => setImmediate(resolve));
 
-describe('whether a peer still runs what it ran', () => {
+describe('classifyPeerLiveness', () => {
   it.each<[string, PeerLivenessInfo | undefined, number | undefined, 'there' | 'silent' | 'gone']>([
-    ['drains and answers', there, 4, 'there'],
-    ['was not known by its boot', there, undefined, 'there'],
-    ['does not answer', silent, 4, 'silent'],
+    ['is draining and reachable', reachable, 4, 'there'],
+    ['has no recorded boot number', reachable, undefined, 'there'],
+    ['is unreachable', silent, 4, 'silent'],
     ['is not known at all', undefined, 4, 'silent'],
-    ['has drained', { ...there, state: 'drained' }, 4, 'gone'],
-    ['was revoked', { ...there, state: 'revoked' }, undefined, 'gone'],
-    ['started again', { ...there, state: 'serving', boot: 5 }, 4, 'there'],
-    ['is away for a while', { ...silent, awayUntil: 1 }, 4, 'silent'],
-  ])('a peer that %s', (_case, word, boot, verdict) => {
-    expect(classifyPeerLiveness(word, boot)).toBe(verdict);
+    ['has drained', { ...reachable, state: 'drained' }, 4, 'gone'],
+    ['was revoked', { ...reachable, state: 'revoked' }, undefined, 'gone'],
+    ['has restarted', { ...reachable, state: 'serving', boot: 5 }, 4, 'there'],
+    ['is temporarily away', { ...silent, awayUntil: 1 }, 4, 'silent'],
+  ])('classifies a peer that %s', (_case, report, boot, expected) => {
+    expect(classifyPeerLiveness(report, boot)).toBe(expected);
   });
 });
 
-describe('a job at its former home', () => {
+describe('a job running on the former home node', () => {
   it.each<[string, PeerLivenessInfo]>([
-    ['has drained', { ...there, state: 'drained', routable: false }],
-    ['was revoked', { ...there, state: 'revoked' }],
-  ])('starts again when that %s', async (_case, word) => {
-    const { world, job, words } = await home();
-    expect(world.fake.given).toEqual([]);
-    words.say(word);
-    await world.fake.until(1);
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
+    ['has drained', { ...reachable, state: 'drained', routable: false }],
+    ['was revoked', { ...reachable, state: 'revoked' }],
+  ])('restarts when that node %s', async (_case, report) => {
+    const { fixture, job, peers } = await setUpNewHome();
+    expect(fixture.fake.given).toEqual([]);
+    peers.setLiveness(report);
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
   });
 
-  it('is asked about at once when that has started anew, and stays there while it runs', async () => {
-    const { world, job, words } = await home();
-    words.say({ ...there, boot: 5 });
-    await turn();
-    expect([words.asked, world.fake.given]).toEqual([[[job]], []]);
-    words.answer = 'unknown';
-    words.say({ ...there, boot: 6 });
-    await world.fake.until(1);
+  it('is queried immediately when that node restarts, and is not reclaimed while it is running', async () => {
+    const { fixture, job, peers } = await setUpNewHome();
+    peers.setLiveness({ ...reachable, boot: 5 });
+    await nextTick();
+    expect([peers.asked, fixture.fake.given]).toEqual([[[job]], []]);
+    peers.answer = 'unknown';
+    peers.setLiveness({ ...reachable, boot: 6 });
+    await fixture.fake.until(1);
   });
 
   it.each<[string, Partial<RemoteJob>, boolean, number]>([
@@ -145,102 +145,102 @@ describe('a job at its former home', () => {
     ['had just begun when its home died', { startedAt: -1000, wasSilent: true }, false, 1000],
     ['had just begun when its home went away', { startedAt: -1000, wasSilent: true }, true, GRACE_MS],
     ['had run for two days when its home died', { startedAt: -2 * DAY_MS, wasSilent: true }, false, 2 * DAY_MS],
-    ['began by a clock that is ahead', { startedAt: 5000 }, false, GRACE_MS],
-  ])('that %s has its grace', (_case, run, isExpected, ms) => {
+    ['has a start time in the future', { startedAt: 5000 }, false, GRACE_MS],
+  ])('gets the correct grace period if it %s', (_case, run, isExpected, ms) => {
     const job = { account: ANNA, job: 'j', peer: 'node-b', boot: 4, isUpload: false, ...run };
     expect(getReclaimGraceMs(job, 0, GRACE_MS, isExpected)).toBe(ms);
   });
 
-  it('that has run for long is left at a silent node for as long again', async () => {
-    const world = await (await World.create()).open();
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('a');
-    await world.jobs.across.release(ANNA);
-    const words = new Words();
-    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: words.clock.now() - DAY_MS };
-    await world.log.append(ANNA, () => [{ type: 'job.started', payload }]);
-    await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', isSilent: true }]]));
-    world.fake.slotCount = 2;
-    words.say(silent);
-    await watching(world, words);
-    words.clock.advance(DAY_MS - 1);
-    await turn();
-    expect(world.jobs.across.elsewhere()).toHaveLength(1);
-    words.clock.advance(1);
-    await world.fake.until(1);
+  it('is left on an unreachable node for as long as it has already run', async () => {
+    const fixture = await (await World.create()).open();
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('a');
+    await fixture.jobs.across.release(ANNA);
+    const peers = new FakePeers();
+    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: peers.clock.now() - DAY_MS };
+    await fixture.log.append(ANNA, () => [{ type: 'job.started', payload }]);
+    await fixture.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', isSilent: true }]]));
+    fixture.fake.slotCount = 2;
+    peers.setLiveness(silent);
+    await startMonitor(fixture, peers);
+    peers.clock.advance(DAY_MS - 1);
+    await nextTick();
+    expect(fixture.jobs.across.elsewhere()).toHaveLength(1);
+    peers.clock.advance(1);
+    await fixture.fake.until(1);
   });
 
-  it('in a lent slot starts again when the lender does not answer for long, though others reach it', async () => {
-    const world = await (await World.create()).open();
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('a');
-    await world.jobs.across.release(ANNA);
-    const words = new Words();
-    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: words.clock.now(), lender: 'B' };
-    await world.log.append(ANNA, () => [{ type: 'job.started', payload }]);
-    await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b' }]]));
-    world.fake.slotCount = 2;
-    words.say(there);
-    words.answer = undefined;
-    await watching(world, words);
+  it('restarts if its lender stops responding to this node, even though other nodes can reach the lender', async () => {
+    const fixture = await (await World.create()).open();
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('a');
+    await fixture.jobs.across.release(ANNA);
+    const peers = new FakePeers();
+    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: peers.clock.now(), lender: 'B' };
+    await fixture.log.append(ANNA, () => [{ type: 'job.started', payload }]);
+    await fixture.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b' }]]));
+    fixture.fake.slotCount = 2;
+    peers.setLiveness(reachable);
+    peers.answer = undefined;
+    await startMonitor(fixture, peers);
     for (let ms = 0; ms <= GRACE_MS; ms += REMOTE_JOB_POLL_INITIAL_MS) {
-      expect(world.fake.given).toEqual([]);
-      words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-      await turn();
+      expect(fixture.fake.given).toEqual([]);
+      peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+      await nextTick();
     }
-    await world.fake.until(1);
+    await fixture.fake.until(1);
   });
 
-  it('is left there while that cannot be reached for less than the grace period, and taken back after it', async () => {
-    const { world, words } = await home();
-    words.say(silent);
-    await turn();
-    words.clock.advance(GRACE_MS - 1);
-    words.say(there);
-    await turn();
-    words.say(silent);
-    await turn();
-    words.clock.advance(GRACE_MS - 1);
-    await turn();
-    expect(world.jobs.across.elsewhere()).toHaveLength(1);
-    words.clock.advance(1);
-    await world.fake.until(1);
-    expect(world.jobs.across.elsewhere()).toEqual([]);
+  it('is reclaimed only after that node has been unreachable for the whole grace period', async () => {
+    const { fixture, peers } = await setUpNewHome();
+    peers.setLiveness(silent);
+    await nextTick();
+    peers.clock.advance(GRACE_MS - 1);
+    peers.setLiveness(reachable);
+    await nextTick();
+    peers.setLiveness(silent);
+    await nextTick();
+    peers.clock.advance(GRACE_MS - 1);
+    await nextTick();
+    expect(fixture.jobs.across.elsewhere()).toHaveLength(1);
+    peers.clock.advance(1);
+    await fixture.fake.until(1);
+    expect(fixture.jobs.across.elsewhere()).toEqual([]);
   });
 
-  it('is left there while this node does not hear the coordinator itself', async () => {
-    const { world, words } = await home(silent);
-    words.registered = false;
-    words.tell();
-    await turn();
-    words.clock.advance(10 * GRACE_MS);
-    words.say({ ...there, state: 'drained' });
-    await turn();
-    expect(world.jobs.across.elsewhere()).toHaveLength(1);
-    words.registered = true;
-    words.tell();
-    await world.fake.until(1);
+  it('is not reclaimed while this node is disconnected from the coordinator', async () => {
+    const { fixture, peers } = await setUpNewHome(silent);
+    peers.registered = false;
+    peers.notify();
+    await nextTick();
+    peers.clock.advance(10 * GRACE_MS);
+    peers.setLiveness({ ...reachable, state: 'drained' });
+    await nextTick();
+    expect(fixture.jobs.across.elsewhere()).toHaveLength(1);
+    peers.registered = true;
+    peers.notify();
+    await fixture.fake.until(1);
   });
 
-  it('is taken back after a restart of the home too, and stays taken back', async () => {
-    const { world, job, words, watch } = await home();
-    await watch.stop();
-    await world.close();
-    world.executor = new FakeExecutor();
-    await world.open();
-    words.say({ ...there, state: 'drained' });
-    const again = await watching(world, words);
-    await world.fake.until(1);
+  it('is reclaimed after the home node restarts, and stays reclaimed after another restart', async () => {
+    const { fixture, job, peers, monitor } = await setUpNewHome();
+    await monitor.stop();
+    await fixture.close();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    peers.setLiveness({ ...reachable, state: 'drained' });
+    const again = await startMonitor(fixture, peers);
+    await fixture.fake.until(1);
     await again.stop();
-    await world.close();
-    world.executor = new FakeExecutor();
-    await world.open();
-    await world.fake.until(1);
-    expect(world.fake.given[0]?.job).toBe(job);
+    await fixture.close();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    await fixture.fake.until(1);
+    expect(fixture.fake.given[0]?.job).toBe(job);
   });
 
-  it.each(['given up at the deadline', 'lost with its handler'])(
-    'that was %s there starts again once that has drained',
+  it.each(['abandoned at the deadline', 'lost with its handler'])(
+    'restarts once that node has drained, if the run was %s',
     async (how) => {
       const former = await (await World.create('node-b')).open();
       const { job } = await former.submit('a');
@@ -248,115 +248,118 @@ describe('a job at its former home', () => {
       former.jobs.stopTaking({ keepUploads: true });
       former.leases.set(ANNA, undefined);
       await former.jobs.across.release(ANNA);
-      if (how === 'given up at the deadline') await former.jobs.abandon(job);
+      if (how === 'abandoned at the deadline') await former.jobs.abandon(job);
       else former.fake.lose(job);
       await former.idle();
       expect(former.jobs.undelivered).toBe(0);
       expect(former.fake.given).toHaveLength(1);
 
-      const { world, job: awaited, words } = await home();
-      words.say({ ...there, state: 'drained' });
-      await world.fake.until(1);
-      expect(world.fake.given.map((spec) => spec.job)).toEqual([awaited]);
+      const { fixture, job: awaited, peers } = await setUpNewHome();
+      peers.setLiveness({ ...reachable, state: 'drained' });
+      await fixture.fake.until(1);
+      expect(fixture.fake.given.map((spec) => spec.job)).toEqual([awaited]);
     },
   );
 
-  it('of an account that moved on is forgotten with the account', async () => {
-    const { world, words } = await home();
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
-    words.say({ ...there, state: 'drained' });
-    await turn();
-    expect(world.jobs.across.elsewhere()).toEqual([]);
-    expect(world.fake.given).toEqual([]);
+  it('is no longer tracked once its account moves again', async () => {
+    const { fixture, peers } = await setUpNewHome();
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
+    peers.setLiveness({ ...reachable, state: 'drained' });
+    await nextTick();
+    expect(fixture.jobs.across.elsewhere()).toEqual([]);
+    expect(fixture.fake.given).toEqual([]);
   });
 
-  it('is asked about soon, then less and less often, and again soon when there is one more', async () => {
-    const { world, job, words, watch } = await home();
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS - 1);
-    await turn();
-    expect(words.asked).toEqual([]);
-    words.clock.advance(1);
-    await turn();
-    expect(words.asked).toEqual([[job]]);
+  it('is polled with a backoff that resets when another remote job is added', async () => {
+    const { fixture, job, peers, monitor } = await setUpNewHome();
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS - 1);
+    await nextTick();
+    expect(peers.asked).toEqual([]);
+    peers.clock.advance(1);
+    await nextTick();
+    expect(peers.asked).toEqual([[job]]);
     for (const { after, count } of [
       { after: REMOTE_JOB_POLL_INITIAL_MS, count: 2 },
       { after: REMOTE_JOB_POLL_INITIAL_MS, count: 2 },
       { after: REMOTE_JOB_POLL_INITIAL_MS, count: 3 },
     ]) {
-      words.clock.advance(after);
-      await turn();
-      expect(words.asked).toHaveLength(count);
+      peers.clock.advance(after);
+      await nextTick();
+      expect(peers.asked).toHaveLength(count);
     }
-    words.answer = undefined;
+    peers.answer = undefined;
     for (let hours = 0; hours < 10; hours++) {
       for (let minutes = 0; minutes < 60; minutes++) {
-        words.clock.advance(60_000);
-        await turn();
+        peers.clock.advance(60_000);
+        await nextTick();
       }
     }
-    const before = words.asked.length;
+    const before = peers.asked.length;
     expect(before).toBeLessThan(3 + 10 + (10 * 3_600_000) / REMOTE_JOB_POLL_MS_MAX);
-    expect(world.jobs.across.elsewhere()).toHaveLength(1);
-    // No slot: it is cancelled before it could start.
-    world.fake.slotCount = 0;
-    const { job: more } = await world.submit('b');
-    await world.jobs.cancel(ANNA, more);
-    world.fake.slotCount = 1;
-    const { job: another } = await world.submit('c');
-    await world.fake.until(1);
-    world.fake.finish(another);
-    await world.ended(another);
-    expect(words.asked).toHaveLength(before);
-    world.fake.slotCount = 0;
-    const { job: second } = await world.submit('d');
-    await world.jobs.across.release(ANNA);
-    await world.jobs.across.adopt(ANNA, new Map([job, second].map((id) => [id, { peer: 'node-b', boot: 4 }] as const)));
-    watch.look();
-    await turn();
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-    await turn();
-    expect(words.asked.slice(before)).toEqual([[job, second]]);
+    expect(fixture.jobs.across.elsewhere()).toHaveLength(1);
+    // With no free slot, this job is cancelled before it can start.
+    fixture.fake.slotCount = 0;
+    const { job: more } = await fixture.submit('b');
+    await fixture.jobs.cancel(ANNA, more);
+    fixture.fake.slotCount = 1;
+    const { job: another } = await fixture.submit('c');
+    await fixture.fake.until(1);
+    fixture.fake.finish(another);
+    await fixture.ended(another);
+    expect(peers.asked).toHaveLength(before);
+    fixture.fake.slotCount = 0;
+    const { job: second } = await fixture.submit('d');
+    await fixture.jobs.across.release(ANNA);
+    await fixture.jobs.across.adopt(
+      ANNA,
+      new Map([job, second].map((id) => [id, { peer: 'node-b', boot: 4 }] as const)),
+    );
+    monitor.look();
+    await nextTick();
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+    await nextTick();
+    expect(peers.asked.slice(before)).toEqual([[job, second]]);
   });
 
-  it('starts again when that node, which has not started anew, knows it no more', async () => {
-    const { world, job, words } = await home();
-    words.answer = 'finished';
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-    await turn();
-    expect(world.fake.given).toEqual([]);
-    words.answer = 'unknown';
-    words.clock.advance(2 * REMOTE_JOB_POLL_INITIAL_MS);
-    await world.fake.until(1);
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
+  it('restarts when that node no longer has a record of it, even if the node has not restarted', async () => {
+    const { fixture, job, peers } = await setUpNewHome();
+    peers.answer = 'finished';
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+    await nextTick();
+    expect(fixture.fake.given).toEqual([]);
+    peers.answer = 'unknown';
+    peers.clock.advance(2 * REMOTE_JOB_POLL_INITIAL_MS);
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
   });
 
-  it('starts again when that node says that it gave it up, and another node says so in vain', async () => {
-    const { world, job } = await home();
-    await world.jobs.across.acceptGaveUp(ANNA, job, 'node-c', 'no reason');
-    expect(world.jobs.across.elsewhere()).toHaveLength(1);
-    world.fake.slotCount = 0;
-    await world.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'its handler died');
-    expect(world.jobs.local(job)?.reason).toContain('gave it up (its handler died)');
-    await world.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'its handler died');
-    world.fake.grow(1);
-    await world.fake.until(1);
-    world.fake.finish(job);
-    await world.ended(job);
-    expect(world.fake.given).toHaveLength(1);
+  it('restarts when that node reports abandoning it; a report from another node is ignored', async () => {
+    const { fixture, job } = await setUpNewHome();
+    await fixture.jobs.across.acceptGaveUp(ANNA, job, 'node-c', 'no reason');
+    expect(fixture.jobs.across.elsewhere()).toHaveLength(1);
+    fixture.fake.slotCount = 0;
+    await fixture.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'its handler died');
+    expect(fixture.jobs.local(job)?.reason).toContain('abandoned the job (its handler died)');
+    await fixture.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'its handler died');
+    fixture.fake.grow(1);
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    await fixture.ended(job);
+    expect(fixture.fake.given).toHaveLength(1);
   });
 
-  it('is not taken back by a word that comes to a node that is not the home', async () => {
-    const { world, job } = await home();
-    world.leases.set(ANNA, undefined);
-    await expect(world.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'gone')).rejects.toMatchObject({
+  it('is not reclaimed when the report reaches a node that is not the home node', async () => {
+    const { fixture, job } = await setUpNewHome();
+    fixture.leases.set(ANNA, undefined);
+    await expect(fixture.jobs.across.acceptGaveUp(ANNA, job, 'node-b', 'gone')).rejects.toMatchObject({
       code: 'jobs/not-home',
     });
   });
 });
 
-describe('an upload whose bytes are at another node', () => {
+describe('an upload whose files are on another node', () => {
   async function upload() {
     const former = await (await World.create('node-b')).open();
     former.fake.slotCount = 0;
@@ -370,17 +373,17 @@ describe('an upload whose bytes are at another node', () => {
     return { former, job, ...(await takeOver(former, 'node-a', 2)) };
   }
 
-  /** Another node becomes the home, with what the first one has of the log. */
+  /** Makes a new node the account's home node, with a copy of the account log of `from`. */
   async function takeOver(from: World, node: string, epoch: number) {
-    const world = await (await World.create(node)).open();
-    world.leases.set(ANNA, undefined);
-    await merge(from, world);
-    world.leases.set(ANNA, epoch);
-    await world.jobs.across.adopt(ANNA);
-    const words = new Words();
-    words.say(there);
-    await watching(world, words);
-    return { world, words };
+    const fixture = await (await World.create(node)).open();
+    fixture.leases.set(ANNA, undefined);
+    await merge(from, fixture);
+    fixture.leases.set(ANNA, epoch);
+    await fixture.jobs.across.adopt(ANNA);
+    const peers = new FakePeers();
+    peers.setLiveness(reachable);
+    await startMonitor(fixture, peers);
+    return { fixture, peers };
   }
 
   async function merge(from: World, to: World): Promise<void> {
@@ -392,52 +395,52 @@ describe('an upload whose bytes are at another node', () => {
   }
 
   const content = { state: 'ok', extension: 'txt', files: [], size: 1, peek: 'x', blurb: '', info: '', metadata: {} };
-  /** What node B made of the upload. */
-  const taken = (job: string) => ({
+  /** Builds the successful outcome that node B reports for the upload. */
+  const buildUploadOutcome = (job: string) => ({
     ...{ id: job, epoch: 1, attempt: 1, executor: 'node-b', state: 'ok', exitCode: 0 },
     ...{ commandLine: '', stdout: '', stderr: '', startedAt: 1, endedAt: 2, outputs: { output0: content } },
   });
 
-  it('is waited for while that has them, and long while it does not answer at all', async () => {
-    const { former, world, job, words } = await upload();
+  it('waits while that node has the files, and for an extended grace period if it is unreachable', async () => {
+    const { former, fixture, job, peers } = await upload();
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     expect(await former.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'running']]));
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-    await turn();
-    words.say(silent);
-    await turn();
-    words.clock.advance((UPLOAD_GRACE_MULTIPLIER - 1) * GRACE_MS);
-    await turn();
-    expect(words.asked).toEqual([[job]]);
-    expect(world.jobs.across.elsewhere()).toMatchObject([{ job, peer: 'node-b', isUpload: true }]);
-    words.clock.advance(GRACE_MS);
-    expect(await world.ended(job)).toMatchObject({
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+    await nextTick();
+    peers.setLiveness(silent);
+    await nextTick();
+    peers.clock.advance((UPLOAD_GRACE_MULTIPLIER - 1) * GRACE_MS);
+    await nextTick();
+    expect(peers.asked).toEqual([[job]]);
+    expect(fixture.jobs.across.elsewhere()).toMatchObject([{ job, peer: 'node-b', isUpload: true }]);
+    peers.clock.advance(GRACE_MS);
+    expect(await fixture.ended(job)).toMatchObject({
       state: 'error',
       unable: true,
-      message: expect.stringContaining('should it return, they come by themselves'),
+      message: expect.stringContaining('if it returns, the upload completes automatically'),
     });
-    await world.jobs.across.acceptOutcome(ANNA, taken(job), 'node-b', new AbortController().signal);
-    expect((await world.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', executor: 'node-b' });
+    await fixture.jobs.across.acceptOutcome(ANNA, buildUploadOutcome(job), 'node-b', new AbortController().signal);
+    expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', executor: 'node-b' });
   });
 
-  it('ends with the cause when that knows them no more', async () => {
-    const { world, job, words } = await upload();
-    words.answer = 'unknown';
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-    const { state, message } = await world.ended(job);
+  it('fails with the reason when that node no longer has a record of it', async () => {
+    const { fixture, job, peers } = await upload();
+    peers.answer = 'unknown';
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+    const { state, message } = await fixture.ended(job);
     expect(state).toBe('error');
-    expect(message).toMatch(/^The uploaded bytes cannot be had any more: .*knows nothing of it any more\. Upload/);
-    expect(world.fake.given).toEqual([]);
+    expect(message).toMatch(/^The uploaded bytes cannot be had any more: .*no longer has a record of it\. Upload/);
+    expect(fixture.fake.given).toEqual([]);
   });
 
-  it('is there again when the home that had heard of it comes back after a later home gave it up', async () => {
-    const { former, world: second, job } = await upload();
-    await second.jobs.across.acceptOutcome(ANNA, taken(job), 'node-b', new AbortController().signal);
-    // The second home is gone before anybody else has its word, and node B has delivered its outcome.
-    const { world: third, words } = await takeOver(former, 'node-c', 3);
-    words.answer = 'unknown';
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+  it('is restored when the home node that recorded its success returns after a later home node failed it', async () => {
+    const { former, fixture: second, job } = await upload();
+    await second.jobs.across.acceptOutcome(ANNA, buildUploadOutcome(job), 'node-b', new AbortController().signal);
+    // Node B has delivered the outcome, and the second home node goes down before replicating it.
+    const { fixture: third, peers } = await takeOver(former, 'node-c', 3);
+    peers.answer = 'unknown';
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
     expect(await third.ended(job)).toMatchObject({ state: 'error' });
     await merge(second, third);
     expect((await third.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', executor: 'node-b' });
@@ -445,9 +448,9 @@ describe('an upload whose bytes are at another node', () => {
     expect((await second.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', executor: 'node-b' });
   });
 
-  it('is there again also when the later home is the node that had the bytes', async () => {
-    const { former, world: second, job } = await upload();
-    await second.jobs.across.acceptOutcome(ANNA, taken(job), 'node-b', new AbortController().signal);
+  it('is also restored when the later home node is the node that had the files', async () => {
+    const { former, fixture: second, job } = await upload();
+    await second.jobs.across.acceptOutcome(ANNA, buildUploadOutcome(job), 'node-b', new AbortController().signal);
     await former.store.commit([{ ns: JOB_NAMESPACES.queue, key: job, delete: true }]);
     await former.close();
     former.leases.set(ANNA, 3);
@@ -460,8 +463,8 @@ describe('an upload whose bytes are at another node', () => {
     expect((await former.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', attempt: 1 });
   });
 
-  it('is reported once more, also after a restart, when the home that had heard of it is lost', async () => {
-    const { former, world: second, job } = await upload();
+  it('is reported again, even after a restart, if the home node that recorded it is lost', async () => {
+    const { former, fixture: second, job } = await upload();
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     let home = second;
@@ -477,18 +480,18 @@ describe('an upload whose bytes are at another node', () => {
     await vi.waitFor(() => expect(former.jobs.undelivered).toBe(0), HANG_MS);
     await former.close();
     await former.open();
-    // Nobody waits for what was delivered, a drain neither.
+    // A delivered outcome is not pending, so it does not delay a drain.
     expect(former.jobs.undelivered).toBe(0);
     expect(await former.jobs.across.wordsOn(BERT, [job])).toEqual(new Map([[job, 'unknown']]));
-    // Nobody else has the second home's log.
-    const { world: third } = await takeOver(former, 'node-c', 3);
+    // The second home node's log was never replicated.
+    const { fixture: third } = await takeOver(former, 'node-c', 3);
     home = third;
     expect(await former.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'finished']]));
     expect(await third.ended(job)).toMatchObject({ state: 'ok', executor: 'node-b' });
   });
 
-  it('is in the log of the node that took it in when that is the next home itself', async () => {
-    const { former, world: second, job } = await upload();
+  it('is recorded by the node that processed it when that node becomes the next home node', async () => {
+    const { former, fixture: second, job } = await upload();
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
     const deliver: HomeNodeClient['deliver'] = (account, outcome, signal) =>
@@ -505,14 +508,14 @@ describe('an upload whose bytes are at another node', () => {
     expect(await former.ended(job)).toMatchObject({ state: 'ok', executor: 'node-b' });
   });
 
-  it('is taken in and reported although its home has given it up', async () => {
-    const { former, world, job, words } = await upload();
+  it('is processed and reported even if the home node has already failed it', async () => {
+    const { former, fixture, job, peers } = await upload();
     former.leases.set(ANNA, undefined);
     await former.jobs.across.release(ANNA);
-    words.answer = 'unknown';
-    words.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
-    await world.ended(job);
-    await merge(world, former);
+    peers.answer = 'unknown';
+    peers.clock.advance(REMOTE_JOB_POLL_INITIAL_MS);
+    await fixture.ended(job);
+    await merge(fixture, former);
     await former.close();
     await former.open();
     former.fake.grow(1);
@@ -521,94 +524,94 @@ describe('an upload whose bytes are at another node', () => {
     await former.idle();
     expect(former.jobs.undelivered).toBe(1);
     const { signal } = new AbortController();
-    await world.jobs.across.acceptOutcome(ANNA, taken(job), 'node-b', signal);
-    expect((await world.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok' });
+    await fixture.jobs.across.acceptOutcome(ANNA, buildUploadOutcome(job), 'node-b', signal);
+    expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok' });
   });
 });
 
-describe('the node that ran a job of an account that left', () => {
-  async function left(how: (world: World, job: string) => Promise<void> | void) {
-    const told: string[][] = [];
-    const world = await World.create('node-b');
-    let heard = () => {};
-    const hears = new Promise<void>((resolve) => {
-      heard = resolve;
+describe('a node running a job of an account that has moved', () => {
+  async function runUntilAbandoned(how: (fixture: World, job: string) => Promise<void> | void) {
+    const reports: string[][] = [];
+    const fixture = await World.create('node-b');
+    let onReported = () => {};
+    const reported = new Promise<void>((resolve) => {
+      onReported = resolve;
     });
-    let refusals = 2;
-    world.deps = {
+    let failuresLeft = 2;
+    fixture.deps = {
       home: {
         deliver: () => Promise.reject(new Error('away')),
-        gaveUp: async (...word) => {
-          refusals -= 1;
-          if (refusals >= 0) throw new Error('away');
-          told.push(word.slice(0, 3) as string[]);
-          heard();
+        gaveUp: async (...report) => {
+          failuresLeft -= 1;
+          if (failuresLeft >= 0) throw new Error('away');
+          reports.push(report.slice(0, 3) as string[]);
+          onReported();
         },
       },
     };
-    await world.open();
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    await how(world, job);
-    await hears;
-    return { world, job, told };
+    await fixture.open();
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    await how(fixture, job);
+    await reported;
+    return { fixture, job, reports };
   }
 
-  const leave = async (world: World) => {
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
+  const leave = async (fixture: World) => {
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
   };
 
-  it.each<[string, (world: World, job: string) => Promise<void> | void, RegExp]>([
+  it.each<[string, (fixture: World, job: string) => Promise<void> | void, RegExp]>([
     [
       'its handler died',
-      async (world, job) => {
-        await leave(world);
-        world.fake.lose(job, 'its handler died');
+      async (fixture, job) => {
+        await leave(fixture);
+        fixture.fake.lose(job, 'its handler died');
       },
       /its handler died/,
     ],
     [
-      'it gave it up',
-      async (world, job) => {
-        await leave(world);
-        await world.jobs.abandon(job);
+      'the job is abandoned',
+      async (fixture, job) => {
+        await leave(fixture);
+        await fixture.jobs.abandon(job);
       },
-      /gave it up/,
+      /is leaving the network/,
     ],
     [
-      'it was only to be started again there',
-      async (world, job) => {
-        world.fake.slotCount = 0;
-        world.fake.lose(job);
-        await world.untilState(job, 'queued');
-        await leave(world);
+      'the job was waiting for a retry',
+      async (fixture, job) => {
+        fixture.fake.slotCount = 0;
+        fixture.fake.lose(job);
+        await fixture.untilState(job, 'queued');
+        await leave(fixture);
       },
-      /waited to be started again/,
+      /was waiting for a retry/,
     ],
-  ])('tells its home, until that hears it, when %s', async (_case, how, reason) => {
-    const { world, job, told } = await left(how);
-    expect(told).toEqual([[ANNA, job, expect.stringMatching(reason)]]);
-    expect(await world.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'unknown']]));
-    expect(world.fake.given).toHaveLength(1);
+  ])('notifies the home node, retrying until acknowledged, when %s', async (_case, how, reason) => {
+    const { fixture, job, reports } = await runUntilAbandoned(how);
+    expect(reports).toEqual([[ANNA, job, expect.stringMatching(reason)]]);
+    expect(await fixture.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'unknown']]));
+    expect(fixture.fake.given).toHaveLength(1);
   });
 
-  it('says of a job what it knows: it runs, its outcome is on its way or in the log, or nothing', async () => {
-    const world = await (await World.create('node-b')).open();
-    const [ended, runs] = [(await world.submit('a')).job, (await world.submit('b')).job];
-    await world.fake.until(2);
-    world.fake.finish(ended);
-    await world.ended(ended);
-    const { job: kept } = await world.submit('c');
-    await world.fake.until(3);
-    await leave(world);
-    expect([...(await world.jobs.across.wordsOn(ANNA, [runs])).values()]).toEqual(['running']);
-    expect([...(await world.jobs.across.wordsOn(BERT, [runs])).values()]).toEqual(['unknown']);
-    world.fake.finish(kept);
-    world.fake.finish(runs);
-    await world.idle();
-    expect(world.jobs.undelivered).toBe(2);
-    const words = await world.jobs.across.wordsOn(ANNA, [ended, kept, '00000000000000ff']);
-    expect([...words.values()]).toEqual(['finished', 'finished', 'unknown']);
+  it('reports each job as running, finished or unknown', async () => {
+    const fixture = await (await World.create('node-b')).open();
+    const [ended, runs] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
+    await fixture.fake.until(2);
+    fixture.fake.finish(ended);
+    await fixture.ended(ended);
+    const { job: kept } = await fixture.submit('c');
+    await fixture.fake.until(3);
+    await leave(fixture);
+    expect([...(await fixture.jobs.across.wordsOn(ANNA, [runs])).values()]).toEqual(['running']);
+    expect([...(await fixture.jobs.across.wordsOn(BERT, [runs])).values()]).toEqual(['unknown']);
+    fixture.fake.finish(kept);
+    fixture.fake.finish(runs);
+    await fixture.idle();
+    expect(fixture.jobs.undelivered).toBe(2);
+    const statuses = await fixture.jobs.across.wordsOn(ANNA, [ended, kept, '00000000000000ff']);
+    expect([...statuses.values()]).toEqual(['finished', 'finished', 'unknown']);
   });
 });

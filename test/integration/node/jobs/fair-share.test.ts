@@ -7,15 +7,15 @@ import { SortedSet } from '../../../../node/jobs/queue/sorted-set.js';
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };
 const limit = (key: string, max: number): JobLimit => ({ key, max, say: `${max} of ${key}` });
-type More = Partial<SchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
+type JobOverrides = Partial<SchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
 
 class Queue extends FairShareQueue<QueuedJob> {
   private orders = 0;
 
-  add(account: string, count = 1, { lane, cost, ...more }: More = {}): QueuedJob {
-    const claim = { priority: 0, weight: 1, limits: [], ...more };
+  add(account: string, count = 1, { lane, cost, ...overrides }: JobOverrides = {}): QueuedJob {
+    const claim = { priority: 0, weight: 1, limits: [], ...overrides };
     let item: QueuedJob | undefined;
-    for (let made = 0; made < count; made++) {
+    for (let added = 0; added < count; added++) {
       item = { account, job: `job${++this.orders}`, order: this.orders, lane, cost, claim };
       this.push(item);
     }
@@ -28,18 +28,18 @@ class Queue extends FairShareQueue<QueuedJob> {
     return item;
   }
 
-  /** The accounts of the next starts, as one word. */
+  /** Starts the next `count` jobs and returns their account names, concatenated. */
   turns(count: number): string {
     return Array.from({ length: count }, () => this.start()?.account ?? '-').join('');
   }
 }
 
-const times = (turns: string, account: string) => turns.split(account).length - 1;
+const countTurns = (turns: string, account: string) => turns.split(account).length - 1;
 
 afterEach(() => vi.restoreAllMocks());
 
-describe('fair shares', () => {
-  it('go round like a plain list of accounts when nothing is claimed, and every place is exact', () => {
+describe('fair-share scheduling', () => {
+  it('is round-robin over accounts by default, and reports exact queue positions', () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(40)), { maxLength: 120, size: 'max' });
     const check = (list: [number, number][]) => {
       const queue = new FairShareQueue<QueuedJob>();
@@ -50,18 +50,18 @@ describe('fair shares', () => {
         if (line) round = [...round.filter((one) => one !== line), line].filter((one) => one.length > 0);
         return item;
       };
-      list.forEach(([what, pick], order) => {
-        if (what < 6) {
+      list.forEach(([action, pick], order) => {
+        if (action < 6) {
           const item = { account: `user${pick % 5}`, job: `job${order}`, order };
           queue.push(item);
           const line = round.find((one) => one[0]?.account === item.account);
           if (line) line.push(item);
           else round.push([item]);
-        } else if (what === 6) {
+        } else if (action === 6) {
           queue.remove(`job${pick}`);
           round = round.map((one) => one.filter(({ order }) => order !== pick)).filter((one) => one.length > 0);
         } else {
-          const fits = (item: QueuedJob) => what > 7 || item.order % 4 === pick % 4;
+          const fits = (item: QueuedJob) => action > 7 || item.order % 4 === pick % 4;
           expect(queue.take(fits)).toBe(take(fits));
         }
       });
@@ -71,7 +71,7 @@ describe('fair shares', () => {
     fc.assert(fc.property(steps, check), SEEDED);
   });
 
-  it('are by weight among groups and within one, and are counted in cores', () => {
+  it('shares cores by weight, between groups and within a group', () => {
     const queue = new Queue();
     const group = { name: 'lab', weight: 4 };
     queue.add('a', 400, { group, weight: 3 });
@@ -79,10 +79,10 @@ describe('fair shares', () => {
     queue.add('c', 400, { weight: 2 });
     queue.add('d', 400, { weight: 2, cost: 4 });
     const turns = queue.turns(260);
-    expect([...'abcd'].map((account) => times(turns, account))).toEqual([120, 40, 80, 20]);
+    expect([...'abcd'].map((account) => countTurns(turns, account))).toEqual([120, 40, 80, 20]);
   });
 
-  it('let priority decide within an account only', () => {
+  it('applies priority only within an account', () => {
     const queue = new Queue();
     const [low, other] = [queue.add('a'), queue.add('b')];
     const [high, higher] = [queue.add('a', 1, { priority: 5, lane: 'upload' }), queue.add('a', 1, { priority: 9 })];
@@ -91,7 +91,7 @@ describe('fair shares', () => {
     expect(order.map(() => queue.start())).toEqual(order);
   });
 
-  it('give nothing for having been idle or held', () => {
+  it('gives no credit for time spent idle or blocked', () => {
     const queue = new Queue();
     const running = { job: 'found', claim: { priority: 0, weight: 1, limits: [limit('b', 1)] } };
     queue.occupy(running);
@@ -104,7 +104,7 @@ describe('fair shares', () => {
     expect(queue.turns(9)).toBe('bacbacbac');
   });
 
-  it('give nothing for submitting a job each time the last has started', () => {
+  it('gives no advantage for submitting jobs one at a time', () => {
     const queue = new Queue();
     queue.add('a', 200);
     queue.add('b', 1, { cost: 4 });
@@ -117,7 +117,7 @@ describe('fair shares', () => {
     expect(starts).toBe(20);
   });
 
-  it("let 20,000 jobs of one user delay another's first job by one turn at most", () => {
+  it("lets one user's 20,000 jobs delay another user's first job by at most one turn", () => {
     const queue = new Queue();
     queue.add('a', 20_000, { weight: 1000 });
     for (let round = 0; round < 20; round++) {
@@ -128,25 +128,32 @@ describe('fair shares', () => {
     }
   });
 
-  it('keep that promise whatever the weights, the costs and the groups, and whoever came first', () => {
-    const figure = fc.constantFrom(0, 0.01, 1, 3, 64, 1e9, Number.NaN);
-    const group = fc.option(fc.record({ name: fc.constantFrom('x', 'y'), weight: figure }), {
+  it('delays a first job by at most one turn for any weights, costs, groups and arrival order', () => {
+    const number = fc.constantFrom(0, 0.01, 1, 3, 64, 1e9, Number.NaN);
+    const group = fc.option(fc.record({ name: fc.constantFrom('x', 'y'), weight: number }), {
       nil: undefined,
       freq: 2,
     });
-    const more = fc.record({ weight: figure, cost: figure, group });
-    const promise = fc.property(more, more, figure, fc.nat(20), fc.nat(20), (many, one, cost, before, taken) => {
-      const queue = new Queue();
-      queue.add('a', before, many);
-      queue.turns(taken);
-      queue.add('b', 1, one);
-      queue.add('a', 20, { ...many, cost, priority: 1 });
-      expect(queue.turns(2)).toContain('b');
-    });
+    const overrides = fc.record({ weight: number, cost: number, group });
+    const promise = fc.property(
+      overrides,
+      overrides,
+      number,
+      fc.nat(20),
+      fc.nat(20),
+      (many, one, cost, before, taken) => {
+        const queue = new Queue();
+        queue.add('a', before, many);
+        queue.turns(taken);
+        queue.add('b', 1, one);
+        queue.add('a', 20, { ...many, cost, priority: 1 });
+        expect(queue.turns(2)).toContain('b');
+      },
+    );
     fc.assert(promise, SEEDED);
   });
 
-  it('keep it when the turns of the other become cheaper while the first job waits', () => {
+  it("delays a first job by at most one turn when the other account's weight rises meanwhile", () => {
     const queue = new Queue();
     queue.add('c');
     queue.add('a');
@@ -156,7 +163,7 @@ describe('fair shares', () => {
     expect(queue.turns(2)).toBe('ab');
   });
 
-  it('keep a batch system apart from the node', () => {
+  it('schedules batch system jobs separately from local jobs', () => {
     const queue = new Queue();
     const batch = queue.add('a', 9, { lane: 'batch' });
     const [upload, local] = [queue.add('a', 1, { lane: 'upload', cost: 2 }), queue.add('b')];
@@ -166,19 +173,24 @@ describe('fair shares', () => {
     expect([queue.peek(LANES), queue.peek(['local']), queue.peek(['other'])]).toEqual([upload, local, undefined]);
   });
 
-  it('forecast places under weights to within a turn of each account', () => {
+  it('predicts weighted queue positions to within one turn per account', () => {
     const queue = new Queue();
     const group = { name: 'lab', weight: 3 };
     const claims = [{ group, weight: 2 }, { group }, { weight: 5, cost: 2 }, {}, { weight: 0.3 }];
-    const items = claims.flatMap((more, user) => Array.from({ length: 300 }, () => queue.add(`user${user}`, 1, more)));
+    const items = claims.flatMap((overrides, user) =>
+      Array.from({ length: 300 }, () => queue.add(`user${user}`, 1, overrides)),
+    );
     queue.turns(17);
-    const places = new Map(items.map(({ job }) => [job, queue.position(job) ?? 0]));
-    const errors = Array.from({ length: queue.size }, (_, at) => (places.get(queue.start()?.job ?? '') ?? 0) - at - 1);
+    const positions = new Map(items.map(({ job }) => [job, queue.position(job) ?? 0]));
+    const errors = Array.from(
+      { length: queue.size },
+      (_, at) => (positions.get(queue.start()?.job ?? '') ?? 0) - at - 1,
+    );
     expect(errors[0]).toBe(0);
     expect(Math.max(...errors.map(Math.abs))).toBeLessThanOrEqual(claims.length);
   });
 
-  it('offer the far end for lending, without held jobs and within the looks allowed', () => {
+  it('offers the last unblocked job for offloading, within the search limit', () => {
     const queue = new Queue();
     const [early, late, other] = [queue.add('a', 8), queue.add('a'), queue.add('b', 2)];
     queue.add('c', 50, { limits: [limit('shut', 0)] });
@@ -193,8 +205,8 @@ describe('fair shares', () => {
   });
 });
 
-describe('limits', () => {
-  it('hold a job, say so, and let the others of its account pass, in the places too', () => {
+describe('concurrency limits', () => {
+  it("block a job, report the limit, and let the account's other jobs move ahead", () => {
     const queue = new Queue();
     const limits = [limit('user', 9), limit('bwa', 1)];
     const [first, held, free] = [queue.add('a', 1, { limits }), queue.add('a', 1, { limits }), queue.add('a')];
@@ -212,28 +224,28 @@ describe('limits', () => {
     expect(queue.turns(2)).toBe('b-');
   });
 
-  it('give the job that a search through all jobs would give', () => {
+  it('select the same job as an exhaustive search', () => {
     const all = [limit('x', 1), limit('x', 2), limit('y', 2), limit('z', 1)];
     const step = fc.tuple(fc.nat(9), fc.nat(999), fc.subarray(all), fc.subarray(LANES, { minLength: 1 }));
     const same = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
-      // The second queue is told of no limits, and is asked for the first job that the test finds free.
+      // The reference queue has no limits; the test filters out its blocked jobs by brute force.
       const [queue, plain] = [new Queue(), new Queue()];
       const running: QueuedJob[] = [];
       const limitsOf = new Map<string, JobLimit[]>();
       const isFull = ({ key, max }: JobLimit) =>
         running.filter(({ job }) => limitsOf.get(job)?.some((one) => one.key === key)).length >= max;
-      for (const [what, pick, limits, lanes] of steps) {
+      for (const [action, pick, limits, lanes] of steps) {
         const user = pick % 5;
-        if (what < 4) {
+        if (action < 4) {
           const group = user < 3 ? { name: 'lab', weight: 2 } : undefined;
-          const more = { group, weight: 1 + user, cost: 1 + (pick % 3), priority: pick % 2, lane: lanes[0] };
-          limitsOf.set(queue.add(`user${user}`, 1, { ...more, limits }).job, limits);
-          plain.add(`user${user}`, 1, more);
-        } else if (what < 7) {
+          const overrides = { group, weight: 1 + user, cost: 1 + (pick % 3), priority: pick % 2, lane: lanes[0] };
+          limitsOf.set(queue.add(`user${user}`, 1, { ...overrides, limits }).job, limits);
+          plain.add(`user${user}`, 1, overrides);
+        } else if (action < 7) {
           const free = plain.take(({ job, lane }) => lanes.includes(lane ?? '') && !limitsOf.get(job)?.some(isFull));
           expect(queue.start(lanes)?.job).toBe(free?.job);
           if (free) running.push(free);
-        } else if (what < 9) for (const item of running.splice(pick % running.length, 1)) queue.vacate(item);
+        } else if (action < 9) for (const item of running.splice(pick % running.length, 1)) queue.vacate(item);
         else expect(queue.remove(`job${pick % 50}`)).toBe(plain.remove(`job${pick % 50}`));
       }
     });
@@ -242,7 +254,7 @@ describe('limits', () => {
 });
 
 describe('the cost of the queue', () => {
-  it('is a few operations on sets for each job, with 1000 accounts, 100,000 jobs and limits that open and shut', () => {
+  it('is a few set operations per job, with 1000 accounts, 100,000 jobs and limits that fill and clear', () => {
     const queue = new Queue();
     const [tool, site] = [limit('tool', 2), limit('site', 8)];
     queue.add('hog', 20_000, { limits: [limit('hog', 1)] });
@@ -267,32 +279,32 @@ describe('the cost of the queue', () => {
     work(300);
     expect(spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0) / 300).toBeLessThan(200);
 
-    // All the places of a page cost one pass over the 2001 lines.
+    // Computing the positions of a page of jobs takes one pass over the 2001 subqueues.
     const page = Array.from({ length: 100 }, () => queue.add('reader'));
-    const looks = vi.spyOn(SortedSet.prototype, 'cost', 'get');
+    const costReads = vi.spyOn(SortedSet.prototype, 'cost', 'get');
     for (const { job } of page) queue.position(job);
-    expect(looks.mock.calls.length).toBeLessThan(2100);
+    expect(costReads.mock.calls.length).toBeLessThan(2100);
   });
 
-  it('stays small when two limits hold the same jobs by turns', () => {
+  it('stays small when two limits alternately block the same jobs', () => {
     const queue = new Queue();
     const limits = [limit('x', 1), limit('y', 1)];
     for (let user = 0; user < 1000; user++) queue.add(`user${user}`, 1, { limits });
     const holders = limits.map((one) => ({ job: one.key, claim: { priority: 0, weight: 1, limits: [one] } }));
-    const byTurns = () => {
+    const alternateLimits = () => {
       for (const holder of holders) {
         queue.occupy(holder);
         expect(queue.peek(LANES)).toBeUndefined();
         queue.vacate(holder);
       }
     };
-    byTurns();
+    alternateLimits();
     const adds = vi.spyOn(SortedSet.prototype, 'add');
-    byTurns();
+    alternateLimits();
     expect(adds.mock.calls.length).toBeLessThan(50);
   });
 
-  it('is logarithmic in each of these operations, though jobs come in order', () => {
+  it('is logarithmic per set operation, even with sorted input', () => {
     let comparisons = 0;
     const set = new SortedSet<number>((a, b) => {
       comparisons += 1;

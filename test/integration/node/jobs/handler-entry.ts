@@ -8,8 +8,11 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
-/** A tool that leaves `stall` among its outputs has the first handler that reads one of them stand still there. */
-class Stalling extends FakeDatatypes {
+/**
+ * Datatypes that can hang on demand: if a tool creates `stall` in its output folder, the first handler to inspect an
+ * output hangs.
+ */
+class StallingDatatypes extends FakeDatatypes {
   override async inspect(file: string, extension: string) {
     const stall = join(dirname(file), 'stall');
     if (!existsSync(stall)) return super.inspect(file, extension);
@@ -19,7 +22,12 @@ class Stalling extends FakeDatatypes {
 }
 
 new JobHandler(
-  { channel: createIpcChannel(silentLogger), clock: systemClock, datatypes: new Stalling(), log: silentLogger },
+  {
+    channel: createIpcChannel(silentLogger),
+    clock: systemClock,
+    datatypes: new StallingDatatypes(),
+    log: silentLogger,
+  },
   {
     heartbeatMs: Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS),
     path: getJobSearchPath(),

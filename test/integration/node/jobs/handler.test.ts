@@ -1,4 +1,4 @@
-/** A handler in the test's own process: what it makes of a run, told over a channel that the test holds. */
+/** Tests a job handler in the test's own process, through a fake channel to the node. */
 import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
@@ -30,7 +30,7 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 let root: string;
 let folder: string;
-let tell: (message: MessageToHandler) => void;
+let sendToHandler: (message: MessageToHandler) => void;
 let close: () => void;
 let finished: Promise<RunResult>;
 let waiting: Promise<void>;
@@ -41,18 +41,18 @@ beforeEach(() => {
   folder = join(root, 'job-1');
   mkdirSync(join(root, 'bin'));
   freeBytes = 1e12;
-  let waits = () => {};
+  let onWaiting = () => {};
   waiting = new Promise((resolve) => {
-    waits = resolve;
+    onWaiting = resolve;
   });
   finished = new Promise((resolve) => {
     const channel = {
       send: (message: MessageFromHandler) => {
         if (message.type === 'finished') resolve(message.result);
-        if (message.type === 'waiting') waits();
+        if (message.type === 'waiting') onWaiting();
       },
-      onMessage: (listener: typeof tell) => {
-        tell = listener;
+      onMessage: (listener: typeof sendToHandler) => {
+        sendToHandler = listener;
       },
       onClose: (listener: () => void) => {
         close = listener;
@@ -76,30 +76,30 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-const output = (id: string, more: object = {}) => ({
+const output = (id: string, overrides: object = {}) => ({
   name: `out${id}`,
   file: join(getRunFolderPaths(folder).outputs, `dataset_0${id}.dat`),
   extension: 'txt',
-  ...more,
+  ...overrides,
 });
 
-function specOf(work: RunWorkload): RunSpec {
+function buildSpec(work: RunWorkload): RunSpec {
   const limits = { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 5000, fetchBytesMax: 2 ** 20 };
   return { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
 }
 
-function give(work: RunWorkload): void {
-  tell({ type: 'run', spec: specOf(work) });
+function sendRun(work: RunWorkload): void {
+  sendToHandler({ type: 'run', spec: buildSpec(work) });
 }
 
-const command = (script: string, more: Partial<Extract<RunWorkload, { kind: 'command' }>> = {}): RunWorkload => ({
+const command = (script: string, overrides: Partial<Extract<RunWorkload, { kind: 'command' }>> = {}): RunWorkload => ({
   kind: 'command',
   command: { script, configFiles: [], environment: {}, failureRules: [] },
   outputs: [],
-  ...more,
+  ...overrides,
 });
 
-const rule = (pattern: string, more: Partial<DiscoverRule> = {}): DiscoverRule => ({
+const rule = (pattern: string, overrides: Partial<DiscoverRule> = {}): DiscoverRule => ({
   pattern,
   directory: '',
   recurse: false,
@@ -111,49 +111,49 @@ const rule = (pattern: string, more: Partial<DiscoverRule> = {}): DiscoverRule =
   sortReverse: false,
   sortNumeric: false,
   fromProvidedMetadata: false,
-  ...more,
+  ...overrides,
 });
 
-describe('a run that is prepared while its start is synced', () => {
-  it('has its folder, which is not made twice, and no process before it is given', async () => {
-    const spec = specOf(command('ls'));
-    tell({ type: 'prepare', spec });
+describe('preparing a run while its start is being synced', () => {
+  it('creates the folder once, and starts no process before the run message', async () => {
+    const spec = buildSpec(command('ls'));
+    sendToHandler({ type: 'prepare', spec });
     expect(readdirSync(`${folder}.run`)).toEqual([]);
     writeFileSync(join(getRunFolderPaths(folder).working, 'kept'), '');
-    tell({ type: 'run', spec, isPrepared: true });
+    sendToHandler({ type: 'run', spec, isPrepared: true });
     expect(await finished).toMatchObject({ state: 'ok', stdout: { head: 'kept\n' } });
   });
 
-  it('leaves a folder alone that another handler has made', () => {
+  it('does not touch a folder that another handler created', () => {
     mkdirSync(join(folder, 'theirs'), { recursive: true });
-    tell({ type: 'prepare', spec: specOf(command('true')) });
+    sendToHandler({ type: 'prepare', spec: buildSpec(command('true')) });
     expect(readdirSync(folder)).toEqual(['theirs']);
   });
 
-  it('is not taken for a later one of the same name', async () => {
-    tell({ type: 'prepare', spec: specOf(command('echo first')) });
-    give(command('echo second'));
+  it('does not affect a later run with the same job id and attempt', async () => {
+    sendToHandler({ type: 'prepare', spec: buildSpec(command('echo first')) });
+    sendRun(command('echo second'));
     expect((await finished).stdout.head).toBe('second\n');
   });
 });
 
 describe('on a full disk', () => {
-  const copied = () =>
-    give(
+  const runCopyingTool = () =>
+    sendRun(
       command('echo made > made.txt; ln made.txt other; echo a > a.found; ln a.found a', {
         outputs: [output('1', { fromWorkDir: 'made.txt' }), output('2', { discover: [rule('(?P<name>.+)\\.found')] })],
       }),
     );
 
-  const withoutRoom = () => {
+  const runOutOfSpaceTool = () => {
     const script = 'echo "cat: write error: No space left on device" >&2; exit 1';
     const failureRules = [{ when: 'exit-code' as const, from: 1, to: 255, level: 'fatal' as const, description: '' }];
-    give(command('', { command: { script, configFiles: [], environment: {}, failureRules } }));
+    sendRun(command('', { command: { script, configFiles: [], environment: {}, failureRules } }));
   };
 
-  it('what a tool made waits for room and is taken then: the tool does not run again', async () => {
+  it('output collection waits for free space without rerunning the tool', async () => {
     freeBytes = 0;
-    copied();
+    runCopyingTool();
     await waiting;
     freeBytes = 1e12;
     const { state, noRoom, outputs, found } = await finished;
@@ -162,32 +162,32 @@ describe('on a full disk', () => {
     expect(readFileSync(found?.[0]?.file ?? '', 'utf8')).toBe('a\n');
   });
 
-  it('a tool that found no room is to run again, and not to fail', async () => {
+  it('a tool that ran out of space is marked for a retry', async () => {
     freeBytes = 1000;
-    withoutRoom();
+    runOutOfSpaceTool();
     expect(await finished).toMatchObject({ state: 'error', noRoom: true, outputs: [] });
   });
 
-  it('a tool that says so where there is room has failed', async () => {
-    withoutRoom();
+  it('a tool that reports a full disk while space is free fails normally', async () => {
+    runOutOfSpaceTool();
     const { state, noRoom } = await finished;
     expect({ state, noRoom }).toEqual({ state: 'error' });
   });
 
-  it('it can be cancelled meanwhile', async () => {
+  it('a run can be cancelled while it waits for space', async () => {
     freeBytes = 0;
-    copied();
+    runCopyingTool();
     await waiting;
-    tell({ type: 'cancel', job: 'j', attempt: 1 });
+    sendToHandler({ type: 'cancel', job: 'j', attempt: 1 });
     expect(await finished).toMatchObject({ state: 'stopped', outputs: [] });
   });
 });
 
-describe('cancelling while indexes are made', () => {
+describe('cancelling during indexing', () => {
   const calls = () => readFileSync(join(root, 'calls'), 'utf8').trim().split('\n');
 
-  /** An index of the first `quick` files; the next one says that it has begun and goes on for ever. */
-  function samtools(quick: number): { begun(): Promise<string> } {
+  /** Installs a fake samtools that indexes the first `quick` files. Its next call resolves `begun` and hangs. */
+  function installFakeSamtools(quick: number): { begun(): Promise<string> } {
     const fifo = join(root, 'fifo');
     execFileSync('mkfifo', [fifo]);
     const text = [
@@ -202,16 +202,16 @@ describe('cancelling while indexes are made', () => {
     return { begun: () => readFile(fifo, 'utf8') };
   }
 
-  const cancel = () => tell({ type: 'cancel', job: 'j', attempt: 1 });
+  const cancel = () => sendToHandler({ type: 'cancel', job: 'j', attempt: 1 });
 
-  it('ends an upload: the index that is being made, and the items that would come after it', async () => {
-    const { begun } = samtools(1);
+  it("stops an upload's current index and skips its remaining items", async () => {
+    const { begun } = installFakeSamtools(1);
     const items = ['1', '2', '3'].map((id) => {
       writeFileSync(join(root, id), `bytes of ${id}\n`);
       const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
       return { name: id, source: join(root, id), ...flags, output: output(id, { extension: 'bam' }) };
     });
-    give({ kind: 'fetch', items });
+    sendRun({ kind: 'fetch', items });
     await begun();
     cancel();
     expect(await finished).toMatchObject({ state: 'stopped', message: 'The upload was cancelled.', outputs: [] });
@@ -219,10 +219,10 @@ describe('cancelling while indexes are made', () => {
     expect(existsSync(items[2]?.output.file ?? '')).toBe(false);
   });
 
-  it('ends a job whose tool is done, and makes none of the other indexes', async () => {
-    const { begun } = samtools(1);
+  it('stops a job whose tool has finished, and skips the remaining indexes', async () => {
+    const { begun } = installFakeSamtools(1);
     const discover = [rule('(?P<name>.+)\\.bam', { format: 'bam' })];
-    give(command('echo a > a.bam; echo b > b.bam; echo c > c.bam', { outputs: [output('1', { discover })] }));
+    sendRun(command('echo a > a.bam; echo b > b.bam; echo c > c.bam', { outputs: [output('1', { discover })] }));
     await begun();
     cancel();
     const result = await finished;
@@ -232,13 +232,13 @@ describe('cancelling while indexes are made', () => {
   });
 });
 
-describe('an output whose file was found', () => {
-  it('is of the genome of its rule, and has the extra files that the tool names for it', async () => {
+describe('a discovered output', () => {
+  it('gets the genome build of its rule and the extra files that the tool lists', async () => {
     const discover = [rule('(?P<name>page)\\.html', { format: 'html', assignPrimary: true, genomeBuild: 'hg38' })];
-    const said = { out1: { datasets: [{ filename: 'page.html', extra_files: 'pictures' }] } };
+    const metadata = { out1: { datasets: [{ filename: 'page.html', extra_files: 'pictures' }] } };
     const script = `echo '<html>' > page.html; mkdir -p pictures/in; echo x > pictures/in/x.png
-      echo '${JSON.stringify(said)}' > galaxy.json`;
-    give(command(script, { outputs: [output('1', { discover })] }));
+      echo '${JSON.stringify(metadata)}' > galaxy.json`;
+    sendRun(command(script, { outputs: [output('1', { discover })] }));
     const { state, outputs } = await finished;
     expect([state, outputs.length]).toEqual(['ok', 1]);
     expect(outputs[0]).toMatchObject({ label: 'page', genomeBuild: 'hg38', extension: 'html' });
@@ -251,22 +251,22 @@ describe('an output whose file was found', () => {
   it('is never written through a link that the tool left among the outputs', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
-    const said = { out1: { datasets: [{ filename: 'a', extra_files: 'd' }] } };
+    const metadata = { out1: { datasets: [{ filename: 'a', extra_files: 'd' }] } };
     const { outputs } = getRunFolderPaths(folder);
-    const script = `echo a > a; mkdir d; echo theirs > d/file; echo '${JSON.stringify(said)}' > galaxy.json
+    const script = `echo a > a; mkdir d; echo theirs > d/file; echo '${JSON.stringify(metadata)}' > galaxy.json
       mkdir -p ${outputs}/found; ln -s ${outside} ${outputs}/found/0_files; ln -s ${outside} ${outputs}/found/1_files`;
-    give(command(script, { outputs: [output('1', { discover: [rule('a')] })] }));
+    sendRun(command(script, { outputs: [output('1', { discover: [rule('a')] })] }));
     const { state, found } = await finished;
     expect(state).toBe('ok');
     expect(found?.[0]?.extra).toMatchObject([{ path: 'file' }]);
     expect(existsSync(join(outside, 'file'))).toBe(false);
   });
 
-  it('has nothing taken from a folder of outputs that the tool replaced by a link', async () => {
+  it('is not collected if the tool replaced the output folder with a link', async () => {
     const outside = join(root, 'outside');
     mkdirSync(outside);
     const { outputs } = getRunFolderPaths(folder);
-    give(
+    sendRun(
       command(`echo a > a; rm -r ${outputs}; ln -s ${outside} ${outputs}`, {
         outputs: [output('1', { discover: [rule('a')] })],
       }),
@@ -274,16 +274,16 @@ describe('an output whose file was found', () => {
     const result = await finished;
     expect(result).toMatchObject({
       state: 'error',
-      message: expect.stringContaining('replaced its folder of outputs'),
+      message: expect.stringContaining('replaced its output folder'),
     });
     expect(existsSync(join(outside, 'found'))).toBe(false);
   });
 });
 
-describe('programs that could not be set up', () => {
-  it('are told with the last words of what was written, however much came before', async () => {
+describe('a failed environment set-up', () => {
+  it('is reported with the last line of stderr, however long the log is', async () => {
     const setUp = 'yes progress | head -c 27000 >&2; echo "no module samtools" >&2; false';
-    give(command('true', { setUp }));
+    sendRun(command('true', { setUp }));
     const { state, message, stderr } = await finished;
     expect(state).toBe('error');
     expect(message).toBe('The programs of this tool could not be set up on this node: no module samtools.');
@@ -291,13 +291,15 @@ describe('programs that could not be set up', () => {
   });
 });
 
-describe('rules on what a tool wrote', () => {
-  it('are tried on all of it, not only on what travels with the outcome', async () => {
+describe('failure patterns', () => {
+  it('are matched against the whole log, not only the excerpt in the outcome', async () => {
     const failureRules = [
       { when: 'output', source: 'both', pattern: 'late trouble', level: 'fatal', description: 'Trouble' },
     ] as const;
     const script = 'yes fine | head -c 30000; echo "late trouble"';
-    give(command(script, { command: { script, configFiles: [], environment: {}, failureRules: [...failureRules] } }));
+    sendRun(
+      command(script, { command: { script, configFiles: [], environment: {}, failureRules: [...failureRules] } }),
+    );
     expect(await finished).toMatchObject({ state: 'error', message: 'Fatal error: Trouble' });
   });
 });

@@ -12,16 +12,16 @@ import { compileEntry } from '../../../fixtures/compile.js';
 import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, HISTORY, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-let world: World;
+let fixture: World;
 let pool: HandlerPool;
 
 beforeEach(async () => {
-  world = await World.create();
+  fixture = await World.create();
   await openWithHandlers();
 });
 
 afterEach(async () => {
-  await world.jobs.stop();
+  await fixture.jobs.stop();
   await pool.stop();
   await removeWorlds();
 });
@@ -43,25 +43,25 @@ async function openWithHandlers(options: Partial<HandlerPoolOptions> = {}): Prom
       ...options,
     },
   );
-  world.executor = pool;
+  fixture.executor = pool;
   await pool.start();
-  await world.open();
+  await fixture.open();
 }
 
 async function text(dataset: string): Promise<string> {
-  return (await world.bytes(dataset)).toString('utf8');
+  return (await fixture.bytes(dataset)).toString('utf8');
 }
 
-/** What a job wrote into its working folder, once it is there. */
-async function fromWorking(name: string): Promise<string> {
-  const jobs = join(world.folder, 'jobs');
-  return world.until(() => {
+/** Waits for a job to write the named file in its working folder, and returns the file's text. */
+async function waitForWorkingFile(name: string): Promise<string> {
+  const jobs = join(fixture.folder, 'jobs');
+  return fixture.until(() => {
     for (const run of readdirSync(jobs)) {
       const file = join(jobs, run, 'working', name);
       if (existsSync(file) && readFileSync(file, 'utf8').endsWith('\n')) return readFileSync(file, 'utf8').trim();
     }
-    // Nothing tells when a tool wrote a file of its own: look again in a moment.
-    systemClock.after(10, () => world.poke());
+    // No event fires when a tool writes a file, so poll.
+    systemClock.after(10, () => fixture.poke());
     return undefined;
   });
 }
@@ -69,16 +69,16 @@ async function fromWorking(name: string): Promise<string> {
 describe('a job', () => {
   it('runs in its own folder with a clean environment, and its output becomes a blob', async () => {
     process.env.GALAXY_NODE_MASTER_API_KEY = 'a-secret-of-the-node';
-    const { job, output } = await world.submit(
+    const { job, output } = await fixture.submit(
       'env | sort > $out_out; pwd >> $out_out; echo said; echo complained >&2',
     );
-    const outcome = await world.ended(job);
+    const outcome = await fixture.ended(job);
     delete process.env.GALAXY_NODE_MASTER_API_KEY;
     expect(outcome).toMatchObject({ state: 'ok', exitCode: 0, stdout: 'said\n', stderr: 'complained\n' });
     expect(outcome.commandLine).toContain('env | sort');
     expect(outcome.metrics).toMatchObject({ galaxy_slots: 1, galaxy_memory_mb: 1024 });
     const seen = await text(output);
-    const folder = join(world.folder, 'jobs', `${job}-1`);
+    const folder = join(fixture.folder, 'jobs', `${job}-1`);
     for (const line of [
       `HOME=${folder}/home`,
       `TMPDIR=${folder}/tmp`,
@@ -89,26 +89,26 @@ describe('a job', () => {
       expect(seen.split('\n')).toContain(line);
     }
     expect(seen).not.toContain('a-secret-of-the-node');
-    await world.idle();
+    await fixture.idle();
     expect(existsSync(folder)).toBe(false);
   });
 
-  it('reads the bytes of another one', async () => {
-    const { output } = await world.submit('printf "b\\na\\n" > $out_out');
-    const { job, output: sorted } = await world.submit('sort $in > $out_out', { input: output });
-    const outcome = await world.ended(job);
+  it('reads the output of another job', async () => {
+    const { output } = await fixture.submit('printf "b\\na\\n" > $out_out');
+    const { job, output: sorted } = await fixture.submit('sort $in > $out_out', { input: output });
+    const outcome = await fixture.ended(job);
     expect(await text(sorted)).toBe('a\nb\n');
     expect(Object.keys(outcome.inputBlobs ?? {})).toEqual([output]);
   });
 
-  it('that fails says its exit code, keeps what it wrote, and its outputs are in error', async () => {
-    const { job, output } = await world.submit('echo half > $out_out; echo why >&2; exit 3');
-    expect(await world.ended(job)).toMatchObject({
+  it('that fails reports its exit code and saves its outputs in the error state', async () => {
+    const { job, output } = await fixture.submit('echo half > $out_out; echo why >&2; exit 3');
+    expect(await fixture.ended(job)).toMatchObject({
       state: 'error',
       exitCode: 3,
       message: 'Fatal error: Exit code 3 ()',
     });
-    const view = await world.view();
+    const view = await fixture.view();
     const record = view.get('dataset', output);
     expect(record && getDatasetContent(view, record)).toMatchObject({
       state: 'error',
@@ -117,68 +117,68 @@ describe('a job', () => {
     expect(await text(output)).toBe('half\n');
   });
 
-  it('that writes nothing leaves an empty output that says so', async () => {
-    const { job } = await world.submit('true');
-    const { outputs } = await world.ended(job);
+  it('that writes nothing gets an empty output with an explanation', async () => {
+    const { job } = await fixture.submit('true');
+    const { outputs } = await fixture.ended(job);
     expect(outputs.out).toMatchObject({ state: 'empty', size: 0, info: 'The tool did not write this output.' });
   });
 
-  it('that writes much to its logs keeps the first 8 KiB in the entry and the rest in a blob', async () => {
-    const { job } = await world.submit('yes 123456789 | head -n 5000; yes e | head -n 9000 >&2');
-    const outcome = await world.ended(job);
+  it('with long logs stores the first 8 KiB in the entry and the full logs in blobs', async () => {
+    const { job } = await fixture.submit('yes 123456789 | head -n 5000; yes e | head -n 9000 >&2');
+    const outcome = await fixture.ended(job);
     expect(outcome.stdout).toHaveLength(8192);
-    expect(world.blobs.size(outcome.stdoutBlob ?? '')).toBe(50_000);
-    expect(world.blobs.size(outcome.stderrBlob ?? '')).toBe(18_000);
+    expect(fixture.blobs.size(outcome.stdoutBlob ?? '')).toBe(50_000);
+    expect(fixture.blobs.size(outcome.stderrBlob ?? '')).toBe(18_000);
   });
 
-  it('takes its outputs from the working folder where the wrapper says so', async () => {
-    world.toolbox.fromWorkDir = { out: 'sub/result.txt' };
-    const { output, job } = await world.submit('mkdir sub; echo made > sub/result.txt');
-    await world.ended(job);
+  it('collects from_work_dir outputs from the working folder', async () => {
+    fixture.toolbox.fromWorkDir = { out: 'sub/result.txt' };
+    const { output, job } = await fixture.submit('mkdir sub; echo made > sub/result.txt');
+    await fixture.ended(job);
     expect(await text(output)).toBe('made\n');
   });
 
-  it('cannot be made to run anything by a file name', async () => {
-    const mark = join(world.folder, 'owned');
-    const name = `x'; touch ${mark}; echo '$(touch ${mark})`;
-    const source = join(world.folder, 'upload');
+  it('is safe from command injection through a file name', async () => {
+    const marker = join(fixture.folder, 'owned');
+    const name = `x'; touch ${marker}; echo '$(touch ${marker})`;
+    const source = join(fixture.folder, 'upload');
     writeFileSync(source, 'harmless\n');
-    const { outputs, job } = await world.jobs.submitFetch(ANNA, {
+    const { outputs, job } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: 'upload1',
-      items: [{ ...plainItem('txt'), name, source: { kind: 'file', path: source } }],
+      items: [{ ...buildUploadItem('txt'), name, source: { kind: 'file', path: source } }],
     });
-    await world.ended(job);
-    const { job: next, output } = await world.submit('cat $in > $out_out', { input: outputs.output0 });
-    expect(await world.ended(next)).toMatchObject({ state: 'ok' });
+    await fixture.ended(job);
+    const { job: next, output } = await fixture.submit('cat $in > $out_out', { input: outputs.output0 });
+    expect(await fixture.ended(next)).toMatchObject({ state: 'ok' });
     expect(await text(output)).toBe('harmless\n');
-    expect(existsSync(mark)).toBe(false);
+    expect(existsSync(marker)).toBe(false);
   });
 });
 
 describe('cancelling a running job', () => {
-  it('ends every process of its group and one that left the group', async () => {
-    const { job } = await world.submit('sleep 1000 & echo $! > inner; setsid sleep 1000 & echo $! > outer; wait');
-    const inner = Number(await fromWorking('inner'));
-    const outer = Number(await fromWorking('outer'));
+  it('kills its whole process group and a process that left the group', async () => {
+    const { job } = await fixture.submit('sleep 1000 & echo $! > inner; setsid sleep 1000 & echo $! > outer; wait');
+    const inner = Number(await waitForWorkingFile('inner'));
+    const outer = Number(await waitForWorkingFile('outer'));
     expect([isGone(inner), isGone(outer)]).toEqual([false, false]);
-    await world.jobs.cancel(ANNA, job);
-    expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
+    await fixture.jobs.cancel(ANNA, job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
     await gone(inner);
     await gone(outer);
-    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
+    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
   });
 });
 
 describe('handlers that cannot start', () => {
-  it('leave the jobs in the queue, which say why, and do not keep the node from stopping', async () => {
-    await world.close();
+  it('leave jobs queued with a reason, and do not block shutdown', async () => {
+    await fixture.close();
     await pool.stop();
-    await openWithHandlers({ entry: join(world.folder, 'no-such-script.js') });
-    const { job } = await world.submit('true');
-    expect(world.jobs.local(job)).toEqual({
+    await openWithHandlers({ entry: join(fixture.folder, 'no-such-script.js') });
+    const { job } = await fixture.submit('true');
+    expect(fixture.jobs.local(job)).toEqual({
       state: 'queued',
-      reason: 'first in the queue; 0 jobs run, 2 slots; no job handler is ready',
+      reason: 'first in the queue; 0 jobs running, 2 slots; no job handler is ready',
     });
   });
 });
@@ -186,26 +186,26 @@ describe('handlers that cannot start', () => {
 describe('an upload', () => {
   async function upload(item: Partial<UploadJobItem> & { bytes?: Uint8Array | string; file?: string }) {
     const { bytes, file = 'upload', ...rest } = item;
-    const path = join(world.folder, file);
+    const path = join(fixture.folder, file);
     if (bytes !== undefined) writeFileSync(path, bytes);
     const source = rest.source ?? ({ kind: 'file', path } as const);
-    const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
-      items: [{ ...plainItem('auto'), ...rest, source }],
+      items: [{ ...buildUploadItem('auto'), ...rest, source }],
     });
-    const outcome = await world.ended(job);
-    await world.idle();
+    const outcome = await fixture.ended(job);
+    await fixture.idle();
     return { outcome, content: outcome.outputs.output0, dataset: outputs.output0 ?? '', path };
   }
 
-  it('of pasted text becomes a dataset, and nothing of it stays behind', async () => {
+  it('of pasted text becomes a dataset and leaves no spool file', async () => {
     const { outcome, content, dataset } = await upload({ source: { kind: 'text', text: 'a\r\nb' } });
     expect(outcome).toMatchObject({ state: 'ok' });
     expect(content).toMatchObject({ state: 'ok', extension: 'txt' });
     expect(content).not.toHaveProperty('createdFrom');
     expect(await text(dataset)).toBe('a\nb\n');
-    expect(readdirSync(join(world.folder, 'jobs', 'spool'))).toEqual([]);
+    expect(readdirSync(join(fixture.folder, 'jobs', 'spool'))).toEqual([]);
   });
 
   it('removes the uploaded file once the outcome is written', async () => {
@@ -221,75 +221,78 @@ describe('an upload', () => {
     const reads = gzipSync('@r\nA\n+\nI\n');
     const fastq = await upload({ bytes: reads, file: 'reads.fastq.gz' });
     expect(fastq.content?.extension).toBe('fastqsanger.gz');
-    expect(await world.bytes(fastq.dataset)).toEqual(reads);
+    expect(await fixture.bytes(fastq.dataset)).toEqual(reads);
   });
 
-  it('of nothing is an empty dataset', async () => {
+  it('of an empty file becomes an empty dataset', async () => {
     const { outcome, content } = await upload({ bytes: '' });
     expect(outcome.state).toBe('ok');
     expect(content).toMatchObject({ state: 'empty', size: 0 });
   });
 
-  it('of bytes that are no text is kept to the byte', async () => {
+  it('of binary data is stored unchanged', async () => {
     const bytes = Uint8Array.from({ length: 3000 }, (_, index) => (index * 7) % 256);
     const { dataset } = await upload({ bytes });
-    expect(new Uint8Array(await world.bytes(dataset))).toEqual(bytes);
+    expect(new Uint8Array(await fixture.bytes(dataset))).toEqual(bytes);
   });
 
-  it('that cannot be read fails with the reason, and the others of its request do not', async () => {
-    const good = join(world.folder, 'good');
+  it('that cannot be read fails with the reason, without affecting other files in the request', async () => {
+    const good = join(fixture.folder, 'good');
     writeFileSync(good, 'fine\n');
-    const { job } = await world.jobs.submitFetch(ANNA, {
+    const { job } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
       items: [
-        { ...plainItem('txt'), source: { kind: 'file', path: join(world.folder, 'missing') } },
-        { ...plainItem('txt'), source: { kind: 'file', path: good } },
+        { ...buildUploadItem('txt'), source: { kind: 'file', path: join(fixture.folder, 'missing') } },
+        { ...buildUploadItem('txt'), source: { kind: 'file', path: good } },
       ],
     });
-    const outcome = await world.ended(job);
+    const outcome = await fixture.ended(job);
     expect(outcome.state).toBe('ok');
-    expect(outcome.outputs.output0).toMatchObject({ state: 'error', info: 'The uploaded file is no longer there.' });
+    expect(outcome.outputs.output0).toMatchObject({
+      state: 'error',
+      info: 'The uploaded file no longer exists. Upload it again.',
+    });
     expect(outcome.outputs.output1?.state).toBe('ok');
   });
 
-  it('runs on at the node that has the bytes when the account has moved', async () => {
-    world.jobs.stopTaking();
-    const { job } = await world.jobs.submitFetch(ANNA, {
+  it('still runs on the node that has the files after the account has moved', async () => {
+    fixture.jobs.stopTaking();
+    const { job } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
-      items: [{ ...plainItem('txt'), source: { kind: 'text', text: 'mine\n' } }],
+      items: [{ ...buildUploadItem('txt'), source: { kind: 'text', text: 'mine\n' } }],
     });
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
-    world.jobs.resumeTaking();
-    await world.untilState(job, 'running');
-    await world.idle();
-    expect(world.jobs.undelivered).toBe(1);
-    world.leases.set(ANNA, 2);
-    await world.jobs.across.adopt(ANNA);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', epoch: 1, attempt: 1 });
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
+    fixture.jobs.resumeTaking();
+    await fixture.untilState(job, 'running');
+    await fixture.idle();
+    expect(fixture.jobs.undelivered).toBe(1);
+    fixture.leases.set(ANNA, 2);
+    await fixture.jobs.across.adopt(ANNA);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', epoch: 1, attempt: 1 });
   });
 });
 
-describe('several jobs at once', () => {
-  it('each end once, on two handlers', async () => {
-    await world.close();
+describe('concurrent jobs', () => {
+  it('each finish exactly once on two handlers', async () => {
+    await fixture.close();
     await pool.stop();
     await openWithHandlers({ handlers: 2, slots: 4 });
-    const submitted = await world.jobs.submit(
+    const submitted = await fixture.jobs.submit(
       ANNA,
       Array.from({ length: 40 }, (_, index) => submission(`echo ${index} > $out_out`)),
     );
-    for (const { job } of submitted) expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+    for (const { job } of submitted) expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
     const texts = await Promise.all(submitted.map(({ outputs }) => text(outputs.out ?? '')));
     expect(texts).toEqual(Array.from({ length: 40 }, (_, index) => `${index}\n`));
-    await world.idle();
-    expect(world.jobs.counts()).toEqual({ queued: 0, running: 0, slots: 4 });
+    await fixture.idle();
+    expect(fixture.jobs.counts()).toEqual({ queued: 0, running: 0, slots: 4 });
   });
 });
 
-function plainItem(extension: string): UploadJobItem {
+function buildUploadItem(extension: string): UploadJobItem {
   return {
     name: 'file name',
     extension,

@@ -23,7 +23,7 @@ import { createHandlerPool } from './real-handlers.js';
 
 const FASTA = '>one\nACGT\n>two\nTTTT\n';
 
-let world: World;
+let fixture: World;
 let pool: HandlerPool;
 let toolbox: Toolbox;
 let tables: DataTables;
@@ -37,27 +37,27 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  world = await World.create();
+  fixture = await World.create();
   pool = createHandlerPool();
-  world.executor = pool;
-  tables = createDataTables({ folder: join(world.folder, 'tool-data') });
-  world.deps = { toolbox, tables };
-  mkdirSync(join(world.folder, 'shared'));
-  world.options = { fileSources: [{ id: 'runs', label: 'Runs', doc: '', folder: join(world.folder, 'shared') }] };
+  fixture.executor = pool;
+  tables = createDataTables({ folder: join(fixture.folder, 'tool-data') });
+  fixture.deps = { toolbox, tables };
+  mkdirSync(join(fixture.folder, 'shared'));
+  fixture.options = { fileSources: [{ id: 'runs', label: 'Runs', doc: '', folder: join(fixture.folder, 'shared') }] };
   await pool.start();
-  await world.open();
+  await fixture.open();
 });
 
 afterEach(async () => {
-  await world.jobs.stop();
+  await fixture.jobs.stop();
   await pool.stop();
   await removeWorlds();
 });
 
 async function upload(name: string, bytes: Uint8Array | string, extension = 'auto') {
-  const path = join(world.folder, name);
+  const path = join(fixture.folder, name);
   writeFileSync(path, bytes);
-  const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+  const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
     history: HISTORY,
     tool: '__DATA_FETCH__',
     items: [
@@ -73,24 +73,24 @@ async function upload(name: string, bytes: Uint8Array | string, extension = 'aut
       },
     ],
   });
-  const outcome = await world.ended(job);
+  const outcome = await fixture.ended(job);
   expect(outcome).toMatchObject({ state: 'ok' });
   return { dataset: outputs.output0 ?? '', content: outcome.outputs.output0 };
 }
 
-const PLAIN = {
+const UPLOAD_DEFAULTS = {
   ...{ extension: 'auto', genomeBuild: 'hg38', toPosixLines: false, spaceToTab: false, autoDecompress: false },
   tags: ['name:lane'],
 };
 
 describe('an upload into a collection', () => {
-  it('is there at once, and has its datasets in their places when the job has ended', async () => {
-    const places = ['a', 'b'].flatMap((sample) => ['forward', 'reverse'].map((end) => [sample, end]));
-    const { job, outputs, collections } = await world.jobs.submitFetch(ANNA, {
+  it('creates the collection immediately and populates it when the job finishes', async () => {
+    const paths = ['a', 'b'].flatMap((sample) => ['forward', 'reverse'].map((end) => [sample, end]));
+    const { job, outputs, collections } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
-      items: places.map((identifiers) => ({
-        ...PLAIN,
+      items: paths.map((identifiers) => ({
+        ...UPLOAD_DEFAULTS,
         name: identifiers.join(' '),
         source: { kind: 'text', text: `>${identifiers.join('')}\nACGT\n` },
         place: { collection: 'collection0', identifiers },
@@ -99,9 +99,9 @@ describe('an upload into a collection', () => {
     });
     const id = collections?.collection0 ?? '';
     expect(outputs).toEqual({});
-    expect((await world.view()).get('collection', id)).toMatchObject({ name: 'pairs', hid: 1, tags: ['group:x'] });
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', outputs: {} });
-    const view = await world.view();
+    expect((await fixture.view()).get('collection', id)).toMatchObject({ name: 'pairs', hid: 1, tags: ['group:x'] });
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', outputs: {} });
+    const view = await fixture.view();
     const inner = view.get('collection', id)?.elements ?? [];
     expect(inner.map(({ identifier }) => identifier)).toEqual(['a', 'b']);
     const members = inner.flatMap((one) => view.get('collection', one.id)?.elements ?? []);
@@ -113,25 +113,25 @@ describe('an upload into a collection', () => {
       visible: false,
       content: { extension: 'fasta', state: 'ok' },
     });
-    expect((await world.bytes(members[3]?.id ?? '')).toString()).toBe('>breverse\nACGT\n');
+    expect((await fixture.bytes(members[3]?.id ?? '')).toString()).toBe('>breverse\nACGT\n');
   });
 
-  it('more files than an outcome tells are datasets from the start, too', async () => {
-    const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+  it('creates all datasets immediately, even if there are more than fit in an outcome', async () => {
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
       items: Array.from({ length: 130 }, (_, n) => ({
-        ...PLAIN,
+        ...UPLOAD_DEFAULTS,
         name: `file ${n}`,
         source: { kind: 'text', text: `${n}\n` },
       })),
     });
     const last = outputs.output129 ?? '';
-    expect((await world.view()).get('dataset', last)).toMatchObject({ name: 'file 129', hid: 130 });
-    expect(await world.ended(job)).toMatchObject({ state: 'ok' });
-    expect((await world.view()).get('dataset', last)).toMatchObject({ name: 'file 129', hid: 130, job });
-    expect((await world.bytes(last)).toString()).toBe('129\n');
-    expect((await world.view()).items(HISTORY).datasets).toHaveLength(130);
+    expect((await fixture.view()).get('dataset', last)).toMatchObject({ name: 'file 129', hid: 130 });
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
+    expect((await fixture.view()).get('dataset', last)).toMatchObject({ name: 'file 129', hid: 130, job });
+    expect((await fixture.bytes(last)).toString()).toBe('129\n');
+    expect((await fixture.view()).items(HISTORY).datasets).toHaveLength(130);
   });
 });
 
@@ -142,137 +142,142 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
     toolbox,
     tool,
     inputs,
-    createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables }),
+    createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables }),
   );
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  const [submitted] = await world.jobs.submit(ANNA, plan.submissions);
+  const [submitted] = await fixture.jobs.submit(ANNA, plan.submissions);
   return { job: submitted?.job ?? '', dataset: Object.values(submitted?.outputs ?? {})[0] ?? '' };
 }
 
 async function runAll(id: string, inputs: JsonObject) {
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
-  const context = createToolContext(await world.view(), HISTORY, { blobs: world.blobs, tables });
+  const context = createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  return world.jobs.submit(ANNA, plan.submissions, plan.implicit);
+  return fixture.jobs.submit(ANNA, plan.submissions, plan.implicit);
 }
 
 const idle = { local: () => undefined, touchedAt: () => 0 };
 
-describe('the job side on its real parts', () => {
-  it('uploads a FASTA, runs cat1 on it, and a second tool on the output of the first before that exists', async () => {
+describe('the job subsystem with real handlers and tools', () => {
+  it('uploads a FASTA file, runs cat1 on it, and runs a second job on the pending output', async () => {
     const { dataset, content } = await upload('a fasta.fa', FASTA);
     expect(content).toMatchObject({ extension: 'fasta', metadata: { sequences: 2 } });
     const first = await run('cat1', { input1: { src: 'hda', id: dataset } });
     const second = await run('cat1', { input1: { src: 'hda', id: first.dataset } });
-    expect(await world.ended(second.job)).toMatchObject({ state: 'ok', exitCode: 0 });
-    expect((await world.bytes(first.dataset)).toString()).toBe(FASTA);
-    expect((await world.bytes(second.dataset)).toString()).toBe(FASTA);
-    const { outputs } = (await world.ended(first.job)) ?? {};
+    expect(await fixture.ended(second.job)).toMatchObject({ state: 'ok', exitCode: 0 });
+    expect((await fixture.bytes(first.dataset)).toString()).toBe(FASTA);
+    expect((await fixture.bytes(second.dataset)).toString()).toBe(FASTA);
+    const { outputs } = (await fixture.ended(first.job)) ?? {};
     expect(Object.values(outputs)[0]).toMatchObject({ extension: 'fasta', state: 'ok' });
   });
 
-  it('runs a tool on a file that stays in its folder, and on no other that has taken its place', async () => {
-    const file = join(world.folder, 'shared', "it's $(here).fa");
+  it('runs a tool on a linked file, and fails if the file has changed', async () => {
+    const file = join(fixture.folder, 'shared', "it's $(here).fa");
     writeFileSync(file, FASTA);
-    const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
       items: [
         {
-          ...PLAIN,
+          ...UPLOAD_DEFAULTS,
           name: 'linked',
           source: { kind: 'url', url: "gxfiles://runs/it's $(here).fa" },
-          link: { node: world.node, nodeName: 'Uppsala' },
+          link: { node: fixture.node, nodeName: 'Uppsala' },
         },
       ],
     });
     const dataset = outputs.output0 ?? '';
-    const { outputs: made } = await world.ended(job);
+    const { outputs: made } = await fixture.ended(job);
     expect(made.output0).toMatchObject({ extension: 'fasta', files: [], linked: { nodeName: 'Uppsala' } });
     const first = await run('cat1', { input1: { src: 'hda', id: dataset } });
-    expect(await world.ended(first.job)).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(first.dataset)).toString()).toBe(FASTA);
+    expect(await fixture.ended(first.job)).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(first.dataset)).toString()).toBe(FASTA);
     writeFileSync(file, `${FASTA}>three\nGG\n`);
     const second = await run('cat1', { input1: { src: 'hda', id: dataset } });
-    const { state, message } = await world.ended(second.job);
+    const { state, message } = await fixture.ended(second.job);
     expect(state).toBe('error');
-    expect(message).toContain('is not there any more as it was linked');
+    expect(message).toContain('is no longer available in its original form');
   });
 
   it('checks the parameters against deferred data once it is fetched', async () => {
     const source = { kind: 'url', url: `base64://${btoa('1\t2\n')}` } as const;
-    const items = [{ ...PLAIN, name: 'two columns', extension: 'tabular', source, isDeferred: true }];
-    const { job, outputs } = await world.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
-    await world.ended(job);
+    const items = [{ ...UPLOAD_DEFAULTS, name: 'two columns', extension: 'tabular', source, isDeferred: true }];
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
+    await fixture.ended(job);
     const sortBy = async (column: number) =>
-      world.ended((await run('sort1', { input: { src: 'hda', id: outputs.output0 ?? '' }, column })).job);
+      fixture.ended((await run('sort1', { input: { src: 'hda', id: outputs.output0 ?? '' }, column })).job);
     expect(await sortBy(2)).toMatchObject({ state: 'ok' });
     expect(await sortBy(9)).toMatchObject({
       state: 'error',
-      message: expect.stringContaining('does not fit the parameter column'),
+      message: expect.stringContaining('is not valid for the parameter "on column" (column)'),
     });
   });
 
-  it('fetches what is deferred when a tool needs it, once, and the dataset stays deferred', async () => {
-    const file = join(world.folder, 'shared', 'genome.fa');
-    const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+  it('downloads a deferred dataset once when tools need it, and leaves the dataset deferred', async () => {
+    const file = join(fixture.folder, 'shared', 'genome.fa');
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: '__DATA_FETCH__',
       items: [
-        { ...PLAIN, name: 'genome.fasta', source: { kind: 'url', url: 'gxfiles://runs/genome.fa' }, isDeferred: true },
+        {
+          ...UPLOAD_DEFAULTS,
+          name: 'genome.fasta',
+          source: { kind: 'url', url: 'gxfiles://runs/genome.fa' },
+          isDeferred: true,
+        },
       ],
     });
     const dataset = outputs.output0 ?? '';
-    // It is not looked at before.
-    await world.ended(job);
-    const stateOf = async () => {
-      const view = await world.view();
+    // The upload finishes without reading the source file, which does not exist yet.
+    await fixture.ended(job);
+    const getState = async () => {
+      const view = await fixture.view();
       return getDatasetInfo(view, view.get('dataset', dataset) as DatasetRecord, idle).state;
     };
-    expect(await stateOf()).toBe('deferred');
+    expect(await getState()).toBe('deferred');
     const early = await run('cat1', { input1: { src: 'hda', id: dataset } });
-    expect(await world.ended(early.job)).toMatchObject({
+    expect(await fixture.ended(early.job)).toMatchObject({
       state: 'error',
-      message: expect.stringContaining('There is no file gxfiles://runs/genome.fa'),
+      message: expect.stringContaining('The file gxfiles://runs/genome.fa was not found'),
     });
 
     writeFileSync(file, FASTA);
     const runs = await Promise.all([1, 2].map(() => run('cat1', { input1: { src: 'hda', id: dataset } })));
     for (const one of runs) {
-      expect(await world.ended(one.job)).toMatchObject({ state: 'ok' });
-      expect((await world.bytes(one.dataset)).toString()).toBe(FASTA);
+      expect(await fixture.ended(one.job)).toMatchObject({ state: 'ok' });
+      expect((await fixture.bytes(one.dataset)).toString()).toBe(FASTA);
     }
-    expect(await stateOf()).toBe('deferred');
-    const fetched = (await world.view()).items(HISTORY).datasets.filter(({ visible }) => visible === false);
-    // As its name says, whatever so few bytes look like.
+    expect(await getState()).toBe('deferred');
+    const fetched = (await fixture.view()).items(HISTORY).datasets.filter(({ visible }) => visible === false);
+    // The datatype comes from the dataset's name, not from sniffing the content.
     expect(fetched.map(({ extension }) => extension)).toEqual(['fasta', 'fasta']);
   });
 
-  it('keeps a compressed fastq and decompresses what has no compressed type', async () => {
+  it('leaves FASTQ compressed, and decompresses formats without a compressed datatype', async () => {
     const reads = gzipSync('@r\nACGT\n+\nIIII\n');
     const fastq = await upload('reads.fastq.gz', reads);
     expect(fastq.content?.extension).toBe('fastqsanger.gz');
-    expect(await world.bytes(fastq.dataset)).toEqual(reads);
+    expect(await fixture.bytes(fastq.dataset)).toEqual(reads);
     const bed = await upload('genes.bed.gz', gzipSync('chr1\t10\t20\tgene\t0\t+\nchr1\t30\t40\tother\t0\t-\n'));
     expect(bed.content?.extension).toBe('bed');
-    expect((await world.bytes(bed.dataset)).toString()).toContain('chr1\t30');
+    expect((await fixture.bytes(bed.dataset)).toString()).toContain('chr1\t30');
   });
 
-  it('keeps random bytes to the byte, and finds out that lines and columns are a table', async () => {
+  it('stores binary data unchanged and detects tabular data', async () => {
     const bytes = Uint8Array.from({ length: 200_000 }, (_, index) => (index * index * 31) % 251);
     const random = await upload('random.bin', bytes);
-    expect(Buffer.compare(await world.bytes(random.dataset), bytes)).toBe(0);
+    expect(Buffer.compare(await fixture.bytes(random.dataset), bytes)).toBe(0);
     const table = await upload('table', 'a\t1\r\nb\t2\r\n');
     expect(table.content).toMatchObject({ extension: 'tabular', metadata: { columns: 2, data_lines: 2 } });
-    expect((await world.bytes(table.dataset)).toString()).toBe('a\t1\nb\t2\n');
+    expect((await fixture.bytes(table.dataset)).toString()).toBe('a\t1\nb\t2\n');
   });
 
-  it('runs a tool over a list: one job each, then a second tool on all they made, which waits for it', async () => {
+  it('maps a tool over a list, then runs a second tool once all the outputs are ready', async () => {
     const first = await upload('one.txt', 'one\n');
     const second = await upload('two.txt', 'two\n');
-    const { log } = world;
+    const { log } = fixture;
     const collections = new Collections({
       log,
       ids: { next: nextId },
@@ -295,28 +300,28 @@ describe('the job side on its real parts', () => {
     expect(submitted).toHaveLength(2);
     const implicit = submitted[0]?.implicit?.out ?? '';
     const [reduced] = await runAll('all_of', { many: { values: [{ src: 'hdca', id: implicit }] } });
-    expect(await world.ended(reduced?.job ?? '')).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(reduced?.outputs.out ?? '')).toString()).toBe('one\none\nend\ntwo\ntwo\nend\n');
-    const facts = collections.get(await world.view(), implicit);
-    expect(facts).toMatchObject({ states: { ok: 2 }, jobs: { ok: 2 }, population: { is: 'ok' } });
+    expect(await fixture.ended(reduced?.job ?? '')).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(reduced?.outputs.out ?? '')).toString()).toBe('one\none\nend\ntwo\ntwo\nend\n');
+    const info = collections.get(await fixture.view(), implicit);
+    expect(info).toMatchObject({ states: { ok: 2 }, jobs: { ok: 2 }, population: { is: 'ok' } });
   });
 
-  it('what a job finds fills its collection, and a job that takes the collection waits until it is known', async () => {
+  it('populates a collection with discovered datasets before running a job that reads it', async () => {
     const { dataset } = await upload('lines.txt', '1\n2\n3\n');
     const [found] = await runAll('pieces', { one: { src: 'hda', id: dataset } });
     const parts = found?.collections?.parts ?? '';
-    const [taker] = await runAll('gather', { parts: { src: 'hdca', id: parts } });
-    expect(await world.ended(taker?.job ?? '')).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(taker?.outputs.out ?? '')).toString()).toBe('a:1\nb:2\nc:3\n');
-    expect((await world.view()).get('collection', parts)?.elements.map(({ identifier }) => identifier)).toEqual([
+    const [consumer] = await runAll('gather', { parts: { src: 'hdca', id: parts } });
+    expect(await fixture.ended(consumer?.job ?? '')).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(consumer?.outputs.out ?? '')).toString()).toBe('a:1\nb:2\nc:3\n');
+    expect((await fixture.view()).get('collection', parts)?.elements.map(({ identifier }) => identifier)).toEqual([
       'a',
       'b',
       'c',
     ]);
   });
 
-  it('a choice of a data table reaches the command with the fields of its line', async () => {
-    const folder = join(world.folder, 'tool-data');
+  it('passes the fields of the selected data table row to the command', async () => {
+    const folder = join(fixture.folder, 'tool-data');
     mkdirSync(folder);
     writeFileSync(join(folder, 'tool_data_table_conf.xml'), TABLE_CONFIGURATION);
     await addDataTableRow(folder, 'my_genomes', { value: 'phage', dbkey: 'lambda', path: '/srv/lambda.fa' });
@@ -324,7 +329,7 @@ describe('the job side on its real parts', () => {
     const state = { table: { src: 'hda', id: dataset }, column: '2', build: '?' };
     await expect(runAll('choose', { ...state, genome: 'other' })).rejects.toThrow(/genome/);
     const [chosen] = await runAll('choose', { ...state, genome: 'phage' });
-    expect(await world.ended(chosen?.job ?? '')).toMatchObject({ state: 'ok' });
-    expect((await world.bytes(chosen?.outputs.out ?? '')).toString()).toBe('phage /srv/lambda.fa 2 None ? None\n');
+    expect(await fixture.ended(chosen?.job ?? '')).toMatchObject({ state: 'ok' });
+    expect((await fixture.bytes(chosen?.outputs.out ?? '')).toString()).toBe('phage /srv/lambda.fa 2 None ? None\n');
   });
 });

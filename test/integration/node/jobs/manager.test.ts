@@ -15,166 +15,168 @@ import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import { gone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, BERT, HISTORY, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-let world: World;
+let fixture: World;
 
 beforeEach(async () => {
-  world = await (await World.create()).open();
+  fixture = await (await World.create()).open();
 });
 
 afterEach(removeWorlds);
 
-async function notes(): Promise<string[]> {
+async function listQueueRecords(): Promise<string[]> {
   const keys: string[] = [];
-  for await (const [key] of world.store.iterate(JOB_NAMESPACES.queue)) keys.push(key);
+  for await (const [key] of fixture.store.iterate(JOB_NAMESPACES.queue)) keys.push(key);
   return keys;
 }
 
-describe('a start', () => {
-  async function sealed() {
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('true');
-    await world.log.seal(ANNA);
-    world.fake.grow(1);
-    await world.until(() => (world.jobs.local(job)?.reason.includes('could not be recorded') ? true : undefined));
+describe('starting a job', () => {
+  async function submitAndSeal() {
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('true');
+    await fixture.log.seal(ANNA);
+    fixture.fake.grow(1);
+    await fixture.until(() => (fixture.jobs.local(job)?.reason.includes('could not be recorded') ? true : undefined));
     return job;
   }
 
-  it('waits while the account is sealed for a hand-over, and happens when that does not come about', async () => {
-    const job = await sealed();
-    expect(world.fake.given).toEqual([]);
-    world.log.unseal(ANNA);
-    await world.fake.until(1);
-    expect(world.fake.given).toMatchObject([{ job, attempt: 1 }]);
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+  it('waits while the account is sealed for a handover, and proceeds if the handover is aborted', async () => {
+    const job = await submitAndSeal();
+    expect(fixture.fake.given).toEqual([]);
+    fixture.log.unseal(ANNA);
+    await fixture.fake.until(1);
+    expect(fixture.fake.given).toMatchObject([{ job, attempt: 1 }]);
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
   });
 
-  it('does not happen when the account leaves meanwhile, and nothing of the job stays behind', async () => {
-    const job = await sealed();
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
-    expect(world.jobs.local(job)).toBeUndefined();
-    expect(await notes()).toEqual([]);
-    await world.close();
-    await world.open();
-    expect(world.fake.given).toEqual([]);
-    expect((await world.view()).get('job', job)?.attempts).toEqual({});
+  it('is abandoned without leaving records if the account moves meanwhile', async () => {
+    const job = await submitAndSeal();
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
+    expect(fixture.jobs.local(job)).toBeUndefined();
+    expect(await listQueueRecords()).toEqual([]);
+    await fixture.close();
+    await fixture.open();
+    expect(fixture.fake.given).toEqual([]);
+    expect((await fixture.view()).get('job', job)?.attempts).toEqual({});
   });
 
-  it('that was promised is on disk before anything runs: after a crash in between the next attempt runs', async () => {
+  it('is recorded durably before the run, so a crash in between leads to the next attempt', async () => {
     let crash = (): void => {};
     const crashed = new Promise<void>((resolve) => {
-      crash = () => resolve(world.crash());
+      crash = () => resolve(fixture.crash());
     });
-    class DiesAtTheFirst extends FakeExecutor {
+    class CrashingExecutor extends FakeExecutor {
       override run(): boolean {
         crash();
         return true;
       }
     }
-    await world.close();
-    world.executor = new DiesAtTheFirst();
-    await world.open();
-    const { job } = await world.submit('true');
+    await fixture.close();
+    fixture.executor = new CrashingExecutor();
+    await fixture.open();
+    const { job } = await fixture.submit('true');
     await crashed;
-    world.executor = new FakeExecutor();
-    await world.open();
-    expect((await world.view()).get('job', job)?.attempts).toMatchObject({ 1: { executor: 'node-a' } });
-    await world.fake.until(1);
-    expect(world.fake.given).toMatchObject([{ job, attempt: 2 }]);
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    expect((await fixture.view()).get('job', job)?.attempts).toMatchObject({ 1: { executor: 'node-a' } });
+    await fixture.fake.until(1);
+    expect(fixture.fake.given).toMatchObject([{ job, attempt: 2 }]);
   });
 
-  it('that no handler takes after all does not count against the job', async () => {
-    let refusals = 4;
-    class Refuses extends FakeExecutor {
+  it('does not count as a crash if no handler accepts the run', async () => {
+    let rejections = 4;
+    class RejectingExecutor extends FakeExecutor {
       override run(...run: Parameters<FakeExecutor['run']>): boolean {
-        refusals -= 1;
-        return refusals < 0 && super.run(...run);
+        rejections -= 1;
+        return rejections < 0 && super.run(...run);
       }
     }
-    await world.close();
-    world.executor = new Refuses();
-    await world.open();
-    const { job } = await world.submit('true');
-    await world.fake.until(1);
-    expect(world.fake.given).toMatchObject([{ job, attempt: 5 }]);
-    await world.crash();
-    world.executor = new FakeExecutor();
-    await world.open();
-    await world.fake.until(1);
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 6 });
+    await fixture.close();
+    fixture.executor = new RejectingExecutor();
+    await fixture.open();
+    const { job } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    expect(fixture.fake.given).toMatchObject([{ job, attempt: 5 }]);
+    await fixture.crash();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 6 });
   });
 });
 
 describe('submitting', () => {
-  it('writes the job, its outputs with rising hids, and its note, and starts it', async () => {
-    const [submitted] = await world.jobs.submit(ANNA, [submission('true', { outputs: ['a', 'b'] })]);
-    const view = await world.view();
+  it('writes the job, its outputs with increasing hids and its queue record, and starts the job', async () => {
+    const [submitted] = await fixture.jobs.submit(ANNA, [submission('true', { outputs: ['a', 'b'] })]);
+    const view = await fixture.view();
     const job = view.get('job', submitted?.job ?? '');
     expect(job).toMatchObject({ tool: 'sh', params: { script: 'true' } });
     const [a, b] = ['a', 'b'].map((name) => view.get('dataset', submitted?.outputs[name] ?? ''));
     expect(a).toMatchObject({ name: 'sh: a', hid: 1, job: submitted?.job, output: 'a', extension: 'txt' });
     expect(b).toMatchObject({ hid: 2, output: 'b' });
-    expect(await notes()).toEqual([submitted?.job]);
-    await world.fake.until(1);
-    expect(world.fake.given[0]).toMatchObject({ job: submitted?.job, attempt: 1 });
+    expect(await listQueueRecords()).toEqual([submitted?.job]);
+    await fixture.fake.until(1);
+    expect(fixture.fake.given[0]).toMatchObject({ job: submitted?.job, attempt: 1 });
   });
 
-  it('accepts more jobs than the queue may hold not at all', async () => {
-    await world.close();
-    world.options = { queueMax: 3 };
-    await world.open();
-    await world.jobs.submit(ANNA, [submission('true'), submission('true')]);
-    await expect(world.jobs.submit(ANNA, [submission('true'), submission('true')])).rejects.toMatchObject({
+  it('rejects the whole request if it would overflow the queue', async () => {
+    await fixture.close();
+    fixture.options = { queueMax: 3 };
+    await fixture.open();
+    await fixture.jobs.submit(ANNA, [submission('true'), submission('true')]);
+    await expect(fixture.jobs.submit(ANNA, [submission('true'), submission('true')])).rejects.toMatchObject({
       code: 'jobs/queue-full',
     });
-    expect([...(await world.view()).list('job')]).toHaveLength(2);
-    await world.jobs.submit(ANNA, [submission('true')]);
+    expect([...(await fixture.view()).list('job')]).toHaveLength(2);
+    await fixture.jobs.submit(ANNA, [submission('true')]);
   });
 
-  it('refuses parameters that would not fit into an entry before it accepts anything', async () => {
+  it("rejects the whole request if a job's parameters do not fit in a log entry", async () => {
     const huge = submission('x'.repeat(70_000));
-    await expect(world.jobs.submit(ANNA, [submission('true'), huge])).rejects.toMatchObject({ code: 'jobs/too-large' });
-    expect([...(await world.view()).list('job')]).toHaveLength(0);
-    expect(world.jobs.counts().queued).toBe(0);
+    await expect(fixture.jobs.submit(ANNA, [submission('true'), huge])).rejects.toMatchObject({
+      code: 'jobs/too-large',
+    });
+    expect([...(await fixture.view()).list('job')]).toHaveLength(0);
+    expect(fixture.jobs.counts().queued).toBe(0);
   });
 
   it('gives each job of a large request its own hid, in order', async () => {
-    world.jobs.stopTaking();
-    const submitted = await world.jobs.submit(
+    fixture.jobs.stopTaking();
+    const submitted = await fixture.jobs.submit(
       ANNA,
       Array.from({ length: 450 }, () => submission('true')),
     );
-    const view = await world.view();
+    const view = await fixture.view();
     const hids = submitted.map(({ outputs }) => view.get('dataset', outputs.out ?? '')?.hid);
     expect(hids).toEqual(Array.from({ length: 450 }, (_, index) => index + 1));
   });
 
-  it('says where a job stands in the queue', async () => {
-    const { job: first } = await world.submit('true');
-    const { job: second } = await world.submit('true');
-    await world.fake.until(2);
-    const { job: third } = await world.submit('true');
-    const { job: fourth } = await world.submit('true');
-    expect(world.jobs.local(first)).toEqual({ state: 'running', reason: 'running' });
-    expect(world.jobs.local(second)?.state).toBe('running');
-    expect(world.jobs.local(third)?.reason).toBe('first in the queue; 2 jobs run, 2 slots');
-    expect(world.jobs.local(fourth)?.reason).toBe('second in the queue; 2 jobs run, 2 slots');
-    expect(world.jobs.counts()).toEqual({ queued: 2, running: 2, slots: 2 });
+  it("reports a job's queue position", async () => {
+    const { job: first } = await fixture.submit('true');
+    const { job: second } = await fixture.submit('true');
+    await fixture.fake.until(2);
+    const { job: third } = await fixture.submit('true');
+    const { job: fourth } = await fixture.submit('true');
+    expect(fixture.jobs.local(first)).toEqual({ state: 'running', reason: 'running' });
+    expect(fixture.jobs.local(second)?.state).toBe('running');
+    expect(fixture.jobs.local(third)?.reason).toBe('first in the queue; 2 jobs running, 2 slots');
+    expect(fixture.jobs.local(fourth)?.reason).toBe('second in the queue; 2 jobs running, 2 slots');
+    expect(fixture.jobs.counts()).toEqual({ queued: 2, running: 2, slots: 2 });
   });
 
   it('lets two users take turns', async () => {
-    world.fake.slotCount = 1;
-    await world.submit('first');
-    await world.fake.until(1);
-    for (const name of ['a1', 'a2', 'a3']) await world.submit(name);
-    await world.submit('b1', { account: BERT });
+    fixture.fake.slotCount = 1;
+    await fixture.submit('first');
+    await fixture.fake.until(1);
+    for (const name of ['a1', 'a2', 'a3']) await fixture.submit(name);
+    await fixture.submit('b1', { account: BERT });
     const order: unknown[] = [];
     for (let count = 1; count <= 4; count++) {
-      world.fake.finish(world.fake.runs[0]?.spec.job ?? '');
-      await world.fake.until(count + 1);
-      const work = world.fake.given.at(-1)?.work;
+      fixture.fake.finish(fixture.fake.runs[0]?.spec.job ?? '');
+      await fixture.fake.until(count + 1);
+      const work = fixture.fake.given.at(-1)?.work;
       order.push(work?.kind === 'command' && work.command.script);
     }
     expect(order).toEqual(['a1', 'b1', 'a2', 'a3']);
@@ -182,40 +184,43 @@ describe('submitting', () => {
 });
 
 describe('an outcome', () => {
-  it('is written once, forgets the note, and is announced', async () => {
-    const { job, output } = await world.submit('true');
-    await world.fake.until(1);
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({
+  it('is written once, removes the queue record and emits a change event', async () => {
+    const { job, output } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({
       state: 'ok',
       epoch: 1,
       attempt: 1,
       exitCode: 0,
       executor: 'node-a',
     });
-    await world.idle();
-    expect(await notes()).toEqual([]);
+    await fixture.idle();
+    expect(await listQueueRecords()).toEqual([]);
     expect(output).not.toBe('');
-    const states = world.changes.filter((change) => change.job === job).map(({ state }) => state);
+    const states = fixture.changes.filter((change) => change.job === job).map(({ state }) => state);
     expect(states).toContain('running');
     expect(states.at(-1)).toBe('ok');
   });
 
-  it('tells of a tool that is not installed', async () => {
-    const [submitted] = await world.jobs.submit(ANNA, [{ ...submission('true'), tool: 'gone' }]);
-    const outcome = await world.ended(submitted?.job ?? '');
-    expect(outcome).toMatchObject({ state: 'error', message: 'The tool gone (version 1) is not installed here.' });
-    // Another node may have it, and may have run the job.
+  it('reports that the tool is not installed', async () => {
+    const [submitted] = await fixture.jobs.submit(ANNA, [{ ...submission('true'), tool: 'gone' }]);
+    const outcome = await fixture.ended(submitted?.job ?? '');
+    expect(outcome).toMatchObject({
+      state: 'error',
+      message: 'The tool gone (version 1) is not installed on this node.',
+    });
+    // This outcome ranks lowest, because another node may have the tool and may have run the job.
     expect(outcome).toMatchObject({ epoch: 0, unable: true });
     expect(outcome.outputs.out?.state).toBe('error');
   });
 
-  it('of an attempt that was replaced changes nothing', async () => {
-    const { job } = await world.submit('true');
-    await world.fake.until(1);
-    const [first] = world.fake.runs;
-    world.fake.lose(job);
-    await world.fake.until(2);
+  it('of a superseded attempt is ignored', async () => {
+    const { job } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    const [first] = fixture.fake.runs;
+    fixture.fake.lose(job);
+    await fixture.fake.until(2);
     first?.events.finished({
       state: 'error',
       exitCode: 9,
@@ -225,458 +230,463 @@ describe('an outcome', () => {
       endedAt: 2,
       outputs: [],
     });
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
   });
 });
 
 describe('on a full disk', () => {
-  it('outputs wait for room, one after the other, and no job ends in an error', async () => {
-    const { job, output } = await world.submit('true', { outputs: ['out', 'second'] });
-    await world.fake.until(1);
-    const [spec] = world.fake.given;
+  it('each output waits for free space, and the job does not fail', async () => {
+    const { job, output } = await fixture.submit('true', { outputs: ['out', 'second'] });
+    await fixture.fake.until(1);
+    const [spec] = fixture.fake.given;
     if (spec?.work.kind !== 'command') throw new Error('not a command');
     mkdirSync(getRunFolderPaths(spec.folder).outputs, { recursive: true });
     const results = spec.work.outputs.map(({ name, file }) => {
       writeFileSync(file, `bytes of ${name}`);
       return { ...errorOutput(), name, file, state: 'ok' as const };
     });
-    const adopt = world.blobs.adopt.bind(world.blobs);
-    let tries = 0;
-    world.blobs.adopt = (file) => {
-      if (file === results[1]?.file && ++tries < 3) return Promise.reject(blobErrors('no-space', { needed: 1 }));
+    const adopt = fixture.blobs.adopt.bind(fixture.blobs);
+    let attempts = 0;
+    fixture.blobs.adopt = (file) => {
+      if (file === results[1]?.file && ++attempts < 3) return Promise.reject(blobErrors('no-space', { needed: 1 }));
       return adopt(file);
     };
-    world.fake.finish(job, { outputs: results });
-    await world.until(() => (world.jobs.local(job)?.reason.includes('when there is room') ? true : undefined));
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
-    expect((await world.bytes(output)).toString()).toBe('bytes of out');
-    expect(tries).toBe(3);
+    fixture.fake.finish(job, { outputs: results });
+    await fixture.until(() =>
+      fixture.jobs.local(job)?.reason.includes('when there is free space') ? true : undefined,
+    );
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
+    expect((await fixture.bytes(output)).toString()).toBe('bytes of out');
+    expect(attempts).toBe(3);
   });
 
-  it('an upload is tried again whenever there is more room, which no restart counts as crashes', async () => {
-    let [free, looks] = [0, 0];
-    await world.close();
-    world.deps = {
+  it('an upload is retried whenever free space grows, and the retries do not count as crashes', async () => {
+    let [free, checks] = [0, 0];
+    await fixture.close();
+    fixture.deps = {
       freeBytes: async () => {
-        looks += 1;
-        world.poke();
+        checks += 1;
+        fixture.poke();
         return free;
       },
     };
-    await world.open();
-    const { job } = await world.jobs.submitFetch(ANNA, upload('mine'));
+    await fixture.open();
+    const { job } = await fixture.jobs.submitFetch(ANNA, upload('mine'));
     const full = { state: 'error' as const, noRoom: true };
-    for (let tries = 1; tries <= 5; tries++) {
-      await world.fake.until(tries);
-      world.fake.finish(job, full);
-      // What did not fit is not tried again in the same room.
-      const before = looks;
-      await world.until(() => (looks > before + 3 ? true : undefined));
-      expect(world.jobs.local(job)?.reason).toContain('when there is room');
-      expect(world.fake.given).toHaveLength(tries);
+    for (let attempts = 1; attempts <= 5; attempts++) {
+      await fixture.fake.until(attempts);
+      fixture.fake.finish(job, full);
+      // The upload is not retried until there is more free space than when it failed.
+      const before = checks;
+      await fixture.until(() => (checks > before + 3 ? true : undefined));
+      expect(fixture.jobs.local(job)?.reason).toContain('when there is free space');
+      expect(fixture.fake.given).toHaveLength(attempts);
       free += 10 * 2 ** 20;
     }
-    await world.fake.until(6);
-    await world.crash();
-    world.executor = new FakeExecutor();
-    await world.open();
-    await world.fake.until(1);
-    const { work } = world.fake.given[0] as RunSpec;
+    await fixture.fake.until(6);
+    await fixture.crash();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    await fixture.fake.until(1);
+    const { work } = fixture.fake.given[0] as RunSpec;
     expect(readFileSync(work.kind === 'fetch' ? (work.items[0]?.source ?? '') : '', 'utf8')).toBe('mine');
-    world.fake.finish(job);
-    expect(await world.ended(job)).toMatchObject({ state: 'ok' });
+    fixture.fake.finish(job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
   });
 });
 
-describe('on a disk that is too small for now', () => {
-  it('uploads begin again when there is what they need, one after the other, and their datasets say why', async () => {
-    let [free, looks] = [50e6, 0];
-    await world.close();
-    world.deps = {
+describe('with too little free space', () => {
+  it('uploads show why they are waiting, and resume one at a time once there is enough space', async () => {
+    let [free, checks] = [50e6, 0];
+    await fixture.close();
+    fixture.deps = {
       freeBytes: async () => {
-        looks += 1;
-        world.poke();
+        checks += 1;
+        fixture.poke();
         return free;
       },
     };
-    await world.open();
+    await fixture.open();
     const jobs: string[] = [];
     const lacking = { state: 'error' as const, noRoom: true, neededBytes: 100e6 };
     for (const name of ['first', 'second']) {
-      const { job } = await world.jobs.submitFetch(ANNA, upload(name));
-      await world.fake.until(jobs.push(job));
-      world.fake.finish(job, lacking);
+      const { job } = await fixture.jobs.submitFetch(ANNA, upload(name));
+      await fixture.fake.until(jobs.push(job));
+      fixture.fake.finish(job, lacking);
     }
-    const seen = async () => {
-      const before = looks;
-      await world.until(() => (looks > before + 8 ? true : undefined));
+    const waitForSpaceChecks = async () => {
+      const before = checks;
+      await fixture.until(() => (checks > before + 8 ? true : undefined));
     };
-    // More than there was is not enough.
+    // Free space grows, but is still less than the uploads need.
     free = 90e6;
-    await seen();
-    expect(world.fake.given).toHaveLength(2);
-    const notice = 'The disk of this node is full; it goes on when there is room (100 MB have to be free).';
-    expect(jobs.map((job) => world.jobs.local(job)?.notice)).toEqual([notice, notice]);
+    await waitForSpaceChecks();
+    expect(fixture.fake.given).toHaveLength(2);
+    const notice = 'The disk of this node is full; the job will resume when there is free space (100 MB needed).';
+    expect(jobs.map((job) => fixture.jobs.local(job)?.notice)).toEqual([notice, notice]);
     free = 150e6;
-    await world.fake.until(3);
-    await seen();
-    expect(world.fake.given).toHaveLength(3);
-    world.fake.finish(world.fake.given[2]?.job ?? '');
-    await world.fake.until(4);
-    expect(new Set(world.fake.given.slice(2).map(({ job }) => job))).toEqual(new Set(jobs));
+    await fixture.fake.until(3);
+    await waitForSpaceChecks();
+    expect(fixture.fake.given).toHaveLength(3);
+    fixture.fake.finish(fixture.fake.given[2]?.job ?? '');
+    await fixture.fake.until(4);
+    expect(new Set(fixture.fake.given.slice(2).map(({ job }) => job))).toEqual(new Set(jobs));
   });
 });
 
 describe('waiting for inputs', () => {
-  it('starts a job when the job that makes its input has ended, by that event', async () => {
-    const { job: first, output } = await world.submit('true');
-    await world.fake.until(1);
-    const { job: second } = await world.submit('cat $in', { input: output });
-    expect(world.jobs.local(second)).toEqual({ state: 'waiting', reason: 'waiting for dataset 1' });
-    const blob = await world.blobs.put(bytesOf('hello\n'));
-    await endWith(first, output, blob);
-    await world.fake.until(2);
-    expect(world.fake.given[1]?.job).toBe(second);
-    const work = world.fake.given[1]?.work;
-    expect(work?.kind === 'command' && work.command.script).toBe(`cat '${world.blobs.path(blob.blob)}'`);
+  it('starts a job as soon as the job that produces its input finishes', async () => {
+    const { job: first, output } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    const { job: second } = await fixture.submit('cat $in', { input: output });
+    expect(fixture.jobs.local(second)).toEqual({ state: 'waiting', reason: 'waiting for dataset 1' });
+    const blob = await fixture.blobs.put(streamText('hello\n'));
+    await finishWithOutput(first, output, blob);
+    await fixture.fake.until(2);
+    expect(fixture.fake.given[1]?.job).toBe(second);
+    const work = fixture.fake.given[1]?.work;
+    expect(work?.kind === 'command' && work.command.script).toBe(`cat '${fixture.blobs.path(blob.blob)}'`);
   });
 
-  it('pauses a job whose input failed, and what depends on it, and says why', async () => {
-    const { job: first, output } = await world.submit('false');
-    const { job: second, output: next } = await world.submit('cat $in', { input: output });
-    const { job: third } = await world.submit('cat $in', { input: next });
-    await world.fake.until(1);
-    world.fake.finish(first, { state: 'error', exitCode: 2, message: 'Exit code 2', outputs: [errorOutput()] });
-    await world.untilState(third, 'paused');
-    expect(world.jobs.local(second)).toMatchObject({
+  it('pauses a job whose input failed, and its dependent jobs, with the reason', async () => {
+    const { job: first, output } = await fixture.submit('false');
+    const { job: second, output: next } = await fixture.submit('cat $in', { input: output });
+    const { job: third } = await fixture.submit('cat $in', { input: next });
+    await fixture.fake.until(1);
+    fixture.fake.finish(first, { state: 'error', exitCode: 2, message: 'Exit code 2', outputs: [errorOutput()] });
+    await fixture.untilState(third, 'paused');
+    expect(fixture.jobs.local(second)).toMatchObject({
       state: 'paused',
       reason: expect.stringContaining('Dataset 1 failed'),
     });
-    expect(world.jobs.local(third)?.reason).toBe(
-      'waiting for dataset 2, whose job is paused. First cause: Dataset 1 failed; the job waits for it to be made again',
+    expect(fixture.jobs.local(third)?.reason).toBe(
+      'waiting for dataset 2, whose job is paused. First cause: Dataset 1 failed; the job is paused until the failed input is produced by a successful rerun',
     );
-    await world.jobs.cancel(ANNA, second);
+    await fixture.jobs.cancel(ANNA, second);
     await expect
-      .poll(() => world.jobs.local(third))
+      .poll(() => fixture.jobs.local(third))
       .toMatchObject({ state: 'paused', reason: expect.stringContaining('Dataset 2 was deleted') });
   });
 
   async function pausedByDeletion() {
-    const { job: first, output } = await world.submit('true');
-    const { job: second } = await world.submit('cat $in', { input: output });
-    await world.fake.until(1);
-    await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: true } }]);
-    await endWith(first, output, await world.blobs.put(bytesOf('hello\n')));
-    await world.untilState(second, 'paused');
+    const { job: first, output } = await fixture.submit('true');
+    const { job: second } = await fixture.submit('cat $in', { input: output });
+    await fixture.fake.until(1);
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: true } }]);
+    await finishWithOutput(first, output, await fixture.blobs.put(streamText('hello\n')));
+    await fixture.untilState(second, 'paused');
     return { second, output };
   }
 
   it('pauses a job whose input was deleted, and resumes it when the input is undeleted', async () => {
     const { second, output } = await pausedByDeletion();
-    expect(world.jobs.local(second)?.reason).toContain('undelete it');
-    await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: false } }]);
-    await world.fake.until(2);
-    expect(world.fake.given[1]?.job).toBe(second);
+    expect(fixture.jobs.local(second)?.reason).toContain('undelete it');
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: false } }]);
+    await fixture.fake.until(2);
+    expect(fixture.fake.given[1]?.job).toBe(second);
   });
 
   it('fails a paused job when its deleted input is purged', async () => {
     const { second, output } = await pausedByDeletion();
-    await world.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: output } }]);
-    expect(await world.ended(second)).toMatchObject({
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: output } }]);
+    expect(await fixture.ended(second)).toMatchObject({
       state: 'error',
       message: 'Dataset 1 (sh: out) was deleted before the job started.',
     });
   });
 
-  it('fetches bytes that are on another node, and tries again when that fails', async () => {
-    await world.close();
-    let tries = 0;
-    const bytes = bytesOf('from afar\n');
-    world.deps = {
+  it('fetches input content from another node, retrying on failure', async () => {
+    await fixture.close();
+    let attempts = 0;
+    const bytes = streamText('from afar\n');
+    fixture.deps = {
       bringBlob: async () => {
-        tries += 1;
-        if (tries < 3) throw new Error('nobody is there');
-        await world.blobs.put(bytes);
+        attempts += 1;
+        if (attempts < 3) throw new Error('nobody is there');
+        await fixture.blobs.put(bytes);
       },
     };
-    await world.open();
+    await fixture.open();
     const probe = await World.create('other');
     await probe.open();
-    const ref = await probe.blobs.put(bytesOf('from afar\n'));
-    const { job: first, output } = await world.submit('true');
-    await world.fake.until(1);
-    await endWith(first, output, ref);
-    const { job: second } = await world.submit('cat $in', { input: output });
-    await world.fake.until(2);
-    expect(world.fake.given[1]?.job).toBe(second);
-    expect(tries).toBe(3);
+    const ref = await probe.blobs.put(streamText('from afar\n'));
+    const { job: first, output } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    await finishWithOutput(first, output, ref);
+    const { job: second } = await fixture.submit('cat $in', { input: output });
+    await fixture.fake.until(2);
+    expect(fixture.fake.given[1]?.job).toBe(second);
+    expect(attempts).toBe(3);
   });
 
-  async function endWith(job: string, output: string, ref: { blob: string; size: number }): Promise<void> {
-    const outcome = ended(job, { out: { ...ref } });
-    await world.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
-    const view = await world.view();
+  async function finishWithOutput(job: string, output: string, ref: { blob: string; size: number }): Promise<void> {
+    const outcome = buildOutcome(job, { out: { ...ref } });
+    await fixture.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
+    const view = await fixture.view();
     const record = view.get('dataset', output);
     expect(record && getDatasetContent(view, record)?.size).toBe(ref.size);
   }
 });
 
 describe('cancelling', () => {
-  it('takes a queued job out of the queue, with its outcome in the same step', async () => {
-    world.fake.slotCount = 0;
-    const { job, output } = await world.submit('true');
-    await world.jobs.cancel(ANNA, job, 'changed my mind');
-    const view = await world.view();
+  it('removes a queued job and writes its outcome in the same step', async () => {
+    fixture.fake.slotCount = 0;
+    const { job, output } = await fixture.submit('true');
+    await fixture.jobs.cancel(ANNA, job, 'changed my mind');
+    const view = await fixture.view();
     expect(view.get('job', job)).toMatchObject({
       cancelled: true,
       outcome: { state: 'deleted', message: 'changed my mind' },
     });
     expect(view.get('dataset', output)?.deleted).toBe(true);
     expect(view.get('job', job)?.outcome?.outputs.out?.state).toBe('discarded');
-    expect(world.jobs.local(job)).toBeUndefined();
-    expect(await notes()).toEqual([]);
-    world.fake.grow(2);
-    expect(world.fake.given).toEqual([]);
-    expect(world.jobs.counts()).toEqual({ queued: 0, running: 0, slots: 2 });
+    expect(fixture.jobs.local(job)).toBeUndefined();
+    expect(await listQueueRecords()).toEqual([]);
+    fixture.fake.grow(2);
+    expect(fixture.fake.given).toEqual([]);
+    expect(fixture.jobs.counts()).toEqual({ queued: 0, running: 0, slots: 2 });
   });
 
   it('kills a running job, which then ends as deleted', async () => {
-    const { job } = await world.submit('sleep 100');
-    await world.fake.until(1);
-    await world.jobs.cancel(ANNA, job);
-    expect(await world.ended(job)).toMatchObject({ state: 'deleted', attempt: 1 });
-    expect([...(await world.view()).list('job')].filter(({ outcome }) => outcome)).toHaveLength(1);
+    const { job } = await fixture.submit('sleep 100');
+    await fixture.fake.until(1);
+    await fixture.jobs.cancel(ANNA, job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'deleted', attempt: 1 });
+    expect([...(await fixture.view()).list('job')].filter(({ outcome }) => outcome)).toHaveLength(1);
   });
 
-  it('of a job that has ended changes nothing; an unknown one is said to be unknown', async () => {
-    const { job } = await world.submit('true');
-    await world.fake.until(1);
-    world.fake.finish(job);
-    await world.ended(job);
-    await world.jobs.cancel(ANNA, job);
-    expect((await world.view()).get('job', job)).toMatchObject({ cancelled: false, outcome: { state: 'ok' } });
-    await expect(world.jobs.cancel(ANNA, '00000000000000ff')).rejects.toMatchObject({ code: 'jobs/not-found' });
+  it('does nothing to a finished job, and rejects an unknown job', async () => {
+    const { job } = await fixture.submit('true');
+    await fixture.fake.until(1);
+    fixture.fake.finish(job);
+    await fixture.ended(job);
+    await fixture.jobs.cancel(ANNA, job);
+    expect((await fixture.view()).get('job', job)).toMatchObject({ cancelled: false, outcome: { state: 'ok' } });
+    await expect(fixture.jobs.cancel(ANNA, '00000000000000ff')).rejects.toMatchObject({ code: 'jobs/not-found' });
   });
 });
 
-describe('crashes', () => {
-  it('of a handler start the job again, three times at most, and then it says why', async () => {
-    const { job } = await world.submit('true');
+describe('crash recovery', () => {
+  it('retries a lost run, and fails the job with the reason after three attempts', async () => {
+    const { job } = await fixture.submit('true');
     for (let count = 1; count <= 3; count++) {
-      await world.fake.until(count);
-      world.fake.lose(job);
+      await fixture.fake.until(count);
+      fixture.fake.lose(job);
     }
-    const outcome = await world.ended(job);
+    const outcome = await fixture.ended(job);
     expect(outcome).toMatchObject({ state: 'error', attempt: 3 });
-    expect(outcome.message).toContain('started 3 times and each time its run was lost');
-    expect(world.fake.given.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
+    expect(outcome.message).toContain('its run was interrupted 3 times');
+    expect(fixture.fake.given.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
   });
 
-  it('of the node: everything that was accepted is there again, in order, with the next attempt', async () => {
-    world.fake.slotCount = 1;
+  it('restores all accepted jobs in order, and gives the interrupted job a new attempt', async () => {
+    fixture.fake.slotCount = 1;
     const jobs: string[] = [];
-    for (const name of ['one', 'two', 'three']) jobs.push((await world.submit(name)).job);
-    await world.fake.until(1);
-    await world.until(async () => (await world.view()).get('job', jobs[0] ?? '')?.attempts['1']);
-    await world.crash();
-    world.executor = new FakeExecutor(3);
-    await world.open();
-    await world.fake.until(3);
-    expect(world.fake.given.map(({ job, attempt }) => [job, attempt])).toEqual([
+    for (const name of ['one', 'two', 'three']) jobs.push((await fixture.submit(name)).job);
+    await fixture.fake.until(1);
+    await fixture.until(async () => (await fixture.view()).get('job', jobs[0] ?? '')?.attempts['1']);
+    await fixture.crash();
+    fixture.executor = new FakeExecutor(3);
+    await fixture.open();
+    await fixture.fake.until(3);
+    expect(fixture.fake.given.map(({ job, attempt }) => [job, attempt])).toEqual([
       [jobs[0], 2],
       [jobs[1], 1],
       [jobs[2], 1],
     ]);
   });
 
-  it('of the whole machine but its jobs: what they left running is ended at the next start, and their folders go', async () => {
-    await world.close();
-    const folder = join(world.folder, 'jobs', '00000000000000ee-1');
+  it('kills orphaned job processes and removes their folders at start-up', async () => {
+    await fixture.close();
+    const folder = join(fixture.folder, 'jobs', '00000000000000ee-1');
     mkdirSync(folder);
     const left = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore', env: { [RUN_MARKER_VARIABLE]: folder } });
     await once(left, 'spawn');
-    world.executor = new FakeExecutor();
-    await world.open();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
     await gone(left.pid as number);
     expect(existsSync(folder)).toBe(false);
   });
 
-  it('of a node whose folder is copied then: the copy takes in its own files and leaves the others alone', async () => {
-    world.fake.slotCount = 0;
+  it("in a copied data folder uses the copy's upload files and leaves the originals alone", async () => {
+    fixture.fake.slotCount = 0;
     const item = { name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
     const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
-    const { job } = await world.jobs.submitFetch(ANNA, {
+    const { job } = await fixture.jobs.submitFetch(ANNA, {
       history: HISTORY,
       tool: 'upload1',
       items: [{ ...item, ...flags, source: { kind: 'text', text: 'x' } }],
     });
-    await world.crash();
-    const copy = await World.create(world.node);
-    await cp(world.folder, copy.folder, { recursive: true });
+    await fixture.crash();
+    const copy = await World.create(fixture.node);
+    await cp(fixture.folder, copy.folder, { recursive: true });
     await copy.open();
     await copy.fake.until(1);
     const spooled = join('jobs', 'spool', `${job}-0`);
     expect(copy.fake.given[0]?.work).toMatchObject({ items: [{ source: join(copy.folder, spooled) }] });
     copy.fake.finish(job);
     await copy.idle();
-    expect(await readFile(join(world.folder, spooled), 'utf8')).toBe('x');
+    expect(await readFile(join(fixture.folder, spooled), 'utf8')).toBe('x');
     await expect(readFile(join(copy.folder, spooled))).rejects.toThrow('ENOENT');
   });
 
-  it('a stop does not count as a crash', async () => {
-    const { job } = await world.submit('true');
+  it('does not count a clean stop as a crash', async () => {
+    const { job } = await fixture.submit('true');
     for (let count = 1; count <= 4; count++) {
-      await world.fake.until(1);
-      await world.until(async () => (await world.view()).get('job', job)?.attempts[String(count)]);
-      await world.close();
-      world.executor = new FakeExecutor();
-      await world.open();
+      await fixture.fake.until(1);
+      await fixture.until(async () => (await fixture.view()).get('job', job)?.attempts[String(count)]);
+      await fixture.close();
+      fixture.executor = new FakeExecutor();
+      await fixture.open();
     }
-    await world.fake.until(1);
-    expect(world.fake.given[0]).toMatchObject({ job, attempt: 5 });
+    await fixture.fake.until(1);
+    expect(fixture.fake.given[0]).toMatchObject({ job, attempt: 5 });
   });
 });
 
-describe('homes', () => {
-  it('a new home takes up what has no outcome, but not what still runs at the former one', async () => {
-    world.fake.slotCount = 0;
-    const [first, second] = [(await world.submit('a')).job, (await world.submit('b')).job];
-    await world.jobs.across.release(ANNA);
-    expect(await notes()).toEqual([]);
-    expect(world.jobs.counts().queued).toBe(0);
-    world.leases.set(ANNA, 2);
-    await world.jobs.across.adopt(ANNA, new Map([[first ?? '', { peer: 'node-b' }]]));
-    expect(world.jobs.local(first)).toEqual({ state: 'waiting', reason: 'runs on at its former home' });
-    world.fake.grow(2);
-    await world.fake.until(1);
-    expect(world.fake.given.map(({ job }) => job)).toEqual([second]);
-    await world.jobs.across.reclaim(ANNA, [first ?? ''], 'it is gone');
-    await world.fake.until(2);
-    world.fake.finish(first);
-    expect(await world.ended(first)).toMatchObject({ state: 'ok', epoch: 2 });
+describe('a change of home node', () => {
+  it('adopts unfinished jobs, except those still running on the former home node', async () => {
+    fixture.fake.slotCount = 0;
+    const [first, second] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
+    await fixture.jobs.across.release(ANNA);
+    expect(await listQueueRecords()).toEqual([]);
+    expect(fixture.jobs.counts().queued).toBe(0);
+    fixture.leases.set(ANNA, 2);
+    await fixture.jobs.across.adopt(ANNA, new Map([[first ?? '', { peer: 'node-b' }]]));
+    expect(fixture.jobs.local(first)).toEqual({
+      state: 'waiting',
+      reason: "still running at the account's former home node",
+    });
+    fixture.fake.grow(2);
+    await fixture.fake.until(1);
+    expect(fixture.fake.given.map(({ job }) => job)).toEqual([second]);
+    await fixture.jobs.across.reclaim(ANNA, [first ?? ''], 'it is gone');
+    await fixture.fake.until(2);
+    fixture.fake.finish(first);
+    expect(await fixture.ended(first)).toMatchObject({ state: 'ok', epoch: 2 });
   });
 
-  it('remembers over a restart that a job runs at its former home', async () => {
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('a');
-    await world.jobs.across.release(ANNA);
-    await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', boot: 4 }]]));
-    await world.close();
-    world.executor = new FakeExecutor();
-    await world.open();
-    expect(world.jobs.local(job)?.reason).toBe('runs on at its former home');
-    expect(world.jobs.across.elsewhere()).toMatchObject([{ account: ANNA, job, peer: 'node-b', boot: 4 }]);
-    expect(world.fake.given).toEqual([]);
+  it('remembers across a restart that a job is running on the former home node', async () => {
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('a');
+    await fixture.jobs.across.release(ANNA);
+    await fixture.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', boot: 4 }]]));
+    await fixture.close();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    expect(fixture.jobs.local(job)?.reason).toBe("still running at the account's former home node");
+    expect(fixture.jobs.across.elsewhere()).toMatchObject([{ account: ANNA, job, peer: 'node-b', boot: 4 }]);
+    expect(fixture.fake.given).toEqual([]);
   });
 
-  it('knows from the log who runs what an earlier version noted as running elsewhere', async () => {
-    world.fake.slotCount = 0;
-    const [started, never] = [(await world.submit('a')).job, (await world.submit('b')).job];
+  it("finds a remote job's node in the log if an earlier release wrote the queue record", async () => {
+    fixture.fake.slotCount = 0;
+    const [started, never] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
     const start = { id: started, attempt: 1, executor: 'node-b', startedAt: 1 };
-    await world.log.append(ANNA, () => [{ type: 'job.started', payload: start }]);
+    await fixture.log.append(ANNA, () => [{ type: 'job.started', payload: start }]);
     const old = [started, never].map((job, order) => ({
       ns: JOB_NAMESPACES.queue,
       key: job,
       value: JSON.stringify({ account: ANNA, job, order, epoch: 1, forgiven: 0, elsewhere: true }),
     }));
-    await world.store.commit(old);
-    await world.close();
-    world.executor = new FakeExecutor();
-    await world.open();
-    await world.fake.until(1);
-    expect(world.fake.given.map(({ job }) => job)).toEqual([never]);
-    expect(world.jobs.across.elsewhere()).toMatchObject([{ job: started, peer: 'node-b' }]);
+    await fixture.store.commit(old);
+    await fixture.close();
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    await fixture.fake.until(1);
+    expect(fixture.fake.given.map(({ job }) => job)).toEqual([never]);
+    expect(fixture.jobs.across.elsewhere()).toMatchObject([{ job: started, peer: 'node-b' }]);
   });
 
-  it('starts nothing of an earlier start before it was opened, and then only what is still at home here', async () => {
-    world.fake.slotCount = 0;
-    const [moved, stayed] = [(await world.submit('a')).job, (await world.submit('b', { account: BERT })).job];
-    await world.close();
-    world.executor = new FakeExecutor();
-    world.options = { startsClosed: true };
-    await world.open();
-    // A drain that goes on at the next start and is called off opens nothing.
-    world.jobs.stopTaking({ keepUploads: true });
-    world.jobs.resumeTaking();
-    await world.untilState(moved, 'queued');
-    expect(world.jobs.local(moved)?.reason).toContain('this node starts no jobs at the moment');
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
-    expect(world.fake.given).toEqual([]);
-    world.jobs.open();
-    await world.fake.until(1);
-    expect(world.fake.given.map(({ job }) => job)).toEqual([stayed]);
+  it('starts recovered jobs only after open(), and only for accounts that have not moved', async () => {
+    fixture.fake.slotCount = 0;
+    const [moved, stayed] = [(await fixture.submit('a')).job, (await fixture.submit('b', { account: BERT })).job];
+    await fixture.close();
+    fixture.executor = new FakeExecutor();
+    fixture.options = { startsClosed: true };
+    await fixture.open();
+    // Resuming a drain at start-up and then cancelling it must not open the job manager.
+    fixture.jobs.stopTaking({ keepUploads: true });
+    fixture.jobs.resumeTaking();
+    await fixture.untilState(moved, 'queued');
+    expect(fixture.jobs.local(moved)?.reason).toContain('this node is not starting jobs at the moment');
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
+    expect(fixture.fake.given).toEqual([]);
+    fixture.jobs.open();
+    await fixture.fake.until(1);
+    expect(fixture.fake.given.map(({ job }) => job)).toEqual([stayed]);
   });
 
-  it('a drain that goes on after a restart still takes nothing when the node has opened', async () => {
-    await world.close();
-    world.options = { startsClosed: true };
-    await world.open();
-    world.jobs.stopTaking();
-    const { job } = await world.submit('a');
-    world.jobs.open();
-    expect(world.jobs.local(job)?.state).toBe('queued');
-    expect(world.fake.given).toEqual([]);
+  it('starts no jobs after open() if a drain resumed at start-up', async () => {
+    await fixture.close();
+    fixture.options = { startsClosed: true };
+    await fixture.open();
+    fixture.jobs.stopTaking();
+    const { job } = await fixture.submit('a');
+    fixture.jobs.open();
+    expect(fixture.jobs.local(job)?.state).toBe('queued');
+    expect(fixture.fake.given).toEqual([]);
   });
 
-  it('gives its run up when another node ended the job, and keeps nothing to report', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    const outcome = { ...ended(job, {}), epoch: 1 };
-    await world.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
-    await world.idle();
-    expect(world.fake.runs).toEqual([]);
-    expect((await world.view()).get('job', job)?.outcome).toMatchObject({ executor: 'node-b', state: 'ok' });
-    expect(world.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
-    expect(world.jobs.undelivered).toBe(0);
-    await world.close();
-    await world.open();
-    expect(await notes()).toEqual([]);
+  it('abandons the local run without reporting it when another node finishes the job', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    const outcome = { ...buildOutcome(job, {}), epoch: 1 };
+    await fixture.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
+    await fixture.idle();
+    expect(fixture.fake.runs).toEqual([]);
+    expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ executor: 'node-b', state: 'ok' });
+    expect(fixture.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
+    expect(fixture.jobs.undelivered).toBe(0);
+    await fixture.close();
+    await fixture.open();
+    expect(await listQueueRecords()).toEqual([]);
   });
 
-  it('drops an outcome of its own that loses against the one in the log', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    world.log.onApplied(() => world.leases.set(ANNA, undefined));
-    await world.log.append(ANNA, () => {
-      // It ends before the other outcome is there, and is recorded when the account is no longer at home here.
-      world.fake.finish(job);
-      return [{ type: 'job.outcome', payload: { ...ended(job, {}), epoch: 1 } as never }];
+  it('drops a local outcome that ranks below the one in the log', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    fixture.log.onApplied(() => fixture.leases.set(ANNA, undefined));
+    await fixture.log.append(ANNA, () => {
+      // The local run finishes before the other outcome is applied, but is recorded after the account has moved.
+      fixture.fake.finish(job);
+      return [{ type: 'job.outcome', payload: { ...buildOutcome(job, {}), epoch: 1 } as never }];
     });
-    await world.idle();
-    expect(world.jobs.undelivered).toBe(0);
-    expect((await world.view()).get('job', job)?.outcome).toMatchObject({ executor: 'node-b' });
+    await fixture.idle();
+    expect(fixture.jobs.undelivered).toBe(0);
+    expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ executor: 'node-b' });
   });
 
-  it('starts no job of an account that is at home elsewhere', async () => {
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('a');
-    world.leases.set(ANNA, undefined);
-    world.fake.grow(1);
-    await world.untilState(job, 'waiting');
-    expect(world.fake.given).toEqual([]);
-    world.leases.set(ANNA, 2);
-    await world.jobs.across.adopt(ANNA);
-    await world.fake.until(1);
+  it('starts no job of an account whose home is another node', async () => {
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('a');
+    fixture.leases.set(ANNA, undefined);
+    fixture.fake.grow(1);
+    await fixture.untilState(job, 'waiting');
+    expect(fixture.fake.given).toEqual([]);
+    fixture.leases.set(ANNA, 2);
+    await fixture.jobs.across.adopt(ANNA);
+    await fixture.fake.until(1);
   });
 
-  it('a run that ends after the account has moved is reported to its home, over a restart, until acknowledged', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    world.leases.set(ANNA, undefined);
-    await world.jobs.across.release(ANNA);
-    world.fake.finish(job, { outputs: [] });
-    await world.idle();
-    expect(world.jobs.undelivered).toBe(1);
-    expect(await notes()).toEqual([]);
-    await world.crash();
+  it('reports an outcome to the new home node until it is acknowledged, even across a restart', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    fixture.leases.set(ANNA, undefined);
+    await fixture.jobs.across.release(ANNA);
+    fixture.fake.finish(job, { outputs: [] });
+    await fixture.idle();
+    expect(fixture.jobs.undelivered).toBe(1);
+    expect(await listQueueRecords()).toEqual([]);
+    await fixture.crash();
     const delivered: [string, JobOutcome][] = [];
     let acknowledge = () => {};
-    const told = new Promise<void>((resolve) => {
+    const acknowledged = new Promise<void>((resolve) => {
       acknowledge = resolve;
     });
-    world.deps = {
+    fixture.deps = {
       home: {
         ...standaloneHomeNodeClient,
         deliver: async (account, outcome) => {
@@ -686,112 +696,114 @@ describe('homes', () => {
         },
       },
     };
-    world.executor = new FakeExecutor();
-    await world.open();
-    await told;
+    fixture.executor = new FakeExecutor();
+    await fixture.open();
+    await acknowledged;
     expect(delivered[1]).toMatchObject([ANNA, { id: job, state: 'ok', epoch: 1, attempt: 1 }]);
-    await world.close();
-    await world.open();
-    expect(world.jobs.undelivered).toBe(0);
+    await fixture.close();
+    await fixture.open();
+    expect(fixture.jobs.undelivered).toBe(0);
   });
 
-  it('an outcome from another node is taken once, with its blobs, and a late one loses', async () => {
-    await world.close();
-    const brought: string[] = [];
-    world.deps = { bringBlob: async (_account, blob) => void brought.push(blob) };
-    world.fake.slotCount = 0;
-    await world.open();
-    const { job } = await world.submit('a');
+  it('accepts a remote outcome once, fetches its blobs, and ignores an older attempt', async () => {
+    await fixture.close();
+    const fetched: string[] = [];
+    fixture.deps = { bringBlob: async (_account, blob) => void fetched.push(blob) };
+    fixture.fake.slotCount = 0;
+    await fixture.open();
+    const { job } = await fixture.submit('a');
     const written: string[] = [];
-    world.log.onApplied(({ entries }) => written.push(...entries.map(({ type }) => type)));
+    fixture.log.onApplied(({ entries }) => written.push(...entries.map(({ type }) => type)));
     const { signal } = new AbortController();
-    await world.jobs.across.acceptOutcome(
+    await fixture.jobs.across.acceptOutcome(
       ANNA,
-      ended(job, { out: { blob: 'bsomewhere', size: 3 } }, 2),
+      buildOutcome(job, { out: { blob: 'bsomewhere', size: 3 } }, 2),
       'node-b',
       signal,
     );
-    await world.jobs.across.acceptOutcome(ANNA, ended(job, {}, 2), 'node-b', signal);
-    await world.jobs.across.acceptOutcome(ANNA, { ...ended(job, {}, 1), state: 'error' }, 'node-b', signal);
-    expect((await world.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', attempt: 2 });
-    expect(brought).toEqual(['bsomewhere']);
+    await fixture.jobs.across.acceptOutcome(ANNA, buildOutcome(job, {}, 2), 'node-b', signal);
+    await fixture.jobs.across.acceptOutcome(ANNA, { ...buildOutcome(job, {}, 1), state: 'error' }, 'node-b', signal);
+    expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', attempt: 2 });
+    expect(fetched).toEqual(['bsomewhere']);
     expect(written).toEqual(['job.outcome']);
-    await world.idle();
-    await expect(world.jobs.across.acceptOutcome(ANNA, { id: job }, 'node-b', signal)).rejects.toMatchObject({
+    await fixture.idle();
+    await expect(fixture.jobs.across.acceptOutcome(ANNA, { id: job }, 'node-b', signal)).rejects.toMatchObject({
       code: 'jobs/bad-outcome',
     });
   });
 
-  it('refuses an outcome from a node that did not run the job, and one of an epoch above its lease', async () => {
-    world.fake.slotCount = 0;
-    const { job } = await world.submit('a');
+  it('rejects an outcome from a node that did not run the job, or from a later epoch', async () => {
+    fixture.fake.slotCount = 0;
+    const { job } = await fixture.submit('a');
     const { signal } = new AbortController();
-    await expect(world.jobs.across.acceptOutcome(ANNA, ended(job, {}), 'node-c', signal)).rejects.toMatchObject({
+    await expect(
+      fixture.jobs.across.acceptOutcome(ANNA, buildOutcome(job, {}), 'node-c', signal),
+    ).rejects.toMatchObject({
       code: 'jobs/foreign-outcome',
     });
-    const later = { ...ended(job, {}), epoch: 2 };
-    await expect(world.jobs.across.acceptOutcome(ANNA, later, 'node-b', signal)).rejects.toMatchObject({
+    const later = { ...buildOutcome(job, {}), epoch: 2 };
+    await expect(fixture.jobs.across.acceptOutcome(ANNA, later, 'node-b', signal)).rejects.toMatchObject({
       code: 'jobs/later-epoch',
     });
-    expect((await world.view()).get('job', job)?.outcome).toBeUndefined();
+    expect((await fixture.view()).get('job', job)?.outcome).toBeUndefined();
   });
 });
 
 describe('a drain', () => {
-  it('stops taking, waits for what runs, and says what still runs at its deadline', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    world.jobs.stopTaking();
-    const { job: later } = await world.submit('b');
-    expect(world.jobs.running()).toMatchObject([{ account: ANNA, job, attempt: 1 }]);
-    await expect(world.jobs.idle(AbortSignal.abort())).rejects.toMatchObject({ code: 'jobs/still-running' });
-    const idle = world.jobs.idle(new AbortController().signal);
-    world.fake.finish(job);
+  it('stops starting jobs, waits for running jobs, and reports any still running at the deadline', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    fixture.jobs.stopTaking();
+    const { job: later } = await fixture.submit('b');
+    expect(fixture.jobs.running()).toMatchObject([{ account: ANNA, job, attempt: 1 }]);
+    await expect(fixture.jobs.idle(AbortSignal.abort())).rejects.toMatchObject({ code: 'jobs/still-running' });
+    const idle = fixture.jobs.idle(new AbortController().signal);
+    fixture.fake.finish(job);
     await idle;
-    expect(world.fake.given.map((spec) => spec.job)).toEqual([job]);
-    world.jobs.resumeTaking();
-    await world.fake.until(2);
-    expect(world.fake.given[1]?.job).toBe(later);
+    expect(fixture.fake.given.map((spec) => spec.job)).toEqual([job]);
+    fixture.jobs.resumeTaking();
+    await fixture.fake.until(2);
+    expect(fixture.fake.given[1]?.job).toBe(later);
   });
 
-  it('still starts uploads when asked to, because their bytes are only here', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    world.jobs.stopTaking({ keepUploads: true });
-    await world.submit('b');
-    const { job: uploading } = await world.jobs.submitFetch(ANNA, upload('mine'));
-    await world.fake.until(2);
-    expect(world.fake.given.map((spec) => spec.job)).toEqual([job, uploading]);
-    expect(world.jobs.uploadsLeft).toBe(1);
-    expect(world.jobs.running().map(({ isUpload }) => isUpload)).toEqual([false, true]);
+  it('still starts uploads on request, because only this node has their files', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    fixture.jobs.stopTaking({ keepUploads: true });
+    await fixture.submit('b');
+    const { job: uploading } = await fixture.jobs.submitFetch(ANNA, upload('mine'));
+    await fixture.fake.until(2);
+    expect(fixture.fake.given.map((spec) => spec.job)).toEqual([job, uploading]);
+    expect(fixture.jobs.uploadsLeft).toBe(1);
+    expect(fixture.jobs.running().map(({ isUpload }) => isUpload)).toEqual([false, true]);
   });
 
-  it('a run that is given up ends without an outcome', async () => {
-    const { job } = await world.submit('a');
-    await world.fake.until(1);
-    await world.jobs.abandon(job);
-    await world.idle();
-    expect((await world.view()).get('job', job)?.outcome).toBeUndefined();
-    expect(await notes()).toEqual([]);
+  it('writes no outcome for an abandoned run', async () => {
+    const { job } = await fixture.submit('a');
+    await fixture.fake.until(1);
+    await fixture.jobs.abandon(job);
+    await fixture.idle();
+    expect((await fixture.view()).get('job', job)?.outcome).toBeUndefined();
+    expect(await listQueueRecords()).toEqual([]);
   });
 });
 
 function upload(text: string): UploadJobSubmission {
-  const wishes = { genomeBuild: '?', toPosixLines: false, spaceToTab: false, autoDecompress: false, tags: [] };
-  const item = { source: { kind: 'text' as const, text }, name: text, extension: 'txt', ...wishes };
+  const options = { genomeBuild: '?', toPosixLines: false, spaceToTab: false, autoDecompress: false, tags: [] };
+  const item = { source: { kind: 'text' as const, text }, name: text, extension: 'txt', ...options };
   return { history: HISTORY, tool: '__DATA_FETCH__', items: [item] };
 }
 
-async function* bytesOf(text: string): AsyncGenerator<Uint8Array> {
+async function* streamText(text: string): AsyncGenerator<Uint8Array> {
   yield Buffer.from(text);
 }
 
 function errorOutput() {
-  const words = { peek: '', blurb: '', info: '', metadata: {} };
-  return { name: 'out', state: 'error' as const, extension: 'txt', ...words };
+  const details = { peek: '', blurb: '', info: '', metadata: {} };
+  return { name: 'out', state: 'error' as const, extension: 'txt', ...details };
 }
 
-function ended(job: string, outputs: Record<string, { blob: string; size: number }>, attempt = 1): JobOutcome {
+function buildOutcome(job: string, outputs: Record<string, { blob: string; size: number }>, attempt = 1): JobOutcome {
   const content = ({ blob, size }: { blob: string; size: number }) => ({
     state: 'ok' as const,
     extension: 'txt',

@@ -8,7 +8,7 @@ import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const base = { id: '00000000000000c1', epoch: 1, attempt: 1, executor: 'node-a', endedAt: 5 };
 
-const facts = (outputs: number, names: string): RunOutcomeDetails => ({
+const buildDetails = (outputs: number, names: string): RunOutcomeDetails => ({
   commandLine: names.repeat(100),
   cores: 1,
   memoryMb: 1000,
@@ -19,7 +19,7 @@ const facts = (outputs: number, names: string): RunOutcomeDetails => ({
   createdFrom: new Map(Array.from({ length: outputs }, (_, i) => [`output${i}`, names])),
 });
 
-const result = (outputs: number, text: string): RunResult => ({
+const buildResult = (outputs: number, text: string): RunResult => ({
   state: 'ok',
   exitCode: 0,
   message: text,
@@ -39,15 +39,15 @@ const result = (outputs: number, text: string): RunResult => ({
 });
 
 describe('an outcome', () => {
-  it('always fits into an entry and its schema, and never loses what the outputs are', () => {
+  it("always fits the entry size limit and schema, and preserves the outputs' state, datatype and files", () => {
     const text = fc.oneof(
       fc.string({ maxLength: 9000, unit: 'binary' }),
       fc.constant('\u0001'.repeat(8192)),
       fc.constant('😀'.repeat(5000)),
     );
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 100 }), text, (count, words) => {
-        const outcome = buildOutcomeFromRun(base, result(count, words), facts(count, words));
+      fc.property(fc.integer({ min: 1, max: 100 }), text, (count, sample) => {
+        const outcome = buildOutcomeFromRun(base, buildResult(count, sample), buildDetails(count, sample));
         expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ENTRY_PAYLOAD_BYTES_MAX);
         expect(entrySchemas['job.outcome'].safeParse(outcome).error).toBeUndefined();
         for (let index = 0; index < count; index++) {
@@ -64,30 +64,30 @@ describe('an outcome', () => {
   });
 
   it('that fits is left as it is', () => {
-    const outcome = buildOutcomeFromRun(base, result(2, 'short'), facts(2, 'name')) satisfies JobOutcome;
+    const outcome = buildOutcomeFromRun(base, buildResult(2, 'short'), buildDetails(2, 'name')) satisfies JobOutcome;
     expect(outcome).toMatchObject({ stdout: 'short', inputBlobs: expect.anything() });
     expect(shrinkOutcomeToFit(outcome)).toBe(outcome);
   });
 
-  it('of a failed run has its outputs in error, with the reason and what they hold', () => {
-    const ofTool = { ...facts(1, 'name'), createdFrom: new Map<string, string>() };
-    const outcome = buildOutcomeFromRun(base, { ...result(1, 'words'), state: 'error', exitCode: 2 }, ofTool);
+  it('of a failed run marks its outputs as failed, with the reason and their files', () => {
+    const toolDetails = { ...buildDetails(1, 'name'), createdFrom: new Map<string, string>() };
+    const outcome = buildOutcomeFromRun(base, { ...buildResult(1, 'words'), state: 'error', exitCode: 2 }, toolDetails);
     expect(outcome).toMatchObject({ state: 'error', exitCode: 2 });
     expect(outcome.outputs.output0).toMatchObject({ state: 'error', info: 'words\nwords', files: [{ size: 0 }] });
   });
 
-  it('of an upload that failed says of each file what is wrong with it', () => {
-    const run = result(2, 'both reasons');
+  it('of a failed upload gives a separate reason for each file', () => {
+    const run = buildResult(2, 'both reasons');
     const outputs = run.outputs.map((output, index) => ({
       ...output,
       state: 'error' as const,
       info: `reason ${index}`,
     }));
-    const outcome = buildOutcomeFromRun(base, { ...run, outputs, state: 'error' }, facts(2, 'name'));
+    const outcome = buildOutcomeFromRun(base, { ...run, outputs, state: 'error' }, buildDetails(2, 'name'));
     expect([outcome.outputs.output0?.info, outcome.outputs.output1?.info]).toEqual(['reason 0', 'reason 1']);
   });
 
-  it('is never cut within a character', () => {
+  it('is never truncated in the middle of a character', () => {
     expect(clipText('a😀', 2)).toBe('a');
     expect(clipText('a😀', 3)).toBe('a😀');
   });

@@ -1,4 +1,6 @@
-/** Jobs of real wrappers in the places where their programs are: the administrator's set-up, the sandbox, a container. */
+/**
+ * Runs real wrappers in each kind of environment: the administrator's set-up script, the sandbox, conda and containers.
+ */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -22,20 +24,20 @@ import { IMAGE, openPodman, type TestPodman, unpackImage } from '../../../suppor
 import { itWith } from '../../../support/programs.js';
 import { createHandlerPool } from './real-handlers.js';
 
-let world: World;
+let fixture: World;
 let pool: HandlerPool;
 let now: number;
 
 beforeEach(async () => {
   now = 0;
-  world = await World.create();
+  fixture = await World.create();
   pool = createHandlerPool();
-  world.executor = pool;
+  fixture.executor = pool;
   await pool.start();
 });
 
 afterEach(async () => {
-  await world.jobs?.stop();
+  await fixture.jobs?.stop();
   await pool.stop();
   await removeWorlds();
 });
@@ -47,10 +49,10 @@ interface Wrapper {
   more?: string;
 }
 
-/** A node with one tool, `it`, that has one output. */
+/** Starts the fixture with a single tool, whose id is `it` and which has one output. */
 async function open(wrapper: Wrapper, options: Partial<RequirementOptions> = {}): Promise<void> {
   const { command, requirements = '', confined = false, more = '' } = wrapper;
-  const folder = join(world.folder, 'tools');
+  const folder = join(fixture.folder, 'tools');
   mkdirSync(folder, { recursive: true });
   writeFileSync(
     join(folder, 'it.xml'),
@@ -70,26 +72,26 @@ async function open(wrapper: Wrapper, options: Partial<RequirementOptions> = {})
   const tool = toolbox.tool('it');
   if (tool === undefined) throw new Error(JSON.stringify(toolbox.problems()));
   if (confined) tool.confine = 'sandbox';
-  world.deps = { ...world.deps, toolbox, programs };
-  await world.open();
+  fixture.deps = { ...fixture.deps, toolbox, programs };
+  await fixture.open();
 }
 
 async function upload(text: string): Promise<string> {
-  const path = join(world.folder, 'upload.txt');
+  const path = join(fixture.folder, 'upload.txt');
   writeFileSync(path, text);
   const item = { name: 'a', extension: 'txt', genomeBuild: '?', toPosixLines: false, spaceToTab: false, tags: [] };
-  const { job, outputs } = await world.jobs.submitFetch(ANNA, {
+  const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
     history: HISTORY,
     tool: '__DATA_FETCH__',
     items: [{ ...item, autoDecompress: false, source: { kind: 'file', path } }],
   });
-  expect(await world.ended(job)).toMatchObject({ state: 'ok' });
+  expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
   return outputs.output0 ?? '';
 }
 
 async function submit(input?: string): Promise<{ job: string; out: string }> {
   const output = { name: 'out', label: 'out', extension: 'txt', hidden: false };
-  const [submitted] = await world.jobs.submit(ANNA, [
+  const [submitted] = await fixture.jobs.submit(ANNA, [
     {
       tool: 'it',
       toolVersion: '1',
@@ -102,19 +104,19 @@ async function submit(input?: string): Promise<{ job: string; out: string }> {
   return { job: submitted?.job ?? '', out: submitted?.outputs.out ?? '' };
 }
 
-/** The tool's own first process is there. Nothing tells of it: this looks until it is. */
-async function entered(job: string, attempt: number): Promise<void> {
-  const { entered: mark } = getRunFolderPaths(join(world.folder, 'jobs', `${job}-${attempt}`));
+/** Polls for the marker file that shows that the tool's first process has started. */
+async function waitForToolStart(job: string, attempt: number): Promise<void> {
+  const { entered: mark } = getRunFolderPaths(join(fixture.folder, 'jobs', `${job}-${attempt}`));
   while (!existsSync(mark)) await sleep(systemClock, 10);
 }
 
 async function run(input?: string) {
   const { job, out } = await submit(input);
-  const outcome = await world.ended(job);
-  return { outcome, text: outcome.state === 'ok' ? (await world.bytes(out)).toString() : '' };
+  const outcome = await fixture.ended(job);
+  return { outcome, text: outcome.state === 'ok' ? (await fixture.bytes(out)).toString() : '' };
 }
 
-function program(path: string, text: string): void {
+function writeScript(path: string, text: string): void {
   mkdirSync(join(path, '..'), { recursive: true });
   writeFileSync(path, `#!/bin/sh\n${text}\n`);
   chmodSync(path, 0o755);
@@ -123,46 +125,46 @@ function program(path: string, text: string): void {
 const PACKAGE = '<requirement type="package" version="1.2">galaxy-test-aligner</requirement>';
 
 describe('a tool whose programs are missing', () => {
-  it('is refused when it is submitted, and leaves nothing behind', async () => {
+  it('is rejected at submission, and no job is created', async () => {
     await open({ command: "galaxy-test-aligner > '$out'", requirements: PACKAGE });
     await expect(submit()).rejects.toMatchObject({
       code: 'toolbox/programs',
-      message: expect.stringContaining('galaxy-test-aligner 1.2 is not installed here'),
+      message: expect.stringContaining('galaxy-test-aligner 1.2 is not installed'),
     });
-    expect([...(await world.view()).list('job')]).toEqual([]);
-    expect(world.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
+    expect([...(await fixture.view()).list('job')]).toEqual([]);
+    expect(fixture.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
   });
 
-  it('is shown as such in the panel and the form', async () => {
+  it('is marked as unavailable in the tool panel and form', async () => {
     await open({ command: 'true', requirements: PACKAGE });
-    const { toolbox } = world.deps as { toolbox: Awaited<ReturnType<typeof createToolbox>> };
+    const { toolbox } = fixture.deps as { toolbox: Awaited<ReturnType<typeof createToolbox>> };
     const tool = toolbox.tool('it');
     if (tool === undefined) throw new Error('no tool');
     expect(toolbox.describe(tool, { ioDetails: false, linkDetails: true }).description).toBe(
-      '(cannot run here: galaxy-test-aligner 1.2 is not installed)',
+      '(cannot run on this node: galaxy-test-aligner 1.2 is not installed)',
     );
   });
 
-  it('ends with that reason when they went away while it waited', async () => {
-    const bin = join(world.folder, 'bin');
-    program(join(bin, 'galaxy-test-aligner'), 'echo aligned');
-    world.options = { startsClosed: true };
+  it('fails with the reason if the programs were removed while the job was queued', async () => {
+    const bin = join(fixture.folder, 'bin');
+    writeScript(join(bin, 'galaxy-test-aligner'), 'echo aligned');
+    fixture.options = { startsClosed: true };
     await open({ command: "galaxy-test-aligner > '$out'", requirements: PACKAGE }, { path: bin });
     const { job } = await submit();
     rmSync(bin, { recursive: true });
     now += 60_000;
-    world.jobs.open();
-    expect(await world.ended(job)).toMatchObject({
+    fixture.jobs.open();
+    expect(await fixture.ended(job)).toMatchObject({
       state: 'error',
-      message: expect.stringContaining('galaxy-test-aligner 1.2 is not installed here'),
+      message: expect.stringContaining('galaxy-test-aligner 1.2 is not installed'),
     });
   });
 });
 
-describe("the administrator's set-up", () => {
-  it('is read before the command and before the version command, once for each package', async () => {
-    const modules = join(world.folder, 'modules');
-    program(join(modules, 'galaxy-test-aligner', '1.2', 'bin', 'galaxy-test-aligner'), 'echo "aligned $1"');
+describe("the administrator's set-up script", () => {
+  it('is sourced once per package, before the command and the version command', async () => {
+    const modules = join(fixture.folder, 'modules');
+    writeScript(join(modules, 'galaxy-test-aligner', '1.2', 'bin', 'galaxy-test-aligner'), 'echo "aligned $1"');
     await open(
       {
         command: 'galaxy-test-aligner "\\$LOADED" > \'$out\'',
@@ -178,9 +180,9 @@ describe("the administrator's set-up", () => {
 
   it.each([
     ['fails', 'echo "no module {name}" >&2; false'],
-    ['ends the shell', 'echo "no module {name}" >&2; exit 0'],
-  ])('ends the job with its own words when it %s, and the tool does not run', async (_, environment) => {
-    const ran = join(world.folder, 'ran');
+    ['exits the shell', 'echo "no module {name}" >&2; exit 0'],
+  ])('fails the job with its error output when it %s, and the tool does not run', async (_, environment) => {
+    const ran = join(fixture.folder, 'ran');
     await open({ command: `touch ${ran}; echo x > '$out'`, requirements: PACKAGE }, { environment });
     const { outcome } = await run();
     expect(outcome).toMatchObject({
@@ -193,8 +195,8 @@ describe("the administrator's set-up", () => {
   });
 });
 
-/** Counts who comes. */
-async function listener(): Promise<{ server: Server; port: number; came: () => number }> {
+/** Starts a local TCP server that counts incoming connections. */
+async function startListener(): Promise<{ server: Server; port: number; countConnections: () => number }> {
   let count = 0;
   const server = createServer((socket) => {
     count += 1;
@@ -203,7 +205,7 @@ async function listener(): Promise<{ server: Server; port: number; came: () => n
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
   const port = typeof address === 'object' && address !== null ? address.port : 0;
-  return { server, port, came: () => count };
+  return { server, port, countConnections: () => count };
 }
 
 describe('a tool in the sandbox', () => {
@@ -220,37 +222,37 @@ describe('a tool in the sandbox', () => {
   });
 
   itWith('bwrap')('cannot read other files of the node, nor see its processes, nor become root', async () => {
-    const secret = join(world.folder, 'secret');
+    const secret = join(fixture.folder, 'secret');
     writeFileSync(secret, 'a secret');
     await open({
       confined: true,
-      command: `(cat ${secret} || echo refused; ls ${world.folder}; ls -d /proc/[0-9]* | wc -l; cat /etc/shadow || echo hidden; grep CapEff /proc/self/status) > '$out' 2>/dev/null`,
+      command: `(cat ${secret} || echo refused; ls ${fixture.folder}; ls -d /proc/[0-9]* | wc -l; cat /etc/shadow || echo hidden; grep CapEff /proc/self/status) > '$out' 2>/dev/null`,
     });
     const { text } = await run();
     const [first, ...rest] = text.trim().split('\n');
     expect(first).toBe('refused');
     expect(text).not.toContain('a secret');
-    // Only the folder of jobs is there of the data folder, with this one alone.
+    // The sandbox exposes only this job's folder from the data folder.
     expect(rest[0]).toBe('jobs');
     expect(Number(rest[1])).toBeLessThan(12);
     expect(rest.slice(2)).toEqual(['hidden', 'CapEff:\t0000000000000000']);
   });
 
-  itWith('bwrap')("reaches no port of the machine's, where the same tool outside does", async () => {
-    const { server, port, came } = await listener();
+  itWith('bwrap')('cannot connect to a local port that the same tool can reach outside the sandbox', async () => {
+    const { server, port, countConnections } = await startListener();
     const command = `bash -c 'exec 3<>/dev/tcp/127.0.0.1/${port} && cat <&3' > '$out' 2>/dev/null || echo refused > '$out'`;
     await open({ command });
     expect((await run()).text).toBe('hello');
-    expect(came()).toBe(1);
-    await world.close();
+    expect(countConnections()).toBe(1);
+    await fixture.close();
     await open({ command, confined: true });
     expect((await run()).text).toBe('refused\n');
-    expect(came()).toBe(1);
+    expect(countConnections()).toBe(1);
     server.close();
   });
 
-  itWith('bwrap')('can neither write beside its outputs nor put a link where the node writes its log', async () => {
-    const victim = join(world.folder, 'victim');
+  itWith('bwrap')('cannot write outside its own folders or replace its log file with a link', async () => {
+    const victim = join(fixture.folder, 'victim');
     writeFileSync(victim, 'untouched');
     await open({
       confined: true,
@@ -262,7 +264,7 @@ describe('a tool in the sandbox', () => {
     expect(readFileSync(victim, 'utf8')).toBe('untouched');
   });
 
-  itWith('bwrap')('may clear its temporary folder, the mark of its start included', async () => {
+  itWith('bwrap')('can clear its temporary folder, including the start marker file', async () => {
     await open({ confined: true, command: "rm -f /tmp/.[a-z]*; echo done > '$out'" });
     expect(await run()).toMatchObject({ outcome: { state: 'ok', exitCode: 0 }, text: 'done\n' });
   });
@@ -270,24 +272,24 @@ describe('a tool in the sandbox', () => {
   itWith('bwrap')('is cancelled with all its processes', async () => {
     await open({ confined: true, command: "sleep 1000 & sleep 1000 > '$out'" });
     const { job } = await submit();
-    await entered(job, 1);
-    // In the middle of an exec a process has no environment to be known by.
-    while (findRunProcesses(join(world.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
-    await world.jobs.cancel(ANNA, job);
-    expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
+    await waitForToolStart(job, 1);
+    // Poll, because processes are identified by their environment, which is unreadable during an exec.
+    while (findRunProcesses(join(fixture.folder, 'jobs')).length < 2) await sleep(systemClock, 10);
+    await fixture.jobs.cancel(ANNA, job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
+    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
   });
 
-  itWith('bwrap')('can make no user namespace where the program can forbid it', async () => {
+  itWith('bwrap')('cannot create a user namespace if bubblewrap supports disabling them', async () => {
     await open({ confined: true, command: "(unshare --user true && echo made || echo refused) > '$out' 2>/dev/null" });
     expect((await run()).text).toBe(canDisableUserNamespaces(process.env.PATH ?? '') ? 'refused\n' : 'made\n');
   });
 
-  itWith('bwrap', 'samtools')('has the index of what it left made in there too', async () => {
-    const ran = join(world.folder, 'ran');
-    const bin = join(world.folder, 'bin');
-    // In the sandbox this is not there, and the system's own is found.
-    program(join(bin, 'samtools'), `echo outside > ${ran}; exit 1`);
+  itWith('bwrap', 'samtools')('has its outputs indexed inside the sandbox too', async () => {
+    const ran = join(fixture.folder, 'ran');
+    const bin = join(fixture.folder, 'bin');
+    // This fake samtools is not visible in the sandbox, which finds the system's samtools instead.
+    writeScript(join(bin, 'samtools'), `echo outside > ${ran}; exit 1`);
     await pool.stop();
     const path = process.env.PATH;
     process.env.PATH = `${bin}:${path}`;
@@ -307,25 +309,25 @@ describe('a tool in the sandbox', () => {
     expect(existsSync(ran)).toBe(false);
   });
 
-  it('is refused when it is submitted to a machine that has none', async () => {
-    await open({ confined: true, command: "echo x > '$out'" }, { path: join(world.folder, 'nothing') });
+  it('is rejected at submission if the machine has no sandbox', async () => {
+    await open({ confined: true, command: "echo x > '$out'" }, { path: join(fixture.folder, 'nothing') });
     await expect(submit()).rejects.toMatchObject({ code: 'toolbox/unconfined' });
   });
 
-  it('is refused by the job side that knows of no programs at all', async () => {
+  it('fails if the job manager has no requirement resolver', async () => {
     await open({ confined: true, command: "echo x > '$out'" });
-    await world.close();
-    const { programs: _, ...deps } = world.deps;
-    world.deps = deps;
-    await world.open();
+    await fixture.close();
+    const { programs: _, ...deps } = fixture.deps;
+    fixture.deps = deps;
+    await fixture.open();
     const { outcome } = await run();
-    expect(outcome).toMatchObject({ state: 'error', message: expect.stringContaining('only runs confined') });
+    expect(outcome).toMatchObject({ state: 'error', message: expect.stringContaining('must run in a sandbox') });
   });
 
   /** Runs a job with a shell script in place of bubblewrap. */
   async function runWithBubblewrap(script: string) {
-    const bin = join(world.folder, 'bin');
-    program(join(bin, 'bwrap'), script);
+    const bin = join(fixture.folder, 'bin');
+    writeScript(join(bin, 'bwrap'), script);
     await pool.stop();
     const path = process.env.PATH;
     process.env.PATH = `${bin}:${path}`;
@@ -336,14 +338,14 @@ describe('a tool in the sandbox', () => {
   }
 
   it('starts again if a folder was removed while the sandbox was being built', async () => {
-    const seen = join(world.folder, 'seen');
+    const seen = join(fixture.folder, 'seen');
     const outcome = await runWithBubblewrap(`export PATH='${process.env.PATH}'
-case "$*" in *'${world.folder}'*) [ -e '${seen}' ] || { : > '${seen}'; exec bwrap --ro-bind / / --tmpfs '${seen}-gone' true; };; esac
+case "$*" in *'${fixture.folder}'*) [ -e '${seen}' ] || { : > '${seen}'; exec bwrap --ro-bind / / --tmpfs '${seen}-gone' true; };; esac
 exec bwrap "$@"`);
     expect(outcome).toMatchObject({ state: 'ok', attempt: 2 });
   });
 
-  it('ends with the words of a sandbox that cannot be started', async () => {
+  it("fails with bubblewrap's error if the sandbox cannot start", async () => {
     const outcome = await runWithBubblewrap('echo "bwrap: No permissions to create new namespace" >&2; exit 1');
     expect(outcome).toMatchObject({
       state: 'error',
@@ -353,11 +355,11 @@ exec bwrap "$@"`);
 });
 
 describe('a tool whose package is in a folder of images', () => {
-  /** The highest build is a link to an unpacked folder, as CVMFS may have it. */
-  async function inApptainer(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<void> {
-    const [folder, root] = [join(world.folder, 'all'), join(world.folder, 'unpacked')];
+  /** Sets up a folder of Apptainer images in which the highest build is a link to an unpacked image, as on CVMFS. */
+  async function setUpApptainer(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<void> {
+    const [folder, root] = [join(fixture.folder, 'all'), join(fixture.folder, 'unpacked')];
     unpackImage(root);
-    program(join(root, 'bin', 'galaxy-test-aligner'), 'tr a-z A-Z');
+    writeScript(join(root, 'bin', 'galaxy-test-aligner'), 'tr a-z A-Z');
     mkdirSync(folder);
     writeFileSync(join(folder, 'galaxy-test-aligner:1.2--h9_2'), 'no image');
     symlinkSync(root, join(folder, 'galaxy-test-aligner:1.2--h1_10'));
@@ -372,12 +374,12 @@ describe('a tool whose package is in a folder of images', () => {
     };
     await open(
       { requirements: PACKAGE, ...wrapper },
-      { container, referenceFolders: [join(world.folder, 'tool-data')] },
+      { container, referenceFolders: [join(fixture.folder, 'tool-data')] },
     );
   }
 
-  itWith('apptainer', 'busybox')('runs in the highest build, with no word of the engine in its log', async () => {
-    await inApptainer({ command: "galaxy-test-aligner < '$input' > '$out'" });
+  itWith('apptainer', 'busybox')('runs in the highest build, with no engine messages in its log', async () => {
+    await setUpApptainer({ command: "galaxy-test-aligner < '$input' > '$out'" });
     const { outcome, text } = await run(await upload('acgt\n'));
     expect(outcome).toMatchObject({ state: 'ok', stderr: '' });
     expect(text).toBe('ACGT\n');
@@ -386,13 +388,13 @@ describe('a tool whose package is in a folder of images', () => {
   itWith('apptainer', 'busybox')(
     "has its packages' variables, the reference data and the engine's arguments",
     async () => {
-      const genome = join(world.folder, 'tool-data/managed/genome');
-      program(genome, 'echo ACGT');
+      const genome = join(fixture.folder, 'tool-data/managed/genome');
+      writeScript(genome, 'echo ACGT');
       const command = `(echo "\\$CONFIG \\$GIVEN"; sh ${genome}) > '$out'`;
-      await inApptainer({ command }, { arguments: ['--env=GIVEN=yes'] });
-      const scripts = join(world.folder, 'unpacked/usr/local/etc/conda/activate.d');
-      program(join(scripts, 'aligner.sh'), 'export CONFIG=$CONDA_PREFIX/config');
-      program(join(scripts, 'activate-gcc.sh'), 'exit 1');
+      await setUpApptainer({ command }, { arguments: ['--env=GIVEN=yes'] });
+      const scripts = join(fixture.folder, 'unpacked/usr/local/etc/conda/activate.d');
+      writeScript(join(scripts, 'aligner.sh'), 'export CONFIG=$CONDA_PREFIX/config');
+      writeScript(join(scripts, 'activate-gcc.sh'), 'exit 1');
       expect((await run()).text).toBe('/usr/local/config yes\nACGT\n');
     },
   );
@@ -405,21 +407,21 @@ describe('a tool whose package is in a folder of images', () => {
     itWith('apptainer', 'busybox')(
       `makes ${connections} connections with networkFor ${listed}, confined: ${confined}`,
       async () => {
-        const { server, port, came } = await listener();
-        await inApptainer(
+        const { server, port, countConnections } = await startListener();
+        await setUpApptainer(
           { confined, command: `nc 127.0.0.1 ${port} </dev/null > '$out' 2>&1 || true` },
           { networkFor: [listed] },
         );
         const { outcome } = await run().finally(() => server.close());
-        expect([outcome.state, came()]).toEqual(['ok', connections]);
+        expect([outcome.state, countConnections()]).toEqual(['ok', connections]);
       },
     );
   }
 
-  itWith('apptainer', 'busybox')('stays confined there when it must be', async () => {
-    const other = join(world.folder, 'other');
+  itWith('apptainer', 'busybox')('is confined in the container if it requires a sandbox', async () => {
+    const other = join(fixture.folder, 'other');
     writeFileSync(other, 'of somebody else');
-    await inApptainer({
+    await setUpApptainer({
       confined: true,
       command: `(touch ../x || echo kept; touch /bin/x || echo kept; cat ${other} || echo hidden; ls /sys/class/net) > '$out' 2>/dev/null`,
     });
@@ -428,28 +430,28 @@ describe('a tool whose package is in a folder of images', () => {
 });
 
 describe('a tool whose package is in a conda environment', () => {
-  async function inConda(wrapper: Wrapper): Promise<string> {
-    const conda = join(world.folder, "conda's own");
+  async function setUpConda(wrapper: Wrapper): Promise<string> {
+    const conda = join(fixture.folder, "conda's own");
     const prefix = join(conda, 'envs', '__galaxy-test-aligner@1.2');
     mkdirSync(join(prefix, 'conda-meta'), { recursive: true });
-    program(join(prefix, 'bin', 'galaxy-test-aligner'), 'echo "aligned $ALIGNER_MODE"');
-    program(join(prefix, 'etc', 'conda', 'activate.d', 'mode.sh'), 'export ALIGNER_MODE=well; false');
+    writeScript(join(prefix, 'bin', 'galaxy-test-aligner'), 'echo "aligned $ALIGNER_MODE"');
+    writeScript(join(prefix, 'etc', 'conda', 'activate.d', 'mode.sh'), 'export ALIGNER_MODE=well; false');
     await open({ requirements: PACKAGE, ...wrapper }, { conda });
     return prefix;
   }
 
-  it("runs with the environment's programs and what its scripts set, and not at all when that is broken", async () => {
-    const prefix = await inConda({ command: "galaxy-test-aligner > '$out'" });
+  it("runs with the environment's programs and activation scripts, and fails if the environment is broken", async () => {
+    const prefix = await setUpConda({ command: "galaxy-test-aligner > '$out'" });
     expect((await run()).text).toBe('aligned well\n');
     rmSync(join(prefix, 'conda-meta'), { recursive: true });
     expect((await run()).outcome).toMatchObject({
       state: 'error',
-      message: expect.stringContaining(`${prefix} is no conda environment`),
+      message: expect.stringContaining(`${prefix} is not a conda environment`),
     });
   });
 
   itWith('bwrap')('stays in the sandbox when it must be confined, and can only read the environment', async () => {
-    await inConda({
+    await setUpConda({
       confined: true,
       command: `(galaxy-test-aligner; touch "\\$CONDA_PREFIX/x" || echo kept) > '$out' 2>/dev/null`,
     });
@@ -465,8 +467,8 @@ describe('a tool in a container', () => {
     podman = undefined;
   });
 
-  async function inPodman(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<TestPodman> {
-    podman = await openPodman(join(world.folder, 'podman'));
+  async function setUpPodman(wrapper: Wrapper, choice: Partial<ToolContainerConfig> = {}): Promise<TestPodman> {
+    podman = await openPodman(join(fixture.folder, 'podman'));
     const container: ToolContainerConfig = {
       engine: 'podman',
       images: {},
@@ -480,8 +482,8 @@ describe('a tool in a container', () => {
     return podman;
   }
 
-  itWith('podman', 'busybox')('runs in the image of BioContainers that the engine has for its package', async () => {
-    podman = await openPodman(join(world.folder, 'podman'));
+  itWith('podman', 'busybox')('runs in the locally available BioContainers image for its package', async () => {
+    podman = await openPodman(join(fixture.folder, 'podman'));
     await podman.tag('quay.io/biocontainers/galaxy-test-aligner:1.2--h1_0');
     const container: ToolContainerConfig = { engine: 'podman', images: {}, readable: [], network: false, limits: true };
     await open(
@@ -491,11 +493,11 @@ describe('a tool in a container', () => {
     expect((await run()).text).toBe('ls: /usr: No such file or directory\n/bin/busybox\n');
   });
 
-  itWith('podman', 'busybox')('reads its input and writes its output at the paths that it has outside', async () => {
-    const references = join(world.folder, 'ref, "1":a');
+  itWith('podman', 'busybox')('sees its input and output at the same paths as on the host', async () => {
+    const references = join(fixture.folder, 'ref, "1":a');
     mkdirSync(references);
     writeFileSync(join(references, 'genome'), 'the genome\n');
-    const opened = await inPodman(
+    const opened = await setUpPodman(
       {
         command: `cat '$input' > '$out' && cat '${references}/genome' >> '$out' && echo "\\$ODD" >> '$out' && (ls /usr || true) >> '$out' 2>&1; cat '$__tool_directory__/it.xml' | wc -l >> '$out'; echo "\\$GALAXY_SLOTS" >> '$out'`,
         more: '<environment_variables><environment_variable name="ODD">it\'s two</environment_variable></environment_variables><version_command>echo version one</version_command>',
@@ -516,22 +518,22 @@ describe('a tool in a container', () => {
     expect(await opened.containers()).toEqual([]);
   });
 
-  itWith('podman', 'busybox')("has the tool's own exit code, no rights and no network", async () => {
-    const { server, port, came } = await listener();
-    await inPodman({
+  itWith('podman', 'busybox')('reports its own exit code, and has no capabilities or network access', async () => {
+    const { server, port, countConnections } = await startListener();
+    await setUpPodman({
       command: `(cat /proc/self/status | while read -r name value; do test "\\$name" = CapEff: && echo "\\$value" || true; done; nc 127.0.0.1 ${port} </dev/null || echo refused) > '$out' 2>/dev/null; exit 3`,
     });
     const { job, out } = await submit();
-    expect(await world.ended(job)).toMatchObject({ state: 'error', exitCode: 3 });
-    expect((await world.bytes(out)).toString()).toBe('0000000000000000\nrefused\n');
-    expect(came()).toBe(0);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'error', exitCode: 3 });
+    expect((await fixture.bytes(out)).toString()).toBe('0000000000000000\nrefused\n');
+    expect(countConnections()).toBe(0);
     server.close();
   });
 
-  itWith('podman', 'busybox')('is confined there when it must be: it writes only what is its own', async () => {
-    const victim = join(world.folder, 'victim');
+  itWith('podman', 'busybox')('can write only to its own folders if it requires a sandbox', async () => {
+    const victim = join(fixture.folder, 'victim');
     writeFileSync(victim, 'untouched');
-    await inPodman({
+    await setUpPodman({
       confined: true,
       command: `(ln -sf ${victim} ../stdout || echo kept; touch /bin/x || echo kept; cat ${victim} || echo hidden; echo t > /tmp/t; cat /tmp/t) > '$out' 2>/dev/null; echo noise`,
     });
@@ -541,34 +543,34 @@ describe('a tool in a container', () => {
     expect(readFileSync(victim, 'utf8')).toBe('untouched');
   });
 
-  itWith('podman', 'busybox')('is gone when its job was cancelled', async () => {
-    const opened = await inPodman({ command: `echo on > '$out'; sleep 1000 & sleep 1000` });
+  itWith('podman', 'busybox')('has its container removed when the job is cancelled', async () => {
+    const opened = await setUpPodman({ command: `echo on > '$out'; sleep 1000 & sleep 1000` });
     const { job } = await submit();
-    await entered(job, 1);
+    await waitForToolStart(job, 1);
     expect(await opened.containers()).toHaveLength(1);
-    await world.jobs.cancel(ANNA, job);
-    expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
-    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
+    await fixture.jobs.cancel(ANNA, job);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
+    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
     expect(await opened.containers()).toEqual([]);
   });
 
-  itWith('podman', 'busybox')('is ended when its supervisor dies, before its job starts again', async () => {
-    const opened = await inPodman({
+  itWith('podman', 'busybox')('is killed when its supervisor dies, before the job is retried', async () => {
+    const opened = await setUpPodman({
       command: `echo "\\$HOME" > '$out'; case "\\$HOME" in *-1/home) sleep 1000;; esac`,
     });
     const { job, out } = await submit();
-    await entered(job, 1);
-    const [supervisor] = readFileSync(join(world.folder, 'jobs', `${job}-1.run`, 'id'), 'utf8').split(':');
+    await waitForToolStart(job, 1);
+    const [supervisor] = readFileSync(join(fixture.folder, 'jobs', `${job}-1.run`, 'id'), 'utf8').split(':');
     process.kill(Number(supervisor), 'SIGKILL');
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
-    expect((await world.bytes(out)).toString()).toBe(`${join(world.folder, 'jobs', `${job}-2`, 'home')}\n`);
-    expect(findRunProcesses(join(world.folder, 'jobs'))).toEqual([]);
+    expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
+    expect((await fixture.bytes(out)).toString()).toBe(`${join(fixture.folder, 'jobs', `${job}-2`, 'home')}\n`);
+    expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
     expect((await opened.containers()).filter((name) => name.includes('-2-'))).toEqual([]);
   });
 
-  itWith('podman', 'busybox')('ends in plain words when its image is not there', async () => {
+  itWith('podman', 'busybox')('fails with a clear message if its image is missing', async () => {
     const name = 'localhost/galaxy-test/none:1';
-    await inPodman({
+    await setUpPodman({
       confined: true,
       command: "echo x > '$out'",
       requirements: `<container type="docker">${name}</container>`,
@@ -576,7 +578,7 @@ describe('a tool in a container', () => {
     const { outcome } = await run();
     expect(outcome).toMatchObject({ state: 'error' });
     expect(outcome.message).toMatch(
-      /^The container for this tool \(podman, localhost\/galaxy-test\/none:1\) could not be started: Error: .*image not known\. Only images that are on this node are used for it: "podman pull localhost\/galaxy-test\/none:1"\.$/,
+      /^The container for this tool \(podman, localhost\/galaxy-test\/none:1\) could not be started: Error: .*image not known\. Images are not downloaded automatically; ask the administrator to run "podman pull localhost\/galaxy-test\/none:1"\.$/,
     );
   });
 });

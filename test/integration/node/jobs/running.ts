@@ -1,4 +1,4 @@
-/** A node's job side with real handler processes, which a test can kill and start again. */
+/** A job manager fixture with real handler processes, which a test can kill and restart. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HANDLER_DEFAULTS, HandlerPool, type HandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
@@ -6,23 +6,23 @@ import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
 
-const LOOKS_MAX = 5000;
+const POLLS_MAX = 5000;
 
-/** Nothing tells when a tool has written a file: this looks until it has. */
-export async function looked<T>(ask: () => T | undefined | false): Promise<T> {
-  for (let looks = 0; looks < LOOKS_MAX; looks++) {
-    const found = ask();
+/** Polls the callback until it returns something other than undefined or false, and returns that value. */
+export async function looked<T>(probe: () => T | undefined | false): Promise<T> {
+  for (let polls = 0; polls < POLLS_MAX; polls++) {
+    const found = probe();
     if (found !== undefined && found !== false) return found;
     await sleep(systemClock, 10);
   }
-  throw new Error(`it never came to ${ask}`);
+  throw new Error(`timed out waiting for ${probe}`);
 }
 
 export class Running {
   pool!: HandlerPool;
 
   private constructor(
-    readonly world: World,
+    readonly fixture: World,
     private readonly entry: string,
   ) {}
 
@@ -31,42 +31,42 @@ export class Running {
   }
 
   async start(options: Partial<HandlerPoolOptions> = {}): Promise<void> {
-    const usual = { ...HANDLER_DEFAULTS, handlers: 1, slots: 2, restartMs: 5, restartMaxMs: 50, entry: this.entry };
+    const defaults = { ...HANDLER_DEFAULTS, handlers: 1, slots: 2, restartMs: 5, restartMaxMs: 50, entry: this.entry };
     this.pool = new HandlerPool(
       { clock: systemClock, log: silentLogger },
-      { ...usual, logLevel: 'silent', ...options },
+      { ...defaults, logLevel: 'silent', ...options },
     );
-    this.world.executor = this.pool;
+    this.fixture.executor = this.pool;
     await this.pool.start();
-    await this.world.open();
+    await this.fixture.open();
   }
 
   async stop(how: 'close' | 'crash' = 'close'): Promise<void> {
-    await this.world[how]();
+    await this.fixture[how]();
     await this.pool.stop();
   }
 
   async remove(): Promise<void> {
-    await this.world.jobs.stop();
+    await this.fixture.jobs.stop();
     await this.pool.stop();
     await removeWorlds();
   }
 
   file(name: string): string {
-    return join(this.world.folder, name);
+    return join(this.fixture.folder, name);
   }
 
   folderOf(job: string, attempt = 1): string {
-    return join(this.world.folder, 'jobs', `${job}-${attempt}`);
+    return join(this.fixture.folder, 'jobs', `${job}-${attempt}`);
   }
 
-  /** Shell text that counts its starts, and goes on when the test lets it. */
+  /** A shell snippet that records its process id and then blocks until the test calls `release`. */
   get held(): string {
     const [starts, go] = [this.file('starts'), this.file('go')];
     return `echo $$ >> ${starts}; n=0; until test -e ${go} || test $((n += 1)) -gt 3000; do sleep 0.02; done`;
   }
 
-  /** The process ids of the runs that have reached `held`. */
+  /** Returns the process ids of the runs that have reached the blocking `held` snippet. */
   starts(): number[] {
     const file = this.file('starts');
     return existsSync(file) ? readFileSync(file, 'utf8').split('\n').filter(Boolean).map(Number) : [];
@@ -76,7 +76,7 @@ export class Running {
     return looked(() => this.starts()[count - 1]);
   }
 
-  letGo(): void {
+  release(): void {
     writeFileSync(this.file('go'), '');
   }
 
@@ -85,6 +85,6 @@ export class Running {
   }
 
   async text(dataset: string): Promise<string> {
-    return (await this.world.bytes(dataset)).toString('utf8');
+    return (await this.fixture.bytes(dataset)).toString('utf8');
   }
 }

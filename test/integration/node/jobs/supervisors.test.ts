@@ -1,4 +1,4 @@
-/** Both supervisors of this machine keep the same promises, and the standing one keeps one run from the next. */
+/** Tests that both local supervisors give the same guarantees, and that the reusable one isolates consecutive runs. */
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,12 +30,12 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-interface More {
+interface RunOverrides {
   environment?: Record<string, string>;
   limits?: Partial<RunLimits>;
 }
 
-async function start(script: string, { environment = {}, limits }: More = {}) {
+async function start(script: string, { environment = {}, limits }: RunOverrides = {}) {
   const folder = join(root, `job-${++runs}`);
   const command = { script, configFiles: [], environment, failureRules: [] };
   const work: ToolCommandWorkload = { kind: 'command', command, outputs: [] };
@@ -50,8 +50,8 @@ async function start(script: string, { environment = {}, limits }: More = {}) {
   return { spec, id, folder, supervisor: Number(id.split(':')[0]) };
 }
 
-async function run(script: string, more?: More) {
-  const { spec, id, folder, supervisor } = await start(script, more);
+async function run(script: string, overrides?: RunOverrides) {
+  const { spec, id, folder, supervisor } = await start(script, overrides);
   const events = { started: () => {}, queued: () => {} };
   await waitForRunExit(
     { runner, clock, freeBytes: async () => 1e12 },
@@ -64,7 +64,7 @@ async function run(script: string, more?: More) {
 }
 
 describe.each([
-  ['a standing supervisor', undefined],
+  ['the reusable supervisor', undefined],
   ['the supervisor of a machine without bash', null],
   ['the supervisor of a machine whose bash does not work', '/bin/false'],
 ])('%s', (_, bash) => {
@@ -72,7 +72,7 @@ describe.each([
     runner = new LocalJobRunner({ clock }, { path: PATH, bash });
   });
 
-  it('keeps each byte of a log, whichever comes first', async () => {
+  it('preserves binary log output, whatever its first byte', async () => {
     for (const byte of [0, 1, 10, 92, 127, 255]) {
       const text = `\\${byte.toString(8)}x\\0`;
       const bytes = `${String.fromCharCode(byte)}x\0`;
@@ -80,78 +80,79 @@ describe.each([
     }
   });
 
-  it('tells a signal from an exit code', async () => {
+  it('distinguishes a signal from an exit code', async () => {
     expect(await run('sleep 0.1; kill -TERM $$')).toMatchObject({ exitCode: 143, isSignalled: true });
     expect(await run('exit 143')).toMatchObject({ exitCode: 143, isSignalled: false });
   });
 
-  it('waits for a tool that is stopped and goes on', async () => {
+  it('waits for a tool that is suspended and resumed', async () => {
     const script = '(sleep 0.1; while kill -CONT $$; do sleep 0.02; done) & kill -STOP $$; echo on';
     expect(await run(script)).toMatchObject({ exitCode: 0, stdout: 'on\n' });
   });
 
-  it('ends a tool at its walltime and at the bound of a log, and serves the next', async () => {
-    const deaf = 'trap "" TERM; sleep 1000';
-    expect(await run(deaf, { limits: { walltimeMs: 40 } })).toMatchObject({ stopped: 'walltime', isDone: true });
+  it('stops a tool at its walltime or log size limit, then runs the next one', async () => {
+    const ignoresTerm = 'trap "" TERM; sleep 1000';
+    expect(await run(ignoresTerm, { limits: { walltimeMs: 40 } })).toMatchObject({ stopped: 'walltime', isDone: true });
     const flood = await run('yes; sleep 1000', { limits: { logBytesMax: 5000 } });
     expect([flood.stopped, Math.floor((flood.stdout?.length ?? 0) / 1000)]).toEqual(['stdout', 5]);
     expect(await run('echo next')).toMatchObject({ stopped: undefined, exitCode: 0, stdout: 'next\n' });
   });
 
-  it('takes its tool with it when it is killed, though no handler is there', async () => {
+  it('kills its tool when it is killed itself, even without a handler', async () => {
     const { folder, supervisor } = await start('sleep 1000');
     const tool = await looked(() => readRunMarkers(folder).group);
     runner.close();
-    if (bash !== undefined) await looked(() => childrenOf(supervisor) === 4);
+    if (bash !== undefined) await looked(() => countChildren(supervisor) === 4);
     process.kill(supervisor, 'SIGKILL');
     await gone(tool);
   });
 });
 
-const childrenOf = (pid: number) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').length;
+const countChildren = (pid: number) =>
+  readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').length;
 
-describe.runIf(findSupervisorBash())('one run after the other', () => {
+describe.runIf(findSupervisorBash())('consecutive runs', () => {
   beforeEach(() => {
     runner = new LocalJobRunner({ clock }, { path: PATH });
   });
 
-  it('have the same supervisor, which ends with its handler', async () => {
+  it('share one supervisor, which exits with its handler', async () => {
     const [first, second] = [await run('exit 3'), await run('true')];
     expect([first.exitCode, second.exitCode, second.supervisor]).toEqual([3, 0, first.supervisor]);
     runner.close();
     await gone(first.supervisor);
   });
 
-  it('share no variable, and get none of the supervisor and none of its descriptors', async () => {
+  it('inherit no variables from each other, and no variables or file descriptors from the supervisor', async () => {
     const first = await run('echo $SECRET $UID $RANDOM', { environment: { SECRET: 'a', UID: 'b', RANDOM: 'c' } });
     expect(first).toMatchObject({ stdout: 'a b c\n', stderr: '' });
     const second = await run('env; ls /proc/self/fd >&2');
     expect(second.stdout).not.toMatch(/^(SECRET|SCRIPT|OLDPWD|folder)=/m);
-    // Whatever started the tests may have left high ones open.
+    // Ignore high file descriptors, which may be inherited from the process that started the tests.
     expect(second.stderr?.match(/^\d\d?$/gm)).toEqual(['0', '1', '2', '3']);
   });
 
-  it('have variables whose values bash does not act on', async () => {
-    const kept = join(root, 'kept');
-    writeFileSync(kept, 'a\nb\n');
-    const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: kept, HISTFILESIZE: '0' };
+  it('can set special bash variables without bash interpreting them', async () => {
+    const historyFile = join(root, 'kept');
+    writeFileSync(historyFile, 'a\nb\n');
+    const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: historyFile, HISTFILESIZE: '0' };
     const { folder } = await run('true', { environment });
     expect(existsSync(join(getRunFolderPaths(folder).working, 'evaluated'))).toBe(false);
-    expect(readFileSync(kept, 'utf8')).toBe('a\nb\n');
+    expect(readFileSync(historyFile, 'utf8')).toBe('a\nb\n');
   });
 
-  it('leave no process, also none that has left the group', async () => {
+  it('leave no process behind, even one that left the process group', async () => {
     const { stdout } = await run(
       "setsid sh -c 'echo $$ >pid; exec sleep 1000' >&- 2>&- & until [ -s pid ]; do :; done; cat pid",
     );
     await gone(Number(stdout));
   });
 
-  it('leave no tool, though it was forked before its short run, when the supervisor is killed with its helpers', async () => {
+  it("leave no pre-forked tool process behind when the supervisor's process group is killed", async () => {
     runner.close();
     runner = new LocalJobRunner({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
     const first = await run('true');
-    await looked(() => childrenOf(first.supervisor) >= 4);
+    await looked(() => countChildren(first.supervisor) >= 4);
     const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
     const pid = join(getRunFolderPaths(folder).working, 'pid');
     const tool = await looked(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
@@ -160,7 +161,7 @@ describe.runIf(findSupervisorBash())('one run after the other', () => {
     await looked(() => isGone(tool));
   });
 
-  it('have another supervisor when something has kept a log of the first open', async () => {
+  it("get a new supervisor if a process holds the previous run's log open", async () => {
     const first = await run("setsid sh -c ': >apart; exec sleep 1000' & until [ -e apart ]; do :; done");
     expect(first).toMatchObject({ exitCode: 0, isDone: true });
     await gone(first.supervisor);

@@ -1,4 +1,7 @@
-/** Which bounds are found, and what is written for them. A folder stands for the kernel's; fault-matrix.test.ts has real ones. */
+/**
+ * Tests how resource limits are detected and applied. A temporary folder replaces the cgroup file system;
+ * fault-matrix.test.ts uses real cgroups.
+ */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,25 +20,25 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-const FIRST = '3:pids:/\n2:memory:/in\n1:cpu,cpuacct:/\n';
+const CGROUP_V1_MEMBERSHIP = '3:pids:/\n2:memory:/in\n1:cpu,cpuacct:/\n';
 
-it('the best bounds that are there are taken, from what the administrator names downwards', () => {
-  const by = (own: string, best?: 'prlimit' | 'none', path = root) =>
+it('selects the best available resource limit backend, starting from the configured one', () => {
+  const detect = (own: string, best?: 'prlimit' | 'none', path = root) =>
     detectResourceLimitBackend({ root, own, path }, best).by;
-  expect(by('0::/service/node\n')).toBe('cgroup v2');
+  expect(detect('0::/service/node\n')).toBe('cgroup v2');
   expect(readFileSync(join(root, 'service/cgroup.subtree_control'), 'utf8')).toBe('+memory +pids +cpu');
-  expect(by('0::/service\n')).toBe('prlimit');
-  expect(by(FIRST)).toBe('prlimit');
+  expect(detect('0::/service\n')).toBe('prlimit');
+  expect(detect(CGROUP_V1_MEMBERSHIP)).toBe('prlimit');
   for (const folder of ['pids', 'memory/in', 'cpu']) mkdirSync(join(root, folder), { recursive: true });
-  expect([by(FIRST), by(FIRST, 'prlimit'), by(FIRST, 'none'), by('', undefined, '')]).toEqual([
-    'cgroup v1',
-    'prlimit',
-    'none',
-    'none',
-  ]);
+  expect([
+    detect(CGROUP_V1_MEMBERSHIP),
+    detect(CGROUP_V1_MEMBERSHIP, 'prlimit'),
+    detect(CGROUP_V1_MEMBERSHIP, 'none'),
+    detect('', undefined, ''),
+  ]).toEqual(['cgroup v1', 'prlimit', 'none', 'none']);
 });
 
-it('a run gets a group of version 2 with its figures, which its tool enters', () => {
+it("creates a cgroup v2 group with the run's limits, and a script that enters it", () => {
   const folder = join(root, 'service');
   const limits = { walltimeMs: null, memoryMbMax: 64, coresMax: 1.5, processesMax: 20 };
   const { enter, after } = applyResourceLimits({

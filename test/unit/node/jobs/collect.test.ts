@@ -35,17 +35,17 @@ async function collect(fields: Partial<RunOutputSpec> = {}) {
 }
 
 describe('collecting outputs', () => {
-  it('takes what the tool wrote', async () => {
+  it('collects the file that the tool wrote', async () => {
     writeFileSync(join(folder, 'outputs', 'a.dat'), 'made\n');
     expect((await collect()).result).toMatchObject({ state: 'ok', extension: 'txt', peek: 'made\n' });
   });
 
-  it('decides the type of an output that is said to be auto', async () => {
+  it('detects the datatype of an output whose format is auto', async () => {
     writeFileSync(join(folder, 'outputs', 'a.dat'), '>seq\nACGT\n');
     expect((await collect({ extension: 'auto' })).result).toMatchObject({ extension: 'fasta' });
   });
 
-  it('gives one file of the working folder to every output that asks for it', async () => {
+  it('gives each output its own copy of a shared from_work_dir file', async () => {
     writeFileSync(working('made.txt'), 'made\n');
     const file = (name: string) => join(getRunFolderPaths(folder).outputs, name);
     const outputs = ['made.txt', 'made.txt', 'm*.txt'].map((fromWorkDir, index) => ({
@@ -62,7 +62,7 @@ describe('collecting outputs', () => {
     }
   });
 
-  it('moves a file from the working folder, also when a link inside the job names it', async () => {
+  it("moves a file from the working folder, following a link within the job's folder", async () => {
     writeFileSync(working('real'), 'made\n');
     symlinkSync('real', working('link'));
     const { result, file } = await collect({ fromWorkDir: 'link' });
@@ -70,50 +70,53 @@ describe('collecting outputs', () => {
     expect(readFileSync(file, 'utf8')).toBe('made\n');
   });
 
-  it('says what the tool did not write, and gives an empty file', async () => {
+  it('reports a missing output and creates an empty file', async () => {
     const { result, file } = await collect({ fromWorkDir: 'gone.txt' });
     expect(result).toMatchObject({ state: 'empty', info: 'The tool did not write gone.txt.' });
     expect(statSync(file).size).toBe(0);
   });
 
-  it.each(['../../secret', '/etc/hostname', 'a/../../../secret'])('does not take %s', async (path) => {
+  it.each(['../../secret', '/etc/hostname', 'a/../../../secret'])('rejects the path %s', async (path) => {
     const { result } = await collect({ fromWorkDir: path });
     expect(result).toMatchObject({ state: 'error', info: expect.stringContaining('outside the working folder') });
     expect(result?.file).toBeUndefined();
   });
 
-  it('follows no link out of the job, neither of a file nor of a folder on the way', async () => {
+  it("does not follow file or folder links that lead outside the job's folder", async () => {
     symlinkSync(secret, working('direct'));
     symlinkSync(root, working('folder'));
     for (const path of ['direct', 'folder/secret']) {
       const { result } = await collect({ fromWorkDir: path });
-      expect(result).toMatchObject({ state: 'error', info: expect.stringContaining("out of the job's folder") });
+      expect(result).toMatchObject({ state: 'error', info: expect.stringContaining("outside the job's folder") });
     }
     expect(readFileSync(secret, 'utf8')).toBe('not for you\n');
   });
 
-  it('takes no link in place of an output', async () => {
+  it('rejects an output that is a symbolic link', async () => {
     symlinkSync(secret, join(folder, 'outputs', 'a.dat'));
-    expect((await collect()).result).toMatchObject({ state: 'error', info: expect.stringContaining('a link') });
+    expect((await collect()).result).toMatchObject({
+      state: 'error',
+      info: expect.stringContaining('a symbolic link'),
+    });
   });
 
-  it('takes nothing when the folder of outputs was replaced by a link', async () => {
+  it('collects nothing if the output folder was replaced with a link', async () => {
     rmSync(join(folder, 'outputs'), { recursive: true });
     writeFileSync(join(root, 'a.dat'), 'elsewhere\n');
     symlinkSync(root, join(folder, 'outputs'));
     const { result } = await collect();
-    expect(result).toMatchObject({ state: 'error', info: expect.stringContaining('replaced its folder') });
+    expect(result).toMatchObject({ state: 'error', info: expect.stringContaining('replaced its output folder') });
     expect(readFileSync(join(root, 'a.dat'), 'utf8')).toBe('elsewhere\n');
   });
 
-  it('takes neither a folder nor a pipe', async () => {
+  it('rejects an output that is a folder or a pipe', async () => {
     mkdirSync(join(folder, 'outputs', 'a.dat'));
     expect((await collect()).result).toMatchObject({ state: 'error' });
     execFileSync('mkfifo', [join(folder, 'outputs', 'b.dat')]);
     expect((await collect({ file: join(folder, 'outputs', 'b.dat') })).result).toMatchObject({ state: 'error' });
   });
 
-  it('copies a file that has a second name, so that nobody can write it later', async () => {
+  it('copies a hard-linked file, so that it cannot be modified through the other link', async () => {
     writeFileSync(working('kept'), 'made\n');
     linkSync(working('kept'), join(folder, 'outputs', 'a.dat'));
     const { result, file } = await collect();

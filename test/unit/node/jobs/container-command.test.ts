@@ -41,7 +41,7 @@ function container(options: Partial<ContainerSpec> = {}): ContainerSpec {
 }
 
 describe('the command line of a container', () => {
-  it('of rootless podman keeps the user, drops all rights and mounts everything at its own path', () => {
+  it('for rootless podman keeps the user id, drops all capabilities and mounts everything at its host path', () => {
     expect(containerCommand(run(), container(), ANNA)).toEqual({
       argv: [
         'podman',
@@ -75,9 +75,9 @@ describe('the command line of a container', () => {
     });
   });
 
-  it('of docker names the user, and has a network and no limits where the administrator wants it so', () => {
-    const place = container({ engine: 'docker', network: true, limits: false, reads: [] });
-    const { argv, end } = containerCommand(run({ writes: ['/data/jobs/home'] }), place, ANNA);
+  it('for docker sets the user, and allows network access and no limits if configured', () => {
+    const sandbox = container({ engine: 'docker', network: true, limits: false, reads: [] });
+    const { argv, end } = containerCommand(run({ writes: ['/data/jobs/home'] }), sandbox, ANNA);
     expect(argv).toEqual([
       'docker',
       'run',
@@ -101,38 +101,41 @@ describe('the command line of a container', () => {
     expect(end).toEqual(['docker', 'kill', 'galaxy-job-00000000000000c1-2-9acdcf45']);
   });
 
-  it.each(['apptainer', 'singularity'] as const)('of %s contains all, and says the mark by a variable', (engine) => {
-    const place = container({ engine, image: 'docker://busybox:1.36', reads: ['/data/blobs/ab/abcd'] });
-    expect(containerCommand(run(), place, ANNA)).toEqual({
-      argv: [
-        engine,
-        '--silent',
-        'exec',
-        '--containall',
-        '--cleanenv',
-        '--no-home',
-        '--no-privs',
-        '--net',
-        '--network=none',
-        `--mount=type=bind,source=${FOLDER}/tmp,destination=/tmp`,
-        `--mount=type=bind,source=${FOLDER},destination=${FOLDER}`,
-        '--mount=type=bind,source=/data/blobs/ab/abcd,destination=/data/blobs/ab/abcd,ro',
-        `--pwd=${FOLDER}/working`,
-        'docker://busybox:1.36',
-        '/bin/sh',
-        `${FOLDER}/entry.sh`,
-      ],
-      environment: {
-        HOME: '/home/anna',
-        [engine === 'apptainer' ? 'APPTAINERENV_GALAXY_JOB_FOLDER' : 'SINGULARITYENV_GALAXY_JOB_FOLDER']: FOLDER,
-      },
-      end: undefined,
-    });
-  });
+  it.each(['apptainer', 'singularity'] as const)(
+    'for %s uses --containall and passes the run marker variable',
+    (engine) => {
+      const sandbox = container({ engine, image: 'docker://busybox:1.36', reads: ['/data/blobs/ab/abcd'] });
+      expect(containerCommand(run(), sandbox, ANNA)).toEqual({
+        argv: [
+          engine,
+          '--silent',
+          'exec',
+          '--containall',
+          '--cleanenv',
+          '--no-home',
+          '--no-privs',
+          '--net',
+          '--network=none',
+          `--mount=type=bind,source=${FOLDER}/tmp,destination=/tmp`,
+          `--mount=type=bind,source=${FOLDER},destination=${FOLDER}`,
+          '--mount=type=bind,source=/data/blobs/ab/abcd,destination=/data/blobs/ab/abcd,ro',
+          `--pwd=${FOLDER}/working`,
+          'docker://busybox:1.36',
+          '/bin/sh',
+          `${FOLDER}/entry.sh`,
+        ],
+        environment: {
+          HOME: '/home/anna',
+          [engine === 'apptainer' ? 'APPTAINERENV_GALAXY_JOB_FOLDER' : 'SINGULARITYENV_GALAXY_JOB_FOLDER']: FOLDER,
+        },
+        end: undefined,
+      });
+    },
+  );
 
-  it('of a tool that is not trusted can write nothing but what is its own, and fetches no image', () => {
-    const place = container({ confined: true, pull: false, reads: [] });
-    const { argv } = containerCommand(run(), place, ROOT);
+  it('for an untrusted tool makes only its own folders writable, and pulls no image', () => {
+    const sandbox = container({ confined: true, pull: false, reads: [] });
+    const { argv } = containerCommand(run(), sandbox, ROOT);
     expect(argv).toEqual([
       'podman',
       'run',
@@ -163,33 +166,35 @@ describe('the command line of a container', () => {
     ]);
   });
 
-  it('names paths with commas, quotes, colons and blanks as fields of a line', () => {
+  it('quotes paths with commas, quotes, colons and spaces as CSV fields', () => {
     const odd = '/srv/a, b:c "d"';
-    const mountsOf = (engine: ContainerSpec['engine']) =>
+    const listMounts = (engine: ContainerSpec['engine']) =>
       containerCommand(run(), container({ engine, reads: [odd] }), ANNA).argv.filter((one) => one.includes('a, b'));
-    expect(mountsOf('podman')).toEqual([
+    expect(listMounts('podman')).toEqual([
       '--mount=type=bind,"source=/srv/a, b:c ""d""","target=/srv/a, b:c ""d""",readonly',
     ]);
-    expect(mountsOf('apptainer')).toEqual([
+    expect(listMounts('apptainer')).toEqual([
       '--mount=type=bind,"source=/srv/a, b:c ""d""","destination=/srv/a, b:c ""d""",ro',
     ]);
   });
 
-  it.each(['--privileged', '-v/:/host', 'a b', '', 'dir\n/etc'])('is refused for the image %j', (image) => {
+  it.each(['--privileged', '-v/:/host', 'a b', '', 'dir\n/etc'])('rejects the image name %j', (image) => {
     for (const engine of ['podman', 'docker'] as const) {
-      expect(() => containerCommand(run(), container({ engine, image }), ANNA)).toThrow(/is no name of an image/);
+      expect(() => containerCommand(run(), container({ engine, image }), ANNA)).toThrow(
+        /The container image name .* is not valid/s,
+      );
     }
   });
 
-  it('is another container for the version command than for the tool, and for the same job of another folder', () => {
-    const nameOf = (one: SandboxedRun) => containerCommand(one, container(), ANNA).end?.at(-1);
-    const elsewhere = run();
-    elsewhere.spec = { ...elsewhere.spec, folder: '/other/jobs/00000000000000c1-2' };
-    const names = [nameOf(run()), nameOf(run({ purpose: 'version' })), nameOf(elsewhere)];
+  it('uses different container names for the version command and for another data folder', () => {
+    const getName = (one: SandboxedRun) => containerCommand(one, container(), ANNA).end?.at(-1);
+    const otherRun = run();
+    otherRun.spec = { ...otherRun.spec, folder: '/other/jobs/00000000000000c1-2' };
+    const names = [getName(run()), getName(run({ purpose: 'version' })), getName(otherRun)];
     expect(new Set(names).size).toBe(3);
   });
 
-  it('says so when a job reads more files than a command line holds', () => {
+  it('rejects a job with more input files than fit on a command line', () => {
     const reads = Array.from({ length: 4001 }, (_, index) => `/data/blobs/${index}`);
     expect(() => containerCommand(run(), container({ reads }), ANNA)).toThrow('The job reads 4001 files');
   });
@@ -198,9 +203,9 @@ describe('the command line of a container', () => {
 describe('the command line of the sandbox', () => {
   const system = [{ path: '/usr' }, { path: '/bin', link: 'usr/bin' }, { path: '/etc/alternatives' }];
 
-  it('shows the system and the inputs, lets the job write what is its own, and unshares the rest', () => {
-    const place = { kind: 'sandbox' as const, reads: ['/data/blobs/ab/abcd'] };
-    expect(sandboxCommand(run(), place, system, '/usr/bin:/bin', false)).toEqual([
+  it("mounts the system and inputs read-only and the job's folders writable, and unshares all namespaces", () => {
+    const sandbox = { kind: 'sandbox' as const, reads: ['/data/blobs/ab/abcd'] };
+    expect(sandboxCommand(run(), sandbox, system, '/usr/bin:/bin', false)).toEqual([
       'bwrap',
       ...['--ro-bind', '/usr', '/usr'],
       ...['--symlink', 'usr/bin', '/bin'],
@@ -220,7 +225,7 @@ describe('the command line of the sandbox', () => {
     ]);
   });
 
-  it('forbids user namespaces where the program can', () => {
+  it('disables user namespaces if bubblewrap supports it', () => {
     const argv = sandboxCommand(run(), { kind: 'sandbox', reads: [] }, system, '/usr/bin:/bin', true);
     const from = argv.indexOf('--unshare-all');
     expect(argv.slice(from, from + 8)).toEqual([
@@ -229,7 +234,7 @@ describe('the command line of the sandbox', () => {
     ]);
   });
 
-  it('looks at the program for what it can do', () => {
+  it('inspects the bubblewrap binary for that support', () => {
     const folder = mkdtempSync(join(tmpdir(), 'galaxy-bwrap-'));
     try {
       const program = (name: string, text: string, mode = 0o755) => {
@@ -238,37 +243,37 @@ describe('the command line of the sandbox', () => {
         chmodSync(join(folder, name, 'bwrap'), mode);
         return join(folder, name);
       };
-      const knows = program('new', 'usage: --disable-userns');
+      const recent = program('new', 'usage: --disable-userns');
       const old = program('old', 'usage: --unshare-user');
-      expect(canDisableUserNamespaces(`${join(folder, 'none')}:${old}:${knows}`)).toBe(false);
+      expect(canDisableUserNamespaces(`${join(folder, 'none')}:${old}:${recent}`)).toBe(false);
       expect(canDisableUserNamespaces(program('privileged', '--disable-userns', 0o4755))).toBe(false);
       expect(canDisableUserNamespaces('relative')).toBe(false);
       const system = existsSync(NAMESPACES) && Number(readFileSync(NAMESPACES, 'utf8')) > 0;
-      expect(canDisableUserNamespaces(`${knows}:${old}`)).toBe(system);
+      expect(canDisableUserNamespaces(`${recent}:${old}`)).toBe(system);
     } finally {
       rmSync(folder, { recursive: true });
     }
   });
 
-  it('is refused where the data folder lies in what every tool may read', () => {
+  it('is rejected if the data folder is inside a folder that every tool can read', () => {
     const inside = run();
     inside.spec = { ...inside.spec, folder: '/usr/local/galaxy-data/jobs/1' };
     expect(() => sandboxCommand(inside, { kind: 'sandbox', reads: [] }, system, '/usr/bin', false)).toThrow(
-      'The data folder lies in /usr',
+      'The data folder is inside /usr',
     );
   });
 });
 
-describe('what goes in with it', () => {
-  it('is the environment as text for the shell, whatever is in a value, without PATH', () => {
+describe('the scripts that run inside a container or sandbox', () => {
+  it('export the environment with safe quoting, except PATH', () => {
     const values = { PATH: '/host/bin', A: "it's", B: 'two\nlines', C: '$(id) `id` "x"' };
     expect(buildEnvironmentScript(values)).toBe(
       `export A='it'\\''s'\nexport B='two\nlines'\nexport C='$(id) \`id\` "x"'\n`,
     );
-    expect(() => buildEnvironmentScript({ 'A;id': '1' })).toThrow('is no name');
+    expect(() => buildEnvironmentScript({ 'A;id': '1' })).toThrow('has an invalid name');
   });
 
-  it('is a first process that notes that it began, and becomes the tool unless it is process 1', () => {
+  it('write a start marker, then exec the tool unless running as process 1', () => {
     expect(buildEntryScript({ entered: '/j/e', environment: "/j/it's", script: '/j/s' })).toBe(
       [
         ": >'/j/e' || exit 125",

@@ -1,23 +1,23 @@
-/** A job that can start at once waits for one commit, and passes nobody by that. */
+/** Tests that a job that can start immediately needs only one commit, and does not overtake earlier jobs. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-let world: World;
+let fixture: World;
 
 beforeEach(async () => {
-  world = await World.create();
-  world.options.queueMax = 4;
-  await world.open();
+  fixture = await World.create();
+  fixture.options.queueMax = 4;
+  await fixture.open();
 });
 
 afterEach(removeWorlds);
 
-const attempts = async (job: string) => Object.keys((await world.view()).get('job', job)?.attempts ?? {});
+const attempts = async (job: string) => Object.keys((await fixture.view()).get('job', job)?.attempts ?? {});
 
-/** The next commit, and those behind it, wait until they are let through, or failed. */
-function heldCommit(): Promise<(failure?: Error) => void> {
-  const { store } = world;
+/** Blocks the store's commits. Resolves at the first one, with a function that releases or fails them. */
+function blockCommits(): Promise<(failure?: Error) => void> {
+  const { store } = fixture;
   const commit = store.commit.bind(store);
   return new Promise((reached) => {
     let gate: Promise<void> | undefined;
@@ -35,67 +35,67 @@ function heldCommit(): Promise<(failure?: Error) => void> {
 }
 
 describe('the start of a job', () => {
-  it('is in the batch that accepts it, for as many jobs as there are free slots', async () => {
+  it('is recorded in the submission batch, for as many jobs as there are free slots', async () => {
     const batches: string[][] = [];
-    world.log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
-    await world.jobs.submit(ANNA, [submission('1'), submission('2'), submission('3')]);
-    await world.fake.until(2);
+    fixture.log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
+    await fixture.jobs.submit(ANNA, [submission('1'), submission('2'), submission('3')]);
+    await fixture.fake.until(2);
     expect(batches.map((types) => types.filter((type) => type === 'job.started').length)).toEqual([2]);
   });
 
   it('is synced before a handler gets the job', async () => {
-    const held = heldCommit();
-    const submitted = world.submit('true');
-    const letThrough = await held;
+    const held = blockCommits();
+    const submitted = fixture.submit('true');
+    const release = await held;
     await yieldToEventLoop();
-    expect(world.fake.given).toEqual([]);
-    letThrough();
-    await world.fake.until(1);
-    expect(world.fake.given).toMatchObject([{ job: (await submitted).job, attempt: 1 }]);
+    expect(fixture.fake.given).toEqual([]);
+    release();
+    await fixture.fake.until(1);
+    expect(fixture.fake.given).toMatchObject([{ job: (await submitted).job, attempt: 1 }]);
   });
 
-  it('takes its slot at once, so requests at the same moment record no start that cannot happen', async () => {
-    const jobs = await Promise.all(['1', '2', '3', '4'].map((script) => world.submit(script)));
+  it('reserves its slot immediately, so concurrent requests cannot record too many starts', async () => {
+    const jobs = await Promise.all(['1', '2', '3', '4'].map((script) => fixture.submit(script)));
     expect(await Promise.all(jobs.map(({ job }) => attempts(job)))).toEqual([['1'], ['1'], [], []]);
   });
 
-  it('is not recorded for a job whose input is not there yet, nor on a locked node', async () => {
-    const first = await world.submit('true');
-    expect(await attempts((await world.submit('true', { input: first.output })).job)).toEqual([]);
-    world.jobs.lock(true);
-    expect(await attempts((await world.submit('true')).job)).toEqual([]);
+  it('is not recorded if an input is not ready or the node is locked', async () => {
+    const first = await fixture.submit('true');
+    expect(await attempts((await fixture.submit('true', { input: first.output })).job)).toEqual([]);
+    fixture.jobs.lock(true);
+    expect(await attempts((await fixture.submit('true')).job)).toEqual([]);
   });
 
-  it('passes no job that is still being accepted', async () => {
-    world.fake.slotCount = 0;
-    const held = heldCommit();
-    const first = world.submit('1');
-    const letThrough = await held;
-    world.fake.grow(1);
-    const second = world.submit('2');
+  it('does not overtake a job whose submission is still being committed', async () => {
+    fixture.fake.slotCount = 0;
+    const held = blockCommits();
+    const first = fixture.submit('1');
+    const release = await held;
+    fixture.fake.grow(1);
+    const second = fixture.submit('2');
     await yieldToEventLoop();
-    letThrough();
-    await Promise.all([second, world.fake.until(1)]);
-    expect(world.fake.given).toMatchObject([{ job: (await first).job }]);
+    release();
+    await Promise.all([second, fixture.fake.until(1)]);
+    expect(fixture.fake.given).toMatchObject([{ job: (await first).job }]);
   });
 
-  it('leaves nothing behind when the batch fails: its slot and its place in the queue are free, once', async () => {
-    const held = heldCommit();
-    const submitted = world.submit('true');
+  it('releases its slot and queue reservation exactly once if the batch fails', async () => {
+    const held = blockCommits();
+    const submitted = fixture.submit('true');
     const fail = await held;
     await yieldToEventLoop();
     fail(new Error('the disk is broken'));
     await expect(submitted).rejects.toThrow('the disk is broken');
-    expect([world.fake.given, world.jobs.running(), world.jobs.counts()]).toEqual([
+    expect([fixture.fake.given, fixture.jobs.running(), fixture.jobs.counts()]).toEqual([
       [],
       [],
       { queued: 0, running: 0, slots: 2 },
     ]);
-    await world.jobs.submit(
+    await fixture.jobs.submit(
       ANNA,
       ['1', '2', '3', '4'].map((script) => submission(script)),
     );
-    await world.fake.until(2);
-    await expect(world.submit('5')).rejects.toMatchObject({ code: 'jobs/queue-full' });
+    await fixture.fake.until(2);
+    await expect(fixture.submit('5')).rejects.toMatchObject({ code: 'jobs/queue-full' });
   });
 });

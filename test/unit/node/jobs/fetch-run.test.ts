@@ -18,22 +18,22 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { tarOf, zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
 
 const datatypes = createDatatypes();
-/** Pauses end at once; the day that a download may take does not. */
+/** A clock that skips short waits such as retry delays, but leaves the one-day download timeout intact. */
 const clock = { ...systemClock, after: (ms: number, run: () => void) => systemClock.after(ms < 60_000 ? 0 : ms, run) };
-type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
 let folder: string;
 let server: Server;
 let base: string;
-let pages: Record<string, Answer | string | Buffer>;
-let asked: IncomingMessage[];
+let pages: Record<string, RequestHandler | string | Buffer>;
+let requests: IncomingMessage[];
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'galaxy-fetch-run-'));
   pages = {};
-  asked = [];
+  requests = [];
   server = createServer((request, response) => {
-    asked.push(request);
+    requests.push(request);
     const page = pages[request.url ?? ''];
     if (typeof page === 'function') page(request, response);
     else response.writeHead(page === undefined ? 404 : 200, { 'content-length': page?.length ?? 0 }).end(page);
@@ -48,7 +48,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-interface Wanted extends Partial<Omit<UploadRunItem, 'remote'>> {
+interface TestUploadItem extends Partial<Omit<UploadRunItem, 'remote'>> {
   url?: string;
   headers?: Record<string, string>;
   form?: string;
@@ -57,18 +57,18 @@ interface Wanted extends Partial<Omit<UploadRunItem, 'remote'>> {
 }
 
 async function run(
-  wanted: Wanted[],
-  more: {
+  uploads: TestUploadItem[],
+  options: {
     collections?: UploadRunCollection[];
     limits?: Partial<RunSpec['limits']>;
     resolve?: (host: string) => Promise<string[]>;
-    onTold?: () => void;
+    onProgress?: () => void;
   } = {},
 ) {
   const paths = getRunFolderPaths(join(folder, 'run'));
   rmSync(join(folder, 'run'), { recursive: true, force: true });
   for (const one of [paths.outputs, paths.temporary]) mkdirSync(one, { recursive: true });
-  const items = wanted.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadRunItem => {
+  const items = uploads.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): UploadRunItem => {
     const source = url === undefined ? join(folder, `source${index}`) : join(paths.temporary, String(index));
     if (url === undefined) writeFileSync(source, bytes ?? 'text\n');
     return {
@@ -86,22 +86,22 @@ async function run(
       },
     };
   });
-  const told: string[] = [];
+  const progress: string[] = [];
   const limits = {
     ...{ walltimeMs: null, logBytesMax: 1000, killGraceMs: 10, fetchBytesMax: 1_000_000 },
     privateHosts: ['127.0.0.1'],
-    ...more.limits,
+    ...options.limits,
   };
   const spec = { folder: join(folder, 'run'), limits } as unknown as RunSpec;
-  const { collections = [], resolve } = more;
+  const { collections = [], resolve } = options;
   const result = await runUploadJob(
     {
       datatypes,
       clock,
       indexed: async (one) => one,
       tell: (text) => {
-        told.push(text);
-        more.onTold?.();
+        progress.push(text);
+        options.onProgress?.();
       },
       ...(resolve ? { resolve } : {}),
     },
@@ -109,23 +109,25 @@ async function run(
     { kind: 'fetch', items, collections },
     new AbortController().signal,
   );
-  const textOf = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file, 'utf8'));
-  const texts = [...result.outputs, ...(result.found ?? [])].map(({ file }) => textOf(file));
-  return { result, texts, told, left: readdirSync(paths.temporary) };
+  const readText = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file, 'utf8'));
+  const texts = [...result.outputs, ...(result.found ?? [])].map(({ file }) => readText(file));
+  return { result, texts, progress, left: readdirSync(paths.temporary) };
 }
 
-it('a file behind a URL is fetched, followed where it moved, and its progress told', async () => {
+it('downloads a URL, following redirects and reporting progress', async () => {
   pages['/old'] = (_request, response) => response.writeHead(302, { location: '/new?x=1' }).end();
   pages['/new?x=1'] = '>a\nACGT\n';
-  const { result, texts, told, left } = await run([{ url: `${base}/old`, headers: { authorization: 'Bearer me' } }]);
+  const { result, texts, progress, left } = await run([
+    { url: `${base}/old`, headers: { authorization: 'Bearer me' } },
+  ]);
   expect(result).toMatchObject({ state: 'ok', outputs: [{ state: 'ok', extension: 'fasta' }] });
   expect(texts).toEqual(['>a\nACGT\n']);
-  expect(told).toEqual(['downloading file0 (8 bytes of 8 bytes)']);
-  expect(asked.map(({ headers }) => headers.authorization)).toEqual(['Bearer me', 'Bearer me']);
+  expect(progress).toEqual(['downloading file0 (8 bytes of 8 bytes)']);
+  expect(requests.map(({ headers }) => headers.authorization)).toEqual(['Bearer me', 'Bearer me']);
   expect(left).toEqual([]);
 });
 
-it('what is wrong with one URL is said of its file alone, without what was meant for the server', async () => {
+it('reports a failed URL on its own dataset only, without credentials or the query string', async () => {
   const { result, texts } = await run([{ url: `${base.replace('//', '//me:secret@')}/none?token=secret` }, {}]);
   expect(result.state).toBe('ok');
   expect(texts).toEqual([undefined, 'text\n']);
@@ -134,24 +136,24 @@ it('what is wrong with one URL is said of its file alone, without what was meant
   expect(result.message).toBe(info);
 });
 
-it('a private address is refused at first and at every redirect, and never connected to', async () => {
+it('never connects to a private address, directly or through a redirect', async () => {
   const refused = { state: 'error', message: expect.stringContaining('private network') };
   pages['/away'] = (_request, response) =>
     response.writeHead(302, { location: base.replace('127.0.0.1', 'inner.example') }).end();
   const resolve = async () => ['127.0.0.1'];
   const only = { limits: { privateHosts: [] }, resolve };
   expect((await run([{ url: `${base}/away` }], only)).result).toMatchObject(refused);
-  expect(asked).toHaveLength(0);
-  // The host that redirects is allowed by its name, the one that it names is not.
+  expect(requests).toHaveLength(0);
+  // The redirecting host is allowed by name, but the redirect's target is not.
   const byName = { limits: { privateHosts: ['outer.example'] }, resolve };
   const url = `${base.replace('127.0.0.1', 'outer.example')}/away`;
   expect((await run([{ url, headers: { authorization: 'x' } }], byName)).result).toMatchObject(refused);
-  expect(asked.map(({ headers }) => headers.host?.split(':')[0])).toEqual(['outer.example']);
+  expect(requests.map(({ headers }) => headers.host?.split(':')[0])).toEqual(['outer.example']);
 });
 
-it('the name is looked up once, and connected to at what was judged', async () => {
+it('resolves a host name once and connects to the validated address', async () => {
   pages['/x'] = 'here\n';
-  // Whoever asked again would get no address.
+  // A second DNS lookup would return no address.
   const answers = [['127.0.0.1'], []];
   const resolve = async () => answers.shift() ?? [];
   const url = `${base.replace('127.0.0.1', 'data.example')}/x`;
@@ -159,19 +161,19 @@ it('the name is looked up once, and connected to at what was judged', async () =
   expect(answers).toHaveLength(1);
 });
 
-it('a connection that breaks is taken up where it stopped, or begun again where that cannot be', async () => {
+it('resumes an interrupted download, or restarts it if the server does not support ranges', async () => {
   const text = 'line of text\n'.repeat(1000);
   const half = text.length / 2;
-  // Once the first half has been taken.
+  // Breaks the connection; called once the client has received the first half.
   let cut = () => {};
-  const broken = (headers: object): Answer => {
+  const broken = (headers: object): RequestHandler => {
     let times = 0;
     return (request, response) => {
       const from = Number(/bytes=(\d+)-/.exec(request.headers.range ?? '')?.[1] ?? 0);
-      const said = { 'content-length': text.length - from, ...headers };
+      const baseHeaders = { 'content-length': text.length - from, ...headers };
       cut = () => {};
       response.writeHead(from > 0 ? 206 : 200, {
-        ...said,
+        ...baseHeaders,
         ...(from > 0 ? { 'content-range': `bytes ${from}-${text.length - 1}/${text.length}` } : {}),
       });
       if (times++ > 0) response.end(text.slice(from));
@@ -184,9 +186,9 @@ it('a connection that breaks is taken up where it stopped, or begun again where 
   pages['/going-on'] = broken({ etag: '"a"', 'accept-ranges': 'bytes' });
   pages['/from-the-start'] = broken({});
   for (const path of ['/going-on', '/from-the-start']) {
-    expect((await run([{ url: base + path }], { onTold: () => cut() })).texts, path).toEqual([text]);
+    expect((await run([{ url: base + path }], { onProgress: () => cut() })).texts, path).toEqual([text]);
   }
-  expect(asked.map(({ headers }) => [headers['if-range'], headers.range !== undefined])).toEqual([
+  expect(requests.map(({ headers }) => [headers['if-range'], headers.range !== undefined])).toEqual([
     [undefined, false],
     ['"a"', true],
     [undefined, false],
@@ -194,7 +196,7 @@ it('a connection that breaks is taken up where it stopped, or begun again where 
   ]);
 });
 
-it('a server that is busy is asked again, and one that stays so is named', async () => {
+it('retries a busy server, and reports the status if it stays busy', async () => {
   let times = 0;
   pages['/busy'] = (_request, response) => response.writeHead(times++ < 2 ? 503 : 200).end('x\n');
   pages['/down'] = (_request, response) => response.writeHead(503).end();
@@ -202,7 +204,7 @@ it('a server that is busy is asked again, and one that stays so is named', async
   expect(result.outputs).toMatchObject([{ state: 'ok' }, { state: 'error', info: expect.stringContaining('503') }]);
 });
 
-it('a file that is too large is refused when its server says so, and when it does not', async () => {
+it('rejects an oversized file, with or without a Content-Length header', async () => {
   const limits = { fetchBytesMax: 1000 };
   pages['/said'] = 'x'.repeat(2000);
   pages['/unsaid'] = (_request, response) => {
@@ -211,11 +213,11 @@ it('a file that is too large is refused when its server says so, and when it doe
   };
   for (const path of ['/said', '/unsaid']) {
     const { result } = await run([{ url: base + path }], { limits });
-    expect(result.message, path).toBe('The file is larger than this node takes (1000 bytes).');
+    expect(result.message, path).toBe("The file exceeds this node's size limit of 1000 bytes.");
   }
 });
 
-it('a file whose hash is another is refused', async () => {
+it('rejects a file that does not match its checksum', async () => {
   const value = createHash('sha256').update('text\n').digest('hex').toUpperCase();
   const { result } = await run([
     { hashes: [{ algorithm: 'sha256', value }] },
@@ -224,7 +226,7 @@ it('a file whose hash is another is refused', async () => {
   expect(result.outputs).toMatchObject([{ state: 'ok' }, { state: 'error', info: expect.stringContaining('md5') }]);
 });
 
-it('the page of a composite dataset is taken as it is, its files beside it', async () => {
+it("stores a composite dataset's HTML page unchanged, with its extra files", async () => {
   pages['/x.ibd'] = 'spectra';
   const bytes = '<!DOCTYPE html>\n<html><body>files</body></html>\n';
   const file = join(folder, 'run', 'tmp', '0-0');
@@ -238,7 +240,7 @@ const PAIRS = [{ name: 'c', collectionType: 'list:paired' }];
 const pair = (sample: string) =>
   ['forward', 'reverse'].map((end) => ({ place: { collection: 'c', identifiers: [sample, end] }, tags: ['name:x'] }));
 
-it('the files of a collection are told with their places', async () => {
+it("reports a collection's files with their element identifiers", async () => {
   const { result } = await run([...pair('a'), ...pair('b')], { collections: PAIRS });
   expect(result).toMatchObject({
     state: 'ok',
@@ -255,9 +257,9 @@ it('the files of a collection are told with their places', async () => {
   });
 });
 
-it('a collection fails with its files, says which, and leaves the others alone; or keeps them as they are', async () => {
+it('fails only the collection with a failed file, unless that file is allowed to fail', async () => {
   const [bad, good] = [{ url: `${base}/none` }, {}];
-  const one = (item: Wanted, collection: string, name: string, mayFail = false): Wanted => ({
+  const one = (item: TestUploadItem, collection: string, name: string, mayFail = false): TestUploadItem => ({
     ...item,
     place: { collection, identifiers: [name], mayFail },
   });
@@ -266,12 +268,12 @@ it('a collection fails with its files, says which, and leaves the others alone; 
   expect(result).toMatchObject({ state: 'error', outputs: [{ state: 'ok' }], found: [{ key: 'output2' }] });
   expect(result.elements).toEqual({ d: [{ identifiers: ['z'], key: 'output2' }] });
   expect(result.message).toMatch(/^y: .*404/);
-  const kept = await run([one(good, 'c', 'x', true), one(bad, 'c', 'y', true)], { collections });
-  expect(kept.result).toMatchObject({ state: 'ok', found: [{ state: 'ok' }, { state: 'error' }] });
-  expect(kept.result.elements?.c).toHaveLength(2);
+  const tolerated = await run([one(good, 'c', 'x', true), one(bad, 'c', 'y', true)], { collections });
+  expect(tolerated.result).toMatchObject({ state: 'ok', found: [{ state: 'ok' }, { state: 'error' }] });
+  expect(tolerated.result.elements?.c).toHaveLength(2);
 });
 
-it('an archive becomes the files in it: in a list, in lists of lists by its folders, or in the history', async () => {
+it('extracts an archive into a collection that follows its folders, or into the history', async () => {
   const entries = [
     ['top/b/2.txt', 'two\n'],
     ['top/a/1.txt', 'one\n'],
@@ -298,22 +300,24 @@ it('an archive becomes the files in it: in a list, in lists of lists by its fold
   const misfit = { bytes: zipOf(entries), archive, place: { collection: 'c', identifiers: [] } };
   expect((await run([misfit], { collections: flat })).result).toMatchObject({
     state: 'error',
-    message: 'The collection cannot be made: "a/1.txt" has 2 levels, and a list has 1.',
+    message: 'The collection cannot be created: "a/1.txt" has 2 levels, but a list collection has 1.',
   });
 });
 
-it('an archive leaves nothing outside, is bounded, and a damaged one is named', async () => {
-  const opened = async (bytes: Buffer | string, fetchBytesMax = 1_000_000) => {
+it('rejects archives that have unsafe paths, or are truncated or too large', async () => {
+  const extract = async (bytes: Buffer | string, fetchBytesMax = 1_000_000) => {
     const item = { bytes, archive: { kind: 'archive', dropsRoot: true } as const, place: { identifiers: [] } };
     return (await run([item], { limits: { fetchBytesMax } })).result;
   };
-  expect((await opened(tarOf([['../../x', 'out']]))).message).toContain('outside of itself');
-  expect((await opened('just text\n')).message).toContain('neither a zip nor a tar');
-  expect((await opened(tarOf([['a', 'x'.repeat(5000)]]).subarray(0, 2000))).message).toContain('damaged');
-  expect((await opened(zipOf([['a', 'x'.repeat(5000)]]), 3000)).message).toContain('larger than this node takes');
+  expect((await extract(tarOf([['../../x', 'out']]))).message).toContain('points outside the archive');
+  expect((await extract('just text\n')).message).toContain('not a zip, tar, tar.gz or tar.bz2 archive');
+  expect((await extract(tarOf([['a', 'x'.repeat(5000)]]).subarray(0, 2000))).message).toContain('file is incomplete');
+  expect((await extract(zipOf([['a', 'x'.repeat(5000)]]), 3000)).message).toContain(
+    "exceeds this node's upload size limit",
+  );
 });
 
-it('extra files may come as an archive, in its own folders', async () => {
+it('extracts extra files from an archive, preserving its folders', async () => {
   const file = join(folder, 'extra.zip');
   writeFileSync(
     file,
@@ -332,7 +336,7 @@ it('extra files may come as an archive, in its own folders', async () => {
   expect(left).toEqual([]);
 });
 
-it('a bag is compared with its manifest, and only its payload taken', async () => {
+it('verifies a BagIt archive against its manifest and imports only the payload', async () => {
   const md5 = createHash('md5').update('one\n').digest('hex');
   const bag = (hash: string) =>
     zipOf([
@@ -342,10 +346,12 @@ it('a bag is compared with its manifest, and only its payload taken', async () =
     ]);
   const item = { archive: { kind: 'bag', dropsRoot: false } as const, place: { identifiers: [] } };
   expect((await run([{ ...item, bytes: bag(md5) }])).result.found).toMatchObject([{ name: '1.txt' }]);
-  expect((await run([{ ...item, bytes: bag('ab') }])).result.message).toContain('data/1.txt is not what');
+  expect((await run([{ ...item, bytes: bag('ab') }])).result.message).toContain(
+    'checksum of data/1.txt does not match',
+  );
 });
 
-it('a file of a folder that the administrator named is copied, and its own stays as it is', async () => {
+it('copies a file from a file source without changing the original', async () => {
   const shared = join(folder, 'shared');
   mkdirSync(shared);
   writeFileSync(join(shared, 'a b.txt'), 'one\r\ntwo\r\n');
@@ -353,12 +359,12 @@ it('a file of a folder that the administrator named is copied, and its own stays
   const url = 'gxfiles://runs/a b.txt';
   const { result, texts, left } = await run([{ url, toPosixLines: true }, { url: 'gxfiles://runs/none' }], { limits });
   expect(texts).toEqual(['one\ntwo\n', undefined]);
-  expect(result.outputs[1]?.info).toBe('There is no file gxfiles://runs/none.');
+  expect(result.outputs[1]?.info).toBe('The file gxfiles://runs/none was not found.');
   expect(readFileSync(join(shared, 'a b.txt'), 'utf8')).toBe('one\r\ntwo\r\n');
   expect(left).toEqual([]);
 });
 
-it('a file that is to stay where it is becomes a link, unless it is another one than was meant', async () => {
+it('links a file instead of copying it, unless its checksum does not match', async () => {
   const shared = join(folder, 'shared');
   mkdirSync(shared);
   const text = '>a\r\nACGT\r\n';
@@ -377,17 +383,17 @@ it('a file that is to stay where it is becomes a link, unless it is another one 
   const [linked, refused] = result.outputs;
   expect(linked).toMatchObject({
     ...{ state: 'ok', extension: 'fasta' },
-    info: expect.stringContaining('Windows line ends'),
+    info: expect.stringContaining('Windows line endings'),
     linked: { node: 'peer', nodeName: 'Uppsala', uri: item.url, size: text.length },
   });
   expect(linked).not.toHaveProperty('file');
-  expect(refused).toMatchObject({ state: 'error', info: expect.stringContaining('not the one that was meant') });
+  expect(refused).toMatchObject({ state: 'error', info: expect.stringContaining('does not match its checksum') });
   expect(refused).not.toHaveProperty('linked');
   expect(readFileSync(join(shared, 'a b.fa'), 'utf8')).toBe(text);
   expect(left).toEqual([]);
 });
 
-it('a form is sent to a server that answers with the file, and not to where it leads for the result', async () => {
+it('posts a form to the server, but not to the redirect target', async () => {
   const bodies: string[] = [];
   pages['/query'] = (request, response) => {
     request.setEncoding('utf8').on('data', (text: string) => bodies.push(text));
@@ -397,7 +403,7 @@ it('a form is sent to a server that answers with the file, and not to where it l
   const { texts } = await run([{ url: `${base}/query`, form: 'db=hg38&table=a+b' }]);
   expect(texts).toEqual(['chr1\t1\t2\n']);
   expect(bodies).toEqual(['db=hg38&table=a+b']);
-  expect(asked.map(({ method, headers }) => [method, headers['content-type']])).toEqual([
+  expect(requests.map(({ method, headers }) => [method, headers['content-type']])).toEqual([
     ['POST', 'application/x-www-form-urlencoded'],
     ['GET', undefined],
   ]);

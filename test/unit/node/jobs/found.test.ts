@@ -34,7 +34,7 @@ const found = (key: string) => ({ key, name: key, extension: 'txt', visible: tru
 
 const withIds = (payload: JsonObject): JsonObject => ({ ...payload, id: '00000000000000d1' });
 
-/** As much of an account as is asked for. */
+/** Builds a minimal account view that contains the test job and the given records. */
 function account(records: Record<string, object> = {}): AccountView {
   const job = { id: JOB, history: HISTORY, inputs: {}, outputs: { out: 'd1' }, outputCollections: { c: 'c1' } };
   const all: Record<string, object> = { [JOB]: job, ...records };
@@ -42,8 +42,8 @@ function account(records: Record<string, object> = {}): AccountView {
   return view as unknown as AccountView;
 }
 
-describe('what was found becomes entries', () => {
-  it('of the same ids each time, with the next numbers of the history', () => {
+describe('buildDiscoveredEntries', () => {
+  it("uses deterministic ids and the history's next hids", () => {
     const list = { ...empty, datasets: [found('out/a'), { ...found('out/b'), visible: false, genomeBuild: 'hg38' }] };
     const drafts = buildDiscoveredEntries(account(), outcome, list);
     expect(drafts.map(({ type }) => type)).toEqual(['dataset.created', 'dataset.created']);
@@ -58,14 +58,14 @@ describe('what was found becomes entries', () => {
     expect(buildDiscoveredEntries(account(), outcome, list)).toEqual(drafts);
   });
 
-  it('what the user changed since stays hers when the outcome comes again', () => {
+  it("preserves the user's edits when the outcome is applied again", () => {
     const id = discoveredDatasetId(JOB, 'out/a');
     const known = { id, hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false };
     const [draft] = buildDiscoveredEntries(account({ [id]: known }), outcome, { ...empty, datasets: [found('out/a')] });
     expect(draft?.payload).toMatchObject({ hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false });
   });
 
-  it('many files of one dataset go into entries of their own', () => {
+  it("puts a dataset's files in separate entries if there are many", () => {
     const files = Array.from({ length: 130 }, (_, index) => ({
       role: 'extra' as const,
       path: `f${index}`,
@@ -89,7 +89,7 @@ describe('what was found becomes entries', () => {
     ]);
   });
 
-  it('a nested list becomes collections within each other, and an empty one is said to be empty', () => {
+  it('creates nested collections, and an explicit entry for an empty collection', () => {
     const collections = {
       c: [
         { identifiers: ['s1', 'forward'], key: 'c/s1/forward' },
@@ -110,7 +110,7 @@ describe('what was found becomes entries', () => {
     expect(none).toMatchObject({ type: 'collection.elements', payload: { id: 'c1', part: 0, elements: [] } });
   });
 
-  it('a job that is gone, or an outcome without a list, makes nothing', () => {
+  it('returns no entries for a missing job or an outcome without a list', () => {
     expect(buildDiscoveredEntries(account(), { ...outcome, id: 'x' }, { ...empty, datasets: [found('a')] })).toEqual(
       [],
     );
@@ -118,8 +118,11 @@ describe('what was found becomes entries', () => {
   });
 });
 
-describe('a list that is too long', () => {
-  const long = (key: string, words: Partial<typeof content>) => ({ ...found(key), content: { ...content, ...words } });
+describe('trimDiscoveredList', () => {
+  const long = (key: string, details: Partial<typeof content>) => ({
+    ...found(key),
+    content: { ...content, ...details },
+  });
   const list = {
     ...empty,
     datasets: ['a', 'b'].map((key) => long(key, { peek: 'p'.repeat(1000), metadata: { columns: 'm'.repeat(1000) } })),
@@ -129,7 +132,7 @@ describe('a list that is too long', () => {
     [10_000, 1000, 1000],
     [4000, 0, 1000],
     [2000, 0, 0],
-  ])('of at most %i bytes gives up first lines, then metadata: %i and %i characters are left', (max, peek, columns) => {
+  ])('drops peeks, then metadata, to fit %i bytes: %i and %i characters remain', (max, peek, columns) => {
     const { datasets } = trimDiscoveredList(list, max);
     expect(datasets.map(({ content: one }) => [one.peek.length, String(one.metadata.columns ?? '').length])).toEqual([
       [peek, columns],
@@ -138,13 +141,13 @@ describe('a list that is too long', () => {
     expect(Buffer.byteLength(JSON.stringify({ ...list, datasets }))).toBeLessThanOrEqual(max);
   });
 
-  it('cannot be told when not even what the datasets are fits', () => {
+  it('throws if even the essential fields do not fit', () => {
     expect(() => trimDiscoveredList(list, 500)).toThrow(
-      /^the list of the files that the tool left is \d+ bytes long, and 500/,
+      /^the list of the tool's output files is too large \(\d+ bytes; the limit is 500\)/,
     );
   });
 
-  it('of a dataset gives up what would not fit into its entry, whatever was said of it', () => {
+  it('trims a dataset to fit its log entry, however large its fields are', () => {
     const escaped = '\u0001'.repeat(1024);
     const files = Array.from({ length: 5 }, (_, index) => ({
       role: 'extra' as const,
@@ -152,9 +155,9 @@ describe('a list that is too long', () => {
       blob: blob('b'),
       size: 1,
     }));
-    const words = { peek: escaped.repeat(4), info: escaped, blurb: escaped, createdFrom: escaped };
+    const details = { peek: escaped.repeat(4), info: escaped, blurb: escaped, createdFrom: escaped };
     const metadata = { columns: '\u20ac'.repeat(16_000) };
-    const one = { ...long('a', { ...words, metadata, files: [...content.files, ...files] }), name: escaped };
+    const one = { ...long('a', { ...details, metadata, files: [...content.files, ...files] }), name: escaped };
     const fitted = trimDiscoveredList({ ...empty, datasets: [one] });
     expect(fitted.datasets[0]?.content).toMatchObject({ peek: '', metadata: {}, info: escaped });
     const drafts = buildDiscoveredEntries(account(), outcome, fitted);
@@ -169,7 +172,7 @@ describe('a list that is too long', () => {
   });
 });
 
-describe('a list in the blob store', () => {
+describe('readDiscoveredList', () => {
   const blobs = (text: string) => ({
     async *read() {
       yield Buffer.from(text);
@@ -177,27 +180,27 @@ describe('a list in the blob store', () => {
   });
   const named = { found: { blob: blob('l'), size: 10 } };
 
-  it('is read when it is one', async () => {
+  it('reads a valid list', async () => {
     const list = { ...empty, datasets: [found('out/a')] };
     expect(await readDiscoveredList(blobs(JSON.stringify(list)), named)).toEqual(list);
     expect(await readDiscoveredList(blobs(''), {})).toBeUndefined();
   });
 
   it.each(['no JSON', '{}', '{"version": 2}', JSON.stringify({ ...empty, datasets: [{ key: '' }] })])(
-    '%s is refused by name',
+    'rejects %s as a bad outcome',
     async (text) => {
       await expect(readDiscoveredList(blobs(text), named)).rejects.toMatchObject({ code: 'jobs/bad-outcome' });
     },
   );
 
-  it('that is said to be huge is not read at all', async () => {
+  it('rejects a list whose declared size is too large', async () => {
     await expect(readDiscoveredList(blobs('{}'), { found: { blob: blob('l'), size: 2 ** 40 } })).rejects.toMatchObject({
       code: 'jobs/bad-outcome',
     });
   });
 });
 
-describe('taking over what a run made', () => {
+describe('storeRunOutputs', () => {
   const adopted: string[] = [];
   const put: string[] = [];
   const deps = {
@@ -218,7 +221,7 @@ describe('taking over what a run made', () => {
     folder: '/run',
     work: { kind: 'command', outputs: [{ name: 'out', file: '/run/outputs/dataset_1.dat', extension: 'txt' }] },
   } as unknown as RunSpec;
-  const result = (outputs: Partial<RunOutputResult>[], more: Partial<RunResult> = {}) =>
+  const result = (outputs: Partial<RunOutputResult>[], overrides: Partial<RunResult> = {}) =>
     ({
       outputs: outputs.map((one) => ({
         name: 'out',
@@ -231,11 +234,11 @@ describe('taking over what a run made', () => {
         info: '',
         ...one,
       })),
-      ...more,
+      ...overrides,
     }) as RunResult;
 
-  it('takes the files of declared outputs, their index and their extra files', async () => {
-    const taken = await storeRunOutputs(
+  it('stores declared outputs with their indexes and extra files', async () => {
+    const stored = await storeRunOutputs(
       deps,
       spec,
       result([
@@ -245,25 +248,25 @@ describe('taking over what a run made', () => {
         },
       ]),
     );
-    expect(taken.found).toBeUndefined();
-    expect(taken.adopted.get('out')?.more?.map(({ role, path }) => [role, path])).toEqual([
+    expect(stored.found).toBeUndefined();
+    expect(stored.adopted.get('out')?.more?.map(({ role, path }) => [role, path])).toEqual([
       ['metadata', 'bam_index'],
       ['extra', 'a.png'],
     ]);
   });
 
-  it('takes nothing under another name or from another place than was prepared', async () => {
+  it('stores no file with an unexpected name or path', async () => {
     adopted.length = 0;
-    const taken = await storeRunOutputs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
-    expect([taken.adopted.size, adopted]).toEqual([0, []]);
+    const stored = await storeRunOutputs(deps, spec, result([{ name: 'other' }, { file: '/etc/passwd' }]));
+    expect([stored.adopted.size, adopted]).toEqual([0, []]);
     for (const file of ['/etc/passwd', '/run/outputs/../secret', '/run/outputs-other/x']) {
       await expect(storeRunOutputs(deps, spec, result([{ extra: [{ path: 'x', file }] }]))).rejects.toThrow(
-        'outside the outputs',
+        "outside the run's output folder",
       );
     }
   });
 
-  it('tells in a list what was found, what the tool called its outputs, and files beyond some forty', async () => {
+  it('writes discovered datasets, tool-provided names and more than 40 extra files to a list blob', async () => {
     put.length = 0;
     const extra = Array.from({ length: 41 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
     const file: DiscoveredFileResult = {
@@ -278,7 +281,7 @@ describe('taking over what a run made', () => {
       metadata: {},
       info: '',
     };
-    const { found: list, adopted: taken } = await storeRunOutputs(
+    const { found: list, adopted: stored } = await storeRunOutputs(
       deps,
       spec,
       result([{ extra, label: 'Mine', genomeBuild: 'hg38' }], {
@@ -287,14 +290,14 @@ describe('taking over what a run made', () => {
       }),
     );
     expect(list?.blob).toBe(blob('list'));
-    expect(taken.get('out')?.more).toEqual([]);
-    const told = JSON.parse(put[0] ?? '') as DiscoveredOutputList;
-    expect(told.files.out).toHaveLength(41);
-    expect(told.said).toEqual({ out: { name: 'Mine', genomeBuild: 'hg38' } });
-    expect(told.datasets).toMatchObject([
+    expect(stored.get('out')?.more).toEqual([]);
+    const storedList = JSON.parse(put[0] ?? '') as DiscoveredOutputList;
+    expect(storedList.files.out).toHaveLength(41);
+    expect(storedList.said).toEqual({ out: { name: 'Mine', genomeBuild: 'hg38' } });
+    expect(storedList.datasets).toMatchObject([
       { key: 'out/part', name: 'part', extension: 'bed', content: { size: 3, files: [{ role: 'primary' }] } },
     ]);
-    expect(told.collections).toEqual({ c: [{ identifiers: ['part'], key: 'out/part' }] });
+    expect(storedList.collections).toEqual({ c: [{ identifiers: ['part'], key: 'out/part' }] });
   });
 
   const part: DiscoveredFileResult = {
@@ -315,11 +318,11 @@ describe('taking over what a run made', () => {
     },
   });
 
-  it('a dataset that was found may have thousands of extra files', async () => {
+  it('supports a discovered dataset with over a thousand extra files', async () => {
     const extra = Array.from({ length: 1500 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
     const { found: list } = await storeRunOutputs(deps, spec, result([], { found: [{ ...part, extra }] }));
-    const told = await readDiscoveredList(putList(), { found: list });
-    const drafts = buildDiscoveredEntries(account(), outcome, told);
+    const storedList = await readDiscoveredList(putList(), { found: list });
+    const drafts = buildDiscoveredEntries(account(), outcome, storedList);
     const files = drafts.flatMap(({ payload }) => {
       expect(Buffer.byteLength(JSON.stringify(payload))).toBeLessThan(64 * 1024);
       return (payload.files ?? (payload.content as JsonObject).files) as JsonObject[];
@@ -327,17 +330,17 @@ describe('taking over what a run made', () => {
     expect(files.map(({ path }) => path)).toEqual(['', ...extra.map(({ path }) => path)]);
   });
 
-  it('extra files whose paths would not fit into the outcome are told in the list', async () => {
+  it('moves extra files to the list if their paths do not fit in the outcome', async () => {
     const extra = Array.from({ length: 20 }, (_, index) => ({
       path: `${index}/`.padEnd(3000, 'long/'),
       file: `/run/outputs/x/${index}`,
     }));
-    const { found: list, adopted: taken } = await storeRunOutputs(deps, spec, result([{ extra }]));
-    expect(taken.get('out')?.more).toEqual([]);
+    const { found: list, adopted: stored } = await storeRunOutputs(deps, spec, result([{ extra }]));
+    expect(stored.get('out')?.more).toEqual([]);
     expect((await readDiscoveredList(putList(), { found: list }))?.files.out).toHaveLength(20);
   });
 
-  it('thousands of datasets with all that may be said of them are told, with less of each', async () => {
+  it('trims peeks and metadata to fit thousands of datasets in the list', async () => {
     const metadata = { columns: 'm'.repeat(16_000) };
     const many = Array.from({ length: 5000 }, (_, index) => ({
       ...part,
@@ -347,8 +350,8 @@ describe('taking over what a run made', () => {
     }));
     const { found: list } = await storeRunOutputs(deps, spec, result([], { found: many }));
     expect(list?.size).toBeLessThanOrEqual(DISCOVERED_LIST_BYTES_MAX);
-    const told = await readDiscoveredList(putList(), { found: list });
-    expect(told?.datasets).toHaveLength(5000);
-    expect(told?.datasets[4999]?.content).toMatchObject({ peek: '', size: 3 });
+    const storedList = await readDiscoveredList(putList(), { found: list });
+    expect(storedList?.datasets).toHaveLength(5000);
+    expect(storedList?.datasets[4999]?.content).toMatchObject({ peek: '', size: 3 });
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { compileSegmentGlob } from '../../../../node/jobs/outputs/glob.js';
 
-describe('the wildcards of a name', () => {
+describe('compileSegmentGlob', () => {
   it.each<[pattern: string, fits: string[], fitsNot: string[]]>([
     ['*', ['', 'a', 'a.b'], []],
     ['*.fq', ['.fq', 'a.fq', 'a.fq.fq'], ['a.fqx', 'afq']],
@@ -16,12 +16,12 @@ describe('the wildcards of a name', () => {
     ['[ab', ['[ab'], ['a']],
     ['a.b(c)+', ['a.b(c)+'], ['axb(c)+', 'a.bcc']],
     ['\\*', ['\\', '\\a'], ['*']],
-  ])('%s', (pattern, fits, fitsNot) => {
-    expect(fits.filter((name) => !compileSegmentGlob(pattern)(name))).toEqual([]);
-    expect(fitsNot.filter((name) => compileSegmentGlob(pattern)(name))).toEqual([]);
+  ])('%s', (pattern, matches, mismatches) => {
+    expect(matches.filter((name) => !compileSegmentGlob(pattern)(name))).toEqual([]);
+    expect(mismatches.filter((name) => compileSegmentGlob(pattern)(name))).toEqual([]);
   });
 
-  it('take no longer for many stars', () => {
+  it('stays fast with many wildcards', () => {
     expect(compileSegmentGlob(`${'*a'.repeat(100)}b`)('a'.repeat(255))).toBe(false);
     expect(compileSegmentGlob(`${'*a'.repeat(100)}*`)('a'.repeat(255))).toBe(true);
   });

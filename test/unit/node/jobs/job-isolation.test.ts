@@ -13,7 +13,10 @@ const scratch = scratchFolder('job-isolation-');
 const at = (path: string) => join(scratch.path, path);
 afterAll(() => scratch.remove());
 
-/** Returns a function that gives the last rule for a path, for a data manager that uses `reference`. */
+/**
+ * Computes the isolation rules of a data manager job that reads `reference`. Returns a function that gives a path's
+ * access level.
+ */
 async function accessOfJob(sources: string[], reference: string, more = {}) {
   for (const name of ['node', ...sources]) mkdirSync(at(name), { recursive: true });
   const options = {
@@ -40,7 +43,7 @@ async function accessOfJob(sources: string[], reference: string, more = {}) {
   return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
 }
 
-it('shows the index files beside a reference, and no others', async () => {
+it("exposes a reference's index files, but no other files in its folder", async () => {
   const shown = ['hg38.fa', 'hg38.fa.fai', 'hg38.dict', 'hg38.fa_index'];
   const names = [...shown, 'hg380.fa', 'patients.tsv'];
   mkdirSync(at('genomes'));
@@ -49,7 +52,7 @@ it('shows the index files beside a reference, and no others', async () => {
   expect(names.filter((name) => access(`genomes/${name}`) === 'read')).toEqual(shown);
 });
 
-it('shows a file source that is also a folder of the job, unless it holds secrets', async () => {
+it('exposes a file source that the job needs, unless it contains secrets', async () => {
   const sources = ['tools', 'index', 'managed', 'index_private', 'shared'];
   const access = await accessOfJob(sources, 'index', {
     'tools.dataManagerFolder': at('managed'),
@@ -59,7 +62,7 @@ it('shows a file source that is also a folder of the job, unless it holds secret
   expect(sources.map(access)).toEqual(['read', 'read', 'write', 'hidden', 'hidden']);
 });
 
-it('shows the libraries of an environment on the PATH', async () => {
+it('exposes the libraries of an environment on the PATH', async () => {
   vi.stubEnv('PATH', `${at('source/env/bin')}:${at('bin')}`);
   onTestFinished(() => void vi.unstubAllEnvs());
   const access = await accessOfJob(['source', 'share'], 'index');

@@ -34,14 +34,14 @@ function run(script: string, options: Partial<LocalProcessOptions> = {}) {
 }
 
 describe('a local run', () => {
-  it('gives its exit code and keeps its two logs apart', async () => {
+  it('returns its exit code and writes stdout and stderr separately', async () => {
     const end = await run('echo out; echo err >&2; exit 7').ended;
     expect(end).toEqual({ exitCode: 7, signal: null, stdoutBytes: 4, stderrBytes: 4 });
     expect(readFileSync(join(folder, 'stdout'), 'utf8')).toBe('out\n');
     expect(readFileSync(join(folder, 'stderr'), 'utf8')).toBe('err\n');
   });
 
-  it('is stopped when it floods its standard error, and keeps only as much as allowed', async () => {
+  it('is stopped when it floods stderr, and the log is saved up to the limit', async () => {
     const end = await run('yes flood >&2').ended;
     expect(end.stopped).toEqual({
       by: 'limit',
@@ -50,18 +50,21 @@ describe('a local run', () => {
     expect(statSync(join(folder, 'stderr')).size).toBe(10_000);
   });
 
-  it('is stopped when its logs find no room on the disk, and says that it was that', async () => {
+  it('is stopped with a disk-full reason when its log cannot be written', async () => {
     const end = await run('echo x >&2; sleep 1000', { stderrFile: '/dev/full' }).ended;
     expect(end.stopped).toEqual({ by: 'room', message: 'The disk of the node is full.' });
   });
 
   it('is stopped when it takes too long', async () => {
     const end = await run('sleep 1000', { walltimeMs: 100 }).ended;
-    expect(end.stopped).toEqual({ by: 'limit', message: 'The job ran longer than the 0.1 seconds it may take.' });
+    expect(end.stopped).toEqual({
+      by: 'limit',
+      message: 'The job ran longer than its time limit of 0.1 seconds and was stopped.',
+    });
     expect(end.signal).toBe('SIGTERM');
   });
 
-  it('that ignores SIGTERM is killed after the grace', async () => {
+  it('that ignores SIGTERM is killed after the grace period', async () => {
     const started = run("trap '' TERM; echo ready; while :; do sleep 1000; done");
     while (!existsSync(join(folder, 'stdout'))) await sleep(systemClock, 10);
     started.stop();
@@ -70,7 +73,7 @@ describe('a local run', () => {
     expect(end.stopped?.by).toBe('cancel');
   });
 
-  it('takes what it left in the background with it', async () => {
+  it('kills its background processes on exit', async () => {
     const end = await run('sleep 1000 & echo $!').ended;
     expect(end.exitCode).toBe(0);
     const pid = Number(readFileSync(join(folder, 'stdout'), 'utf8'));
@@ -78,7 +81,7 @@ describe('a local run', () => {
     await gone(pid);
   });
 
-  it('that cannot start says why', async () => {
+  it('that cannot start reports the reason', async () => {
     const end = await run('true', { cwd: join(folder, 'missing') }).ended;
     expect(end.stopped?.message).toContain('could not be started');
   });

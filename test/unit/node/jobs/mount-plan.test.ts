@@ -1,4 +1,4 @@
-/** The mounts that follow from rules about paths. test/e2e/isolation.test.ts runs them in bubblewrap. */
+/** Tests the mounts generated from path access rules. test/e2e/isolation.test.ts runs them in bubblewrap. */
 import { expect, it } from 'vitest';
 import { buildMountArguments, type ResolvedPathAccessRule } from '../../../../node/jobs/isolation/mount-plan.js';
 
@@ -16,7 +16,7 @@ const lines = (rules: ResolvedPathAccessRule[]) =>
     .split(/ (?=--)/);
 const added = (...rules: ResolvedPathAccessRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
 
-it('starts with a read-only machine, its own processes and no disks', () => {
+it('starts with a read-only root and private /proc and /dev', () => {
   expect(lines([])).toEqual(['--ro-bind / /', '--proc /proc', '--dev /dev', '--remount-ro /dev']);
 });
 
@@ -25,7 +25,7 @@ it('mounts parents first, and leaves out rules that change nothing', () => {
   expect(added(...rules)).toEqual(['--tmpfs /d', '--dev-bind /d/job /d/job', '--remount-ro /d']);
 });
 
-it('takes the last rule for a path', () => {
+it('applies the last rule for a path', () => {
   const hidden = rule('hidden', '/key', { isFolder: false });
   expect(added(rule('read', '/key'), hidden)).toEqual(['--ro-bind /dev/null /key']);
   expect(added(hidden, rule('read', '/key'))).toEqual([]);

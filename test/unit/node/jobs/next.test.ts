@@ -9,7 +9,12 @@ import {
 import type { SlotLoan } from '../../../../node/jobs/lending/loan.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
-const job = (more: Partial<DispatchedJobState> = {}): DispatchedJobState => ({ attempt: 1, crashes: 0, note, ...more });
+const job = (overrides: Partial<DispatchedJobState> = {}): DispatchedJobState => ({
+  attempt: 1,
+  crashes: 0,
+  note,
+  ...overrides,
+});
 
 const TAKEN: DispatchEvent = { is: 'taken', isKnown: true, mayRun: true };
 const NOTED: DispatchEvent = { is: 'noted', start: 'recorded' };
@@ -17,7 +22,7 @@ const FINISHED: DispatchEvent = { is: 'finished', result: { state: 'ok' } };
 const ENDING: DispatchEvent = { is: 'ending', as: 'unable', why: 'its tool is missing' };
 const LOST: DispatchEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
 
-describe('what follows for a job', () => {
+describe('the next dispatch step', () => {
   it.each<[DispatchEvent, object]>([
     [TAKEN, { do: 'prepare', attempt: 2 }],
     [{ is: 'not taken' }, { do: 'again' }],
@@ -44,11 +49,11 @@ describe('what follows for a job', () => {
     ],
     [LOST, { do: 'again', why: 'attempt 1 was lost: its process is gone' }],
     [{ ...LOST, isHome: false }, { do: 'give up' }],
-  ])('that is wanted, after %j', (event, step) => {
+  ])('is correct for an active job after %j', (event, step) => {
     expect(decideNextDispatchStep(job(), event)).toMatchObject(step);
   });
 
-  it.each([TAKEN, NOTED, FINISHED, LOST])('that nobody wants is its end, after %j', (event) => {
+  it.each([TAKEN, NOTED, FINISHED, LOST])('stops a cancelled, abandoned or superseded job after %j', (event) => {
     expect(decideNextDispatchStep(job({ unwanted: 'cancelled', crashes: 3 }), event)).toMatchObject({
       do: 'end',
       as: 'deleted',
@@ -57,33 +62,36 @@ describe('what follows for a job', () => {
     expect(decideNextDispatchStep(job({ unwanted: 'overtaken' }), event).do).toBe('give up');
   });
 
-  it('in a lent slot that fails without a word of its tool is given back', () => {
+  it('returns a lent job to its home node after a failure that the tool did not report', () => {
     const lent = job({ note: { ...note, loan: {} as SlotLoan } });
-    const stepOf = (failure: RunFailureReason) =>
+    const decideStep = (failure: RunFailureReason) =>
       decideNextDispatchStep(lent, { is: 'finished', result: { state: 'error', failure } }).do;
-    expect([stepOf('unknown_error'), stepOf('tool_detected_failure')]).toEqual(['give up', 'take in']);
+    expect([decideStep('unknown_error'), decideStep('tool_detected_failure')]).toEqual(['give up', 'take in']);
   });
 
-  it('in a lent slot is the attempt that its home has counted, and no end but that of a run', () => {
+  it("uses the home node's attempt number for a lent job, and returns the job if it cannot run", () => {
     const lent = job({ note: { ...note, loan: { attempt: 7 } as SlotLoan } });
     expect(decideNextDispatchStep(lent, TAKEN)).toMatchObject({ do: 'prepare', attempt: 7 });
-    expect(decideNextDispatchStep(lent, { is: 'not taken' })).toEqual({ do: 'give up', why: 'the slot was gone' });
+    expect(decideNextDispatchStep(lent, { is: 'not taken' })).toEqual({
+      do: 'give up',
+      why: 'the slot was no longer free',
+    });
     expect(decideNextDispatchStep(lent, ENDING)).toEqual({ do: 'give up', why: 'its tool is missing' });
   });
 
-  it('is a record of its start, unless its home is another node and knows of the run', () => {
-    const needs = (more: object) =>
-      [true, false].map((isHome) => mustRecordJobStart({ note: { ...note, ...more } }, isHome));
+  it('records the start, except for a lent job or an upload whose account has moved', () => {
+    const needs = (overrides: object) =>
+      [true, false].map((isHome) => mustRecordJobStart({ note: { ...note, ...overrides } }, isHome));
     expect(needs({})).toEqual([true, true]);
     expect(needs({ fetch: [] })).toEqual([true, false]);
     expect(needs({ loan: {} })).toEqual([false, false]);
   });
 
-  it('that was lost too often is an error', () => {
+  it('fails a job whose run was lost too often', () => {
     expect(decideNextDispatchStep(job({ crashes: 3 }), LOST)).toMatchObject({ do: 'end', as: 'error' });
   });
 
-  it('that is an upload is another run here, whoever is home', () => {
+  it('retries a lost upload on this node even if the account has moved', () => {
     expect(decideNextDispatchStep(job({ note: { ...note, fetch: [] } }), { ...LOST, isHome: false }).do).toBe('again');
   });
 });

@@ -20,8 +20,8 @@ afterEach(async () => {
   for (const outbox of outboxes.splice(0)) await outbox.stop();
 });
 
-/** The outbox of a node that is home of nobody. `delivered`: the jobs, in order. */
-async function opened(store = new MemoryStore(), clock = new ManualClock()) {
+/** Starts an outbox on a node that is not home to any account. `delivered` lists the delivered job ids in order. */
+async function startOutbox(store = new MemoryStore(), clock = new ManualClock()) {
   const delivered: string[] = [];
   const log = { view: async () => ({ get: () => undefined }) } as unknown as JobOutcomeOutboxDeps['log'];
   const blobs = {} as JobOutcomeOutboxDeps['blobs'];
@@ -40,7 +40,7 @@ async function opened(store = new MemoryStore(), clock = new ManualClock()) {
   };
   const post = async (job: string) => {
     await outbox.post(ANNA, outcome(job, clock.now()), []);
-    await turn();
+    await nextTick();
     expect(outbox.size).toBe(0);
   };
   return { outbox, store, clock, delivered, rows, post, home, blobs };
@@ -51,46 +51,46 @@ function outcome(id: string, endedAt: number): JobOutcome {
   return { id, ...run, endedAt, commandLine: '', stdout: '', stderr: '', outputs: {} };
 }
 
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const nextTick = () => new Promise((resolve) => setImmediate(resolve));
 const numbered = (at: number) => `job${String(at).padStart(5, '0')}`;
 
-it('what was delivered is repeated after an absence of days, until its home answers, and keeps no drain waiting', async () => {
-  const { outbox, clock, delivered, rows, post, home } = await opened();
+it('resends delivered outcomes after days offline until the home node responds, without blocking a drain', async () => {
+  const { outbox, clock, delivered, rows, post, home } = await startOutbox();
   await post('a');
   await post('b');
   clock.advance(3 * OUTCOME_RETENTION_MS);
   const { deliver } = home;
   home.deliver = () => Promise.reject(new Error('the home is down'));
   outbox.repeatDelivered();
-  await turn();
+  await nextTick();
   expect(outbox.size).toBe(0);
   home.deliver = deliver;
   clock.advance(1000);
-  await turn();
+  await nextTick();
   expect(delivered).toEqual(['a', 'b', 'b', 'a']);
   expect(await rows()).toEqual([]);
 });
 
-it('what was delivered is kept for a day, and what its run made may be needed as long', async () => {
-  const { outbox, store, clock, delivered, rows, post } = await opened();
+it('retains a delivered outcome and protects its outputs for a day', async () => {
+  const { outbox, store, clock, delivered, rows, post } = await startOutbox();
   const began = clock.now() - 5;
   await post('a');
   clock.advance(OUTCOME_RETENTION_MS);
   expect([...outbox.startsOfRuns()]).toEqual([began]);
   expect(outbox.brings(ANNA, ['a', 'b'])).toEqual(new Set(['a']));
-  await turn();
+  await nextTick();
   expect(delivered).toEqual(['a', 'a']);
   clock.advance(OUTCOME_RETENTION_MS + 1);
   expect([...outbox.startsOfRuns()]).toEqual([]);
-  const again = await opened(store, clock);
+  const again = await startOutbox(store, clock);
   expect(again.outbox.brings(ANNA, ['a'])).toEqual(new Set());
   expect(again.delivered).toEqual([]);
   await again.post('b');
   expect(await rows()).toEqual(['b-1']);
 });
 
-it('the oldest of too many delivered ones make room, and no new one waits', async () => {
-  const { outbox, delivered, rows, post } = await opened();
+it('evicts the oldest delivered outcomes at the limit, without delaying new ones', async () => {
+  const { outbox, delivered, rows, post } = await startOutbox();
   for (let at = 0; at < RETAINED_OUTCOMES_MAX + 2; at++) await post(numbered(at));
   expect(delivered).toHaveLength(RETAINED_OUTCOMES_MAX + 2);
   expect(await rows()).toHaveLength(RETAINED_OUTCOMES_MAX);
@@ -98,7 +98,7 @@ it('the oldest of too many delivered ones make room, and no new one waits', asyn
 });
 
 it("reads an outcome's list of files once for all requests, and again only after a failure", async () => {
-  const { outbox, clock, blobs } = await opened();
+  const { outbox, clock, blobs } = await startOutbox();
   const out = ['x', 'y'].map((blob) => ({ role: 'extra', path: blob, blob, size: 1 }));
   const list = Buffer.from(JSON.stringify({ version: 1, datasets: [], collections: {}, files: { out }, said: {} }));
   await outbox.post(ANNA, { ...outcome('a', clock.now()), found: { blob: 'list', size: list.length } }, []);

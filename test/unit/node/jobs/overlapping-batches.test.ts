@@ -2,18 +2,18 @@ import { describe, expect, it } from 'vitest';
 import { writeInPipelinedBatches } from '../../../../node/jobs/submit/overlapping-batches.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 
-/** Ten items in batches of two; the test says when each batch is synced, or fails. */
-function begin(refused?: number) {
+/** Starts writing ten items in batches of two. The test decides when each batch syncs or fails. */
+function startWriting(rejectedIndex?: number) {
   const batches: { sync: () => void; fail: (error: Error) => void }[] = [];
   const written: number[] = [];
   const done = writeInPipelinedBatches([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], 2, {
-    write: (some, staged) =>
+    write: (items, staged) =>
       new Promise<readonly number[]>((resolve, reject) => {
-        batches.push({ sync: () => resolve(some), fail: reject });
+        batches.push({ sync: () => resolve(items), fail: reject });
         staged();
-        if (batches.length - 1 === refused) reject(new Error('refused'));
+        if (batches.length - 1 === rejectedIndex) reject(new Error('refused'));
       }),
-    written: (some) => written.push(...some),
+    written: (items) => written.push(...items),
   }).then(
     () => 'done',
     (error: Error) => error.message,
@@ -21,15 +21,15 @@ function begin(refused?: number) {
   return { batches, written, done };
 }
 
-async function someTurns(): Promise<void> {
+async function flushEventLoop(): Promise<void> {
   for (let turn = 0; turn < 8; turn++) await yieldToEventLoop();
 }
 
-describe('batches that overlap', () => {
-  it('makes one batch while the one before is synced, and no more than one', async () => {
-    const { batches, written, done } = begin();
+describe('writeInPipelinedBatches', () => {
+  it('prepares at most one batch while the previous one is syncing', async () => {
+    const { batches, written, done } = startWriting();
     for (let synced = 0; synced < 5; synced++) {
-      await someTurns();
+      await flushEventLoop();
       expect(batches).toHaveLength(Math.min(5, synced + 2));
       expect(written).toHaveLength(2 * synced);
       batches[synced]?.sync();
@@ -38,37 +38,37 @@ describe('batches that overlap', () => {
     expect(written).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
-  it('begins nothing behind a refused batch, and tells of the one before it', async () => {
-    const { batches, written, done } = begin(1);
-    await someTurns();
+  it('starts no batch after a rejected one, and reports the earlier batch as written', async () => {
+    const { batches, written, done } = startWriting(1);
+    await flushEventLoop();
     batches[0]?.sync();
     expect(await done).toBe('refused');
     expect([batches.length, written]).toEqual([2, [0, 1]]);
   });
 
-  it('writes no batch that reaches the store only after the one before it has failed', async () => {
+  it('does not write a batch that is staged after the previous one has failed', async () => {
     const steps: (() => void)[] = [];
     const written: number[] = [];
     const done = writeInPipelinedBatches([0, 1], 1, {
-      write: async (some, staged) => {
-        if (some[0] === 0) staged();
+      write: async (items, staged) => {
+        if (items[0] === 0) staged();
         await new Promise<void>((resolve) => steps.push(resolve));
-        if (some[0] === 0) throw new Error('the disk is full');
+        if (items[0] === 0) throw new Error('the disk is full');
         staged();
-        return some;
+        return items;
       },
-      written: (some) => written.push(...some),
+      written: (items) => written.push(...items),
     }).catch((error: Error) => error.message);
     for (const step of [0, 1]) {
-      await someTurns();
+      await flushEventLoop();
       steps[step]?.();
     }
     expect([await done, written]).toEqual(['the disk is full', []]);
   });
 
-  it('gives the failure of the earliest batch, though a later one failed sooner', async () => {
-    const { batches, written, done } = begin(1);
-    await someTurns();
+  it('throws the error of the earliest batch, even if a later one failed first', async () => {
+    const { batches, written, done } = startWriting(1);
+    await flushEventLoop();
     batches[0]?.fail(new Error('whether it was saved is not known'));
     expect(await done).toBe('whether it was saved is not known');
     expect(written).toEqual([]);

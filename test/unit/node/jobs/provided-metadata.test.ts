@@ -13,16 +13,16 @@ beforeEach(() => {
 
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-const outputOf = (named: string) => (named === '17' ? 'out' : undefined);
+const findOutputName = (named: string) => (named === '17' ? 'out' : undefined);
 const read = (text: string) => {
   writeFileSync(join(folder, 'working', 'galaxy.json'), text);
-  return readToolProvidedMetadata(folder, 'galaxy.json', outputOf);
+  return readToolProvidedMetadata(folder, 'galaxy.json', findOutputName);
 };
 
-describe('what a tool says of its outputs', () => {
-  it('is one object by output name', async () => {
-    const said = { out: { name: 'Mine', ext: 'bed', dbkey: 'hg38', info: 'good', metadata: { columns: 3 } } };
-    expect((await read(JSON.stringify(said))).get('out')).toEqual({
+describe('tool-provided metadata', () => {
+  it('can be one object keyed by output name', async () => {
+    const metadata = { out: { name: 'Mine', ext: 'bed', dbkey: 'hg38', info: 'good', metadata: { columns: 3 } } };
+    expect((await read(JSON.stringify(metadata))).get('out')).toEqual({
       name: 'Mine',
       extension: 'bed',
       genomeBuild: 'hg38',
@@ -32,7 +32,7 @@ describe('what a tool says of its outputs', () => {
     });
   });
 
-  it('or a line for each dataset, which older tools name by its id', async () => {
+  it('can be in the legacy format, with one line per dataset id', async () => {
     const lines = [
       { type: 'dataset', dataset_id: 17, name: 'Old', ext: 'txt' },
       { type: 'new_primary_dataset', base_dataset_id: 17, filename: 'more.txt', name: 'more', ext: 'txt' },
@@ -43,24 +43,26 @@ describe('what a tool says of its outputs', () => {
     expect(provided.get('out')).toMatchObject({ name: 'Old', extension: 'txt', files: [{ filename: 'more.txt' }] });
   });
 
-  it('whose id stands there without quotes, as numbers do at Galaxy', async () => {
+  it("accepts unquoted dataset ids, because Galaxy's ids are numbers", async () => {
     const provided = await read('{"type": "dataset", "dataset_id": 17, "name": "Old"}\n');
     expect(provided.get('out')?.name).toBe('Old');
-    const words = (text: string) => {
+    const readWithHexId = (text: string) => {
       writeFileSync(join(folder, 'working', 'galaxy.json'), text);
       return readToolProvidedMetadata(folder, 'galaxy.json', (named) => (named === '0f17ab' ? 'out' : undefined));
     };
-    expect((await words('{"type": "dataset", "dataset_id": 0f17ab, "name": "Old"}')).get('out')?.name).toBe('Old');
+    expect((await readWithHexId('{"type": "dataset", "dataset_id": 0f17ab, "name": "Old"}')).get('out')?.name).toBe(
+      'Old',
+    );
   });
 
-  it('elements within elements are the levels of a nested collection', async () => {
+  it('turns nested elements into levels of a nested collection', async () => {
     const elements = [{ name: 's1', elements: [{ name: 'forward', filename: 'f.fq', ext: 'fastq' }] }];
     expect((await read(JSON.stringify({ out: { elements } }))).get('out')?.files).toEqual([
       { filename: 'f.fq', groups: { identifier_0: 's1', identifier_1: 'forward', name: 'forward', ext: 'fastq' } },
     ]);
   });
 
-  it('and what it says of files that a pattern finds, by their name', async () => {
+  it('describes discovered files by file name', async () => {
     const datasets = [
       {
         filename: 'a.txt',
@@ -99,20 +101,20 @@ describe('what a tool says of its outputs', () => {
     '{"out": {"elements": [1, null, {"name": "x"}]}}',
     '{"__x": {"name": "y"}}',
     'x',
-  ])('%s says nothing, and stops nothing', async (text) => {
+  ])('ignores the content %s without failing', async (text) => {
     const provided = await read(text);
     expect(provided.get('out')?.files ?? []).toEqual([]);
     expect(provided.get('out')?.name).toBeUndefined();
   });
 
-  it('words that are too long are cut, and metadata that is too large is left out', async () => {
-    const said = { out: { name: 'n'.repeat(5000), metadata: { text: 'm'.repeat(5000) } } };
-    const out = (await read(JSON.stringify(said))).get('out');
+  it('truncates long strings and drops oversized metadata', async () => {
+    const metadata = { out: { name: 'n'.repeat(5000), metadata: { text: 'm'.repeat(5000) } } };
+    const out = (await read(JSON.stringify(metadata))).get('out');
     expect(out?.name).toHaveLength(1024);
     expect(out?.metadata).toEqual({});
   });
 
-  it('a file that is not there says nothing', async () => {
-    expect((await readToolProvidedMetadata(folder, 'other.json', outputOf)).size).toBe(0);
+  it('is empty if the file does not exist', async () => {
+    expect((await readToolProvidedMetadata(folder, 'other.json', findOutputName)).size).toBe(0);
   });
 });

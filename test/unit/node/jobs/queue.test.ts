@@ -5,7 +5,7 @@ import type { Store } from '../../../../protocol/runtime/store/store.js';
 
 const noStore = {} as Store;
 
-function queueOf(items: readonly QueuedJob[]): JobQueue {
+function createQueue(items: readonly QueuedJob[]): JobQueue {
   const queue = new JobQueue({ store: noStore }, { queueMax: 1000 });
   for (const item of items) queue.push(item);
   return queue;
@@ -17,7 +17,7 @@ function drain(queue: JobQueue): QueuedJob[] {
   return taken;
 }
 
-/** Jobs of up to four users, in order of acceptance. */
+/** Generates lists of jobs from up to four users, in order of acceptance. */
 const jobs = fc
   .array(fc.constantFrom('anna', 'bert', 'cleo', 'dora'), { maxLength: 60 })
   .map((accounts) => accounts.map((account, order): QueuedJob => ({ account, order, job: `job${order}` })));
@@ -26,7 +26,7 @@ describe('the job queue', () => {
   it('hands out every job once, first come first served within an account', () => {
     fc.assert(
       fc.property(jobs, (items) => {
-        const taken = drain(queueOf(items));
+        const taken = drain(createQueue(items));
         expect(new Set(taken.map(({ job }) => job)).size).toBe(items.length);
         for (const account of new Set(items.map((item) => item.account))) {
           const orders = taken.filter((item) => item.account === account).map(({ order }) => order);
@@ -39,14 +39,14 @@ describe('the job queue', () => {
   it('lets no account take two turns while another one waits', () => {
     fc.assert(
       fc.property(jobs, (items) => {
-        const taken = drain(queueOf(items));
+        const taken = drain(createQueue(items));
         taken.forEach((item, index) => {
           const next = taken.findIndex((other, at) => at > index && other.account === item.account);
           if (next < 0) return;
           const between = new Set(taken.slice(index + 1, next).map(({ account }) => account));
           const waiting = new Set(taken.slice(index + 1).map(({ account }) => account));
           waiting.delete(item.account);
-          // Everybody who still had a job had a turn in between.
+          // Every other account with a queued job must have had a turn in between.
           const skipped = [...waiting].filter((account) => !between.has(account));
           expect(skipped).toEqual([]);
         });
@@ -54,34 +54,34 @@ describe('the job queue', () => {
     );
   });
 
-  it('knows the place of each job: the number of jobs that are taken until it is', () => {
+  it('reports positions that match the order in which jobs are dequeued', () => {
     fc.assert(
       fc.property(jobs, fc.array(fc.nat(59), { maxLength: 20 }), fc.nat(10), (items, removed, takenBefore) => {
-        const queue = queueOf(items);
+        const queue = createQueue(items);
         for (let count = 0; count < takenBefore; count++) queue.take();
         for (const index of removed) queue.remove(`job${index}`);
-        const places = new Map(items.map(({ job }) => [job, queue.position(job)]));
+        const positions = new Map(items.map(({ job }) => [job, queue.position(job)]));
         const taken = drain(queue);
         taken.forEach(({ job }, index) => {
-          expect(places.get(job)).toBe(index + 1);
+          expect(positions.get(job)).toBe(index + 1);
         });
-        expect([...places.values()].filter((place) => place !== undefined)).toHaveLength(taken.length);
+        expect([...positions.values()].filter((position) => position !== undefined)).toHaveLength(taken.length);
       }),
     );
   });
 
-  it('puts a job that starts again where its order belongs, whatever the order of pushing', () => {
+  it('orders requeued jobs by acceptance, not by when they were pushed', () => {
     fc.assert(
       fc.property(jobs, fc.integer(), (items, seed) => {
         const shuffled = [...items].sort((a, b) => ((a.order * 7919 + seed) % 31) - ((b.order * 7919 + seed) % 31));
         const own = (queue: JobQueue) => drain(queue).filter(({ account }) => account === 'anna');
-        expect(own(queueOf(shuffled))).toEqual(own(queueOf(items)));
+        expect(own(createQueue(shuffled))).toEqual(own(createQueue(items)));
       }),
     );
   });
 
-  it('forgets a job that is removed, and takes one only once', () => {
-    const queue = queueOf([
+  it('drops a removed job and ignores a duplicate push', () => {
+    const queue = createQueue([
       { account: 'anna', job: 'one', order: 1 },
       { account: 'anna', job: 'two', order: 2 },
     ]);
@@ -93,18 +93,18 @@ describe('the job queue', () => {
     expect(queue.position('two')).toBeUndefined();
   });
 
-  it('refuses more jobs than it may hold, and has room again when some have ended', () => {
+  it('rejects jobs beyond its capacity, and accepts more once some have finished', () => {
     const queue = new JobQueue({ store: noStore }, { queueMax: 3 });
-    const giveBack = queue.reserve(3);
-    expect(() => queue.reserve(1)).toThrow('3 jobs are not done, 3 may be; 1 more were not accepted');
-    giveBack(1);
+    const release = queue.reserve(3);
+    expect(() => queue.reserve(1)).toThrow('(unfinished jobs: 3, limit: 3), so it cannot accept 1 more');
+    release(1);
     queue.finished();
     queue.reserve(2);
     expect(() => queue.reserve(1)).toThrow();
   });
 
-  it('says a place in words', () => {
-    expect(describeQueuePosition(2, 2, 2)).toBe('second in the queue; 2 jobs run, 2 slots');
-    expect(describeQueuePosition(11, 1, 1)).toBe('number 11 in the queue; 1 job runs, 1 slot');
+  it('describes a queue position', () => {
+    expect(describeQueuePosition(2, 2, 2)).toBe('second in the queue; 2 jobs running, 2 slots');
+    expect(describeQueuePosition(11, 1, 1)).toBe('number 11 in the queue; 1 job running, 1 slot');
   });
 });

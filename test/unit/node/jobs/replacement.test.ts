@@ -5,100 +5,100 @@ import type { JobSubmission } from '../../../../node/jobs/job.js';
 import { getJobRemapOption } from '../../../../node/jobs/submit/replacement.js';
 import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-let world: World;
+let fixture: World;
 
 beforeEach(async () => {
-  world = await (await World.create()).open();
+  fixture = await (await World.create()).open();
 });
 
 afterEach(removeWorlds);
 
-const words = { peek: '', blurb: '', info: '', metadata: {} };
+const details = { peek: '', blurb: '', info: '', metadata: {} };
 const failing = {
   state: 'error' as const,
   exitCode: 1,
   message: 'It failed.',
-  outputs: [{ name: 'out', state: 'error' as const, extension: 'txt', ...words }],
+  outputs: [{ name: 'out', state: 'error' as const, extension: 'txt', ...details }],
 };
 
-async function end(job: string, result: Parameters<World['fake']['finish']>[1] = {}) {
-  await world.untilState(job, 'running');
-  world.fake.finish(job, result);
-  await world.ended(job);
+async function finishJob(job: string, result: Parameters<World['fake']['finish']>[1] = {}) {
+  await fixture.untilState(job, 'running');
+  fixture.fake.finish(job, result);
+  await fixture.ended(job);
 }
 
-async function submitted(one: JobSubmission, replaces: string) {
-  const [made] = await world.jobs.submit(ANNA, [one], [], { replaces });
-  return { job: made?.job ?? '', output: made?.outputs.out ?? '' };
+async function submitReplacement(one: JobSubmission, replaces: string) {
+  const [created] = await fixture.jobs.submit(ANNA, [one], [], { replaces });
+  return { job: created?.job ?? '', output: created?.outputs.out ?? '' };
 }
 
 async function failedJob(...options: Parameters<World['submit']>) {
-  const made = await world.submit(...options);
-  await end(made.job, failing);
-  return made;
+  const created = await fixture.submit(...options);
+  await finishJob(created.job, failing);
+  return created;
 }
 
 describe('a run that replaces a failed one', () => {
-  it('makes the same datasets, and jobs that were paused for them go on', async () => {
+  it('reuses its datasets and resumes the jobs that were paused on them', async () => {
     const failed = await failedJob('false');
-    const next = await world.submit('cat $in', { input: failed.output });
-    const last = await world.submit('cat $in', { input: next.output });
-    await world.untilState(next.job, 'paused');
-    await world.untilState(last.job, 'paused');
-    const before = await world.view();
+    const next = await fixture.submit('cat $in', { input: failed.output });
+    const last = await fixture.submit('cat $in', { input: next.output });
+    await fixture.untilState(next.job, 'paused');
+    await fixture.untilState(last.job, 'paused');
+    const before = await fixture.view();
     expect(getJobRemapOption(before, before.get('job', failed.job) as never)).toBe(true);
     const [hid, name] = [before.get('dataset', failed.output)?.hid, 'mine'];
-    await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: failed.output, name } }]);
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: failed.output, name } }]);
 
-    const again = await submitted(submission('true'), failed.job);
+    const again = await submitReplacement(submission('true'), failed.job);
     expect(again.output).toBe(failed.output);
-    await world.untilState(next.job, 'waiting');
-    expect((await world.view()).get('dataset', failed.output)).toMatchObject({ hid, name, job: again.job });
-    expect((await world.view()).nextHid(before.get('job', failed.job)?.history ?? '')).toBe(4);
-    await world.untilState(again.job, 'running');
-    const file = join(world.folder, 'made');
+    await fixture.untilState(next.job, 'waiting');
+    expect((await fixture.view()).get('dataset', failed.output)).toMatchObject({ hid, name, job: again.job });
+    expect((await fixture.view()).nextHid(before.get('job', failed.job)?.history ?? '')).toBe(4);
+    await fixture.untilState(again.job, 'running');
+    const file = join(fixture.folder, 'made');
     writeFileSync(file, 'made\n');
-    world.fake.finish(again.job, { outputs: [{ name: 'out', state: 'ok', extension: 'txt', file, ...words }] });
-    await world.untilState(next.job, 'running');
-    await world.untilState(last.job, 'waiting');
+    fixture.fake.finish(again.job, { outputs: [{ name: 'out', state: 'ok', extension: 'txt', file, ...details }] });
+    await fixture.untilState(next.job, 'running');
+    await fixture.untilState(last.job, 'waiting');
   });
 
-  it('stands in the collection where the failed one stood', async () => {
+  it("takes the failed run's position in its collection", async () => {
     const identifiers = [['a'], ['b']];
     const implicit = { output: 'out', label: 'all', collectionType: 'list', hidden: false, identifiers };
-    const made = await world.jobs.submit(ANNA, [submission('false'), submission('true')], [implicit]);
-    const [first] = made;
-    await end(first?.job ?? '', failing);
-    const view = await world.view();
+    const created = await fixture.jobs.submit(ANNA, [submission('false'), submission('true')], [implicit]);
+    const [first] = created;
+    await finishJob(first?.job ?? '', failing);
+    const view = await fixture.view();
     const failed = view.get('job', first?.job ?? '');
     expect(failed && getJobRemapOption(view, failed)).toBe('job_produced_collection_elements');
-    const again = await submitted(submission('true'), first?.job ?? '');
-    const after = await world.view();
+    const again = await submitReplacement(submission('true'), first?.job ?? '');
+    const after = await fixture.view();
     const list = after.get('collection', first?.implicit?.out ?? '');
     expect(list?.elements[0]).toMatchObject({ identifier: 'a', id: again.output });
     expect(after.get('dataset', again.output)).toMatchObject({ job: again.job, visible: false });
   });
 
-  it('is refused for what did not fail, for another tool, and for many jobs at once', async () => {
-    const running = await world.submit('true');
-    const refused = (one: JobSubmission, job: string) => expect(submitted(one, job)).rejects;
-    await refused(submission('true'), running.job).toThrow('it has not ended');
-    await end(running.job);
-    await refused(submission('true'), running.job).toThrow('it succeeded');
-    await refused(submission('true'), 'f'.repeat(16)).toThrow('there is no such job');
+  it('is rejected for a job that did not fail, a different tool, or several jobs', async () => {
+    const running = await fixture.submit('true');
+    const expectRejected = (one: JobSubmission, job: string) => expect(submitReplacement(one, job)).rejects;
+    await expectRejected(submission('true'), running.job).toThrow('it has not finished');
+    await finishJob(running.job);
+    await expectRejected(submission('true'), running.job).toThrow('it succeeded');
+    await expectRejected(submission('true'), 'f'.repeat(16)).toThrow('there is no such job');
     const failed = await failedJob('false');
-    await refused({ ...submission('true'), tool: 'other' }, failed.job).toThrow('it was a run of sh');
+    await expectRejected({ ...submission('true'), tool: 'other' }, failed.job).toThrow('it ran the tool sh, not other');
     const many = [submission('true'), submission('true')];
-    await expect(world.jobs.submit(ANNA, many, [], { replaces: failed.job })).rejects.toThrow('makes 2 jobs');
-    await world.idle();
-    expect(world.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
+    await expect(fixture.jobs.submit(ANNA, many, [], { replaces: failed.job })).rejects.toThrow('would create 2 jobs');
+    await fixture.idle();
+    expect(fixture.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
   });
 
-  it('makes a new dataset where the old one was purged', async () => {
+  it('creates a new dataset if the old one was purged', async () => {
     const failed = await failedJob('false');
-    await world.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: failed.output } }]);
-    const again = await submitted(submission('true'), failed.job);
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: failed.output } }]);
+    const again = await submitReplacement(submission('true'), failed.job);
     expect(again.output).not.toBe(failed.output);
-    expect((await world.view()).get('dataset', again.output)).toMatchObject({ hid: 2 });
+    expect((await fixture.view()).get('dataset', again.output)).toMatchObject({ hid: 2 });
   });
 });

@@ -8,75 +8,82 @@ import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import { type CollectionRecord, type JobRecord, listNeededBlobs } from '../../../../protocol/account/records.js';
 import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-/** Both nodes take themselves for the home, as during a partition. They share one blob store here. */
+/** Two nodes that both act as the home node, as during a partition. The tests use one blob store for both. */
 let former: World;
 let home: World;
 
 beforeEach(async () => {
   [former, home] = [await World.create('former'), await World.create('home')];
   home.leases.set(ANNA, 2);
-  for (const world of [former, home]) {
-    world.fake.slotCount = 0;
-    await world.open();
+  for (const fixture of [former, home]) {
+    fixture.fake.slotCount = 0;
+    await fixture.open();
   }
 });
 afterEach(removeWorlds);
 
 const put = (text: string) => home.blobs.put(Readable.from([Buffer.from(text)]));
-const write = (world: World, ...drafts: DraftEntry[]) => world.log.append(ANNA, () => drafts);
-const textOf = async (dataset = '') => (await home.bytes(dataset)).toString();
-const jobOf = async (job: string) => (await home.view()).get('job', job) as JobRecord;
+const write = (fixture: World, ...drafts: DraftEntry[]) => fixture.log.append(ANNA, () => drafts);
+const readText = async (dataset = '') => (await home.bytes(dataset)).toString();
+const getJob = async (job: string) => (await home.view()).get('job', job) as JobRecord;
 const datasets = async () => [...(await home.view()).list('dataset')].sort((a, b) => a.hid - b.hid);
-const resolved = (job: string) => home.until(async () => (await jobOf(job)).keptResults);
+const waitForResolution = (job: string) => home.until(async () => (await getJob(job)).keptResults);
 
 async function merge(): Promise<void> {
   const run = await former.log.read({ account: ANNA, epoch: 1, writer: former.log.writer }, 1, 2 ** 20);
   if (run) await home.log.receive(run);
 }
 
-async function contentOf(text: string): Promise<DatasetContent> {
+async function storeContent(text: string): Promise<DatasetContent> {
   const files = [{ role: 'primary' as const, path: '', ...(await put(text)) }];
   return { state: 'ok', extension: 'txt', files, size: text.length, peek: '', blurb: '', info: '', metadata: {} };
 }
 
-async function outcomeOf(world: World, id: string, text: string, more: Partial<JobOutcome> = {}): Promise<JobOutcome> {
-  const epoch = world === home ? 2 : 1;
-  const run = { id, epoch, attempt: epoch, executor: world.node, startedAt: 1, endedAt: 2, exitCode: 0 };
-  const outputs = { out: await contentOf(text) };
-  return { ...run, state: 'ok', commandLine: '', stdout: `wrote ${text}`, stderr: '', outputs, ...more };
+async function buildOutcome(
+  fixture: World,
+  id: string,
+  text: string,
+  overrides: Partial<JobOutcome> = {},
+): Promise<JobOutcome> {
+  const epoch = fixture === home ? 2 : 1;
+  const run = { id, epoch, attempt: epoch, executor: fixture.node, startedAt: 1, endedAt: 2, exitCode: 0 };
+  const outputs = { out: await storeContent(text) };
+  return { ...run, state: 'ok', commandLine: '', stdout: `wrote ${text}`, stderr: '', outputs, ...overrides };
 }
 
-async function end(
-  world: World,
+async function finishJob(
+  fixture: World,
   job: string,
   text: string,
-  more: Partial<JobOutcome> = {},
+  overrides: Partial<JobOutcome> = {},
   list?: DiscoveredOutputList,
 ) {
   const found = list && (await put(JSON.stringify(list)));
-  await appendOutcome(world.log, ANNA, await outcomeOf(world, job, text, { ...more, found }), list, []);
+  await appendOutcome(fixture.log, ANNA, await buildOutcome(fixture, job, text, { ...overrides, found }), list, []);
 }
 
-async function ranTwice(first: string, second: string, more: Partial<JobOutcome> = {}) {
+async function runOnBothNodes(first: string, second: string, overrides: Partial<JobOutcome> = {}) {
   const submitted = await former.submit('draw');
   await merge();
-  await end(former, submitted.job, first);
-  await end(home, submitted.job, second, more);
+  await finishJob(former, submitted.job, first);
+  await finishJob(home, submitted.job, second, overrides);
   return submitted;
 }
 
-/** A finished job that has read an item. `read` gives the text of each dataset at that time. */
-async function reader(world: World, kind: 'dataset' | 'collection', id: string, read?: Record<string, string>) {
+/** Creates a finished job that read the given item. `read` maps each input dataset to its text at that time. */
+async function runReaderJob(fixture: World, kind: 'dataset' | 'collection', id: string, read?: Record<string, string>) {
   const state = { input: { src: kind === 'dataset' ? 'hda' : 'hdca', id } };
-  const [made] = await world.jobs.submit(ANNA, [{ ...submission(''), state, inputs: { input: [{ kind, id }] } }]);
+  const [submitted] = await fixture.jobs.submit(ANNA, [
+    { ...submission(''), state, inputs: { input: [{ kind, id }] } },
+  ]);
   const blobs = await Promise.all(Object.entries(read ?? {}).map(async ([one, text]) => [one, (await put(text)).blob]));
-  await end(world, made?.job ?? '', 'summary', read ? { inputBlobs: Object.fromEntries(blobs) } : {});
-  return made?.job ?? '';
+  await finishJob(fixture, submitted?.job ?? '', 'summary', read ? { inputBlobs: Object.fromEntries(blobs) } : {});
+  return submitted?.job ?? '';
 }
 
 async function correctedInput(job: string): Promise<string> {
-  await home.until(async () => (await jobOf(job)).submittedInputs);
-  const { inputs, params } = await jobOf(job);
+  await home.until(async () => (await getJob(job)).submittedInputs);
+  const { inputs, params } = await getJob(job);
   expect(params.input).toMatchObject({ id: inputs.input?.[0]?.id });
   return inputs.input?.[0]?.id ?? '';
 }
@@ -84,7 +91,7 @@ async function correctedInput(job: string): Promise<string> {
 async function textsIn(collection: string): Promise<string[]> {
   const view = await home.view();
   const elements = [...iterateCollectionDatasets(view, view.get('collection', collection) as CollectionRecord)];
-  return Promise.all(elements.map(({ id }) => textOf(id)));
+  return Promise.all(elements.map(({ id }) => readText(id)));
 }
 
 const list = (id: string, elements: string[], job?: string) =>
@@ -99,88 +106,91 @@ const list = (id: string, elements: string[], job?: string) =>
     elements: elements.map((one) => ({ identifier: one, kind: 'dataset' as const, id: one })),
   });
 
-describe('a good result and a failure', () => {
-  it('a failure of a later run never replaces a good result', async () => {
-    const { job, output } = await ranTwice('good', 'broken', { state: 'error' });
-    // Without a lease nothing is resolved afterwards: the fold alone must decide, as at a node of 0.2.0.
+describe('a successful and a failed run of one job', () => {
+  it('a later failure never replaces a successful result', async () => {
+    const { job, output } = await runOnBothNodes('good', 'broken', { state: 'error' });
+    // Without a lease no conflict resolution runs, so applying the entries alone must decide, as on a 0.2.0 node.
     home.leases.set(ANNA, undefined);
     await merge();
-    expect([(await jobOf(job)).outcome?.state, await textOf(output)]).toEqual(['ok', 'good']);
+    expect([(await getJob(job)).outcome?.state, await readText(output)]).toEqual(['ok', 'good']);
   });
 
-  it.each(['queued', 'running'])('cancelling a second run that is %s never replaces a good result', async (phase) => {
-    const { job, output } = await former.submit('map');
-    await merge();
-    await end(former, job, 'good');
-    await (phase === 'queued' ? home.jobs.cancel(ANNA, job) : end(home, job, '', { state: 'deleted' }));
-    home.leases.set(ANNA, undefined);
-    await merge();
-    expect([(await jobOf(job)).outcome?.state, await textOf(output)]).toEqual(['ok', 'good']);
-  });
+  it.each(['queued', 'running'])(
+    'cancelling a second run that is %s never replaces a successful result',
+    async (phase) => {
+      const { job, output } = await former.submit('map');
+      await merge();
+      await finishJob(former, job, 'good');
+      await (phase === 'queued' ? home.jobs.cancel(ANNA, job) : finishJob(home, job, '', { state: 'deleted' }));
+      home.leases.set(ANNA, undefined);
+      await merge();
+      expect([(await getJob(job)).outcome?.state, await readText(output)]).toEqual(['ok', 'good']);
+    },
+  );
 
   it('a run that is reported after its job was cancelled changes nothing', async () => {
     const { job } = await home.submit('map');
     await home.jobs.cancel(ANNA, job);
-    await end(home, job, 'late');
-    expect((await jobOf(job)).outcome?.state).toBe('deleted');
+    await finishJob(home, job, 'late');
+    expect((await getJob(job)).outcome?.state).toBe('deleted');
   });
 
   it.each(['error', 'deleted'] as const)(
-    'the result is restored after 0.2.0 wrote %s with its full rank',
+    'restores the successful result after 0.2.0 wrote a higher-ranking %s outcome',
     async (state) => {
       const { job, output } = await former.submit('map');
       await merge();
-      await end(former, job, 'good');
-      await write(home, createDraftEntry('job.outcome', await outcomeOf(home, job, 'broken', { state })));
+      await finishJob(former, job, 'good');
+      await write(home, createDraftEntry('job.outcome', await buildOutcome(home, job, 'broken', { state })));
       await merge();
-      await home.until(async () => (await jobOf(job)).outcome?.state === 'ok' || undefined);
-      expect([await textOf(output), (await datasets()).length]).toEqual(['good', 1]);
+      await home.until(async () => (await getJob(job)).outcome?.state === 'ok' || undefined);
+      expect([await readText(output), (await datasets()).length]).toEqual(['good', 1]);
     },
   );
 
-  it('outcomes that 0.2.0 stored fold as they did', async () => {
+  it('outcomes stored by 0.2.0 give the same state as they did in 0.2.0', async () => {
     const { job } = await former.submit('map');
-    await write(former, createDraftEntry('job.outcome', await outcomeOf(former, job, 'good')));
-    await write(home, createDraftEntry('job.outcome', await outcomeOf(home, job, 'broken', { state: 'error' })));
+    await write(former, createDraftEntry('job.outcome', await buildOutcome(former, job, 'good')));
+    await write(home, createDraftEntry('job.outcome', await buildOutcome(home, job, 'broken', { state: 'error' })));
     await merge();
-    expect((await jobOf(job)).outcome?.state).toBe('error');
-    expect(await jobOf(job)).not.toHaveProperty('outcomeRivals');
+    expect((await getJob(job)).outcome?.state).toBe('error');
+    expect(await getJob(job)).not.toHaveProperty('outcomeRivals');
   });
 });
 
-describe('two good results', () => {
-  it('both are kept when their bytes differ, with the same restriction, and the user is told', async () => {
-    const { job, output } = await ranTwice('first', 'second');
+describe('two successful runs of one job', () => {
+  it('differing results are both saved with the same permissions, and the user is notified', async () => {
+    const { job, output } = await runOnBothNodes('first', 'second');
     await write(home, createDraftEntry('dataset.updated', { id: output, access: [ANNA] }));
     await merge();
-    await resolved(job);
+    await waitForResolution(job);
     const [shown, other] = await datasets();
-    expect([await textOf(shown?.id), await textOf(other?.id)]).toEqual(['second', 'first']);
+    expect([await readText(shown?.id), await readText(other?.id)]).toEqual(['second', 'first']);
     expect(other).toMatchObject({ hid: 2, name: 'sh: out (other run)', access: [ANNA] });
-    expect((await jobOf(other?.job ?? '')).outcome).toMatchObject({ stdout: 'wrote first', executor: 'former' });
+    expect((await getJob(other?.job ?? '')).outcome).toMatchObject({ stdout: 'wrote first', executor: 'former' });
     expect([...(await home.view()).list('notification')]).toMatchObject([{ variant: 'warning' }]);
 
     await write(home, createDraftEntry('dataset.purged', { id: other?.id ?? '' }));
     expect((await home.log.needs.of((await put('first')).blob)).neededBy.size).toBe(0);
   });
 
-  it('equal bytes are no conflict', async () => {
-    const { job } = await ranTwice('same', 'same');
+  it('identical content is not a conflict', async () => {
+    const { job } = await runOnBothNodes('same', 'same');
     await merge();
-    expect(await jobOf(job)).not.toHaveProperty('outcomeRivals');
+    expect(await getJob(job)).not.toHaveProperty('outcomeRivals');
   });
 
-  it('a result that is reported later goes beside the one that the user has seen', async () => {
+  it('a result that is reported later is added next to the one that the user has seen', async () => {
     const { job } = await former.submit('draw');
-    await end(former, job, 'first');
+    await finishJob(former, job, 'first');
     await merge();
-    await end(home, job, 'second');
-    await resolved(job);
-    expect(await Promise.all((await datasets()).map(({ id }) => textOf(id)))).toEqual(['first', 'second']);
+    await finishJob(home, job, 'second');
+    await waitForResolution(job);
+    expect(await Promise.all((await datasets()).map(({ id }) => readText(id)))).toEqual(['first', 'second']);
   });
 
-  it('a node that is not the home protects the bytes, and resolves the conflict when it becomes the home', async () => {
-    const { job } = await ranTwice('first', 'second');
+  it('a node retains the conflicting content, and resolves the conflict when it becomes the home node', async () => {
+    const { job } = await runOnBothNodes('first', 'second');
     home.leases.set(ANNA, undefined);
     await merge();
     await home.close();
@@ -188,59 +198,59 @@ describe('two good results', () => {
     expect([...listNeededBlobs(await home.view())]).toContainEqual(await put('first'));
     home.leases.set(ANNA, 3);
     await home.jobs.across.adopt(ANNA);
-    await resolved(job);
+    await waitForResolution(job);
     expect(await datasets()).toHaveLength(2);
   });
 
-  it('an output that the user has purged does not come back', async () => {
-    const { job, output } = await ranTwice('first', 'second');
+  it('an output that the user has purged is not restored', async () => {
+    const { job, output } = await runOnBothNodes('first', 'second');
     await write(home, createDraftEntry('dataset.purged', { id: output }));
     await merge();
-    await resolved(job);
+    await waitForResolution(job);
     expect([...listNeededBlobs(await home.view())]).toEqual([]);
   });
 });
 
-describe('a later job', () => {
-  it('shows the input that it really read, also if it arrives after the conflict was resolved', async () => {
-    const { output } = await ranTwice('first', 'second');
-    const here = await reader(home, 'dataset', output, { [output]: 'second' });
+describe('a downstream job', () => {
+  it('shows the input that it actually read, even if it arrives after the conflict was resolved', async () => {
+    const { output } = await runOnBothNodes('first', 'second');
+    const localJob = await runReaderJob(home, 'dataset', output, { [output]: 'second' });
     for (const read of [{ [output]: 'first' }, undefined]) {
-      const there = await reader(former, 'dataset', output, read);
+      const remoteJob = await runReaderJob(former, 'dataset', output, read);
       await merge();
-      expect(await textOf(await correctedInput(there))).toBe('first');
+      expect(await readText(await correctedInput(remoteJob))).toBe('first');
     }
-    expect((await jobOf(here)).inputs.input).toEqual([{ kind: 'dataset', id: output }]);
+    expect((await getJob(localJob)).inputs.input).toEqual([{ kind: 'dataset', id: output }]);
   });
 
-  it('shows the result of an operation that it read, when both nodes did that operation', async () => {
+  it('shows the collection operation result that it read, when both nodes ran the operation', async () => {
     const [{ job, output }, id] = [await former.submit('draw'), nextId()];
     await write(former, list(id, [output]));
     const state = { input: { src: 'hdca', id }, which: { which_dataset: 'first' } };
     const inputs = { input: [{ kind: 'collection' as const, id }] };
-    const [made] = await former.jobs.submit(ANNA, [
+    const [submitted] = await former.jobs.submit(ANNA, [
       { ...submission('', { outputs: ['output'] }), tool: '__EXTRACT_DATASET__', state, inputs },
     ]);
-    const extracted = made?.outputs.output ?? '';
+    const extracted = submitted?.outputs.output ?? '';
     await merge();
     await home.jobs.across.adopt(ANNA);
-    await end(former, job, 'first');
-    await end(home, job, 'second');
-    for (const world of [former, home]) await world.ended(made?.job ?? '');
-    const later = await reader(former, 'dataset', extracted, { [extracted]: 'first' });
+    await finishJob(former, job, 'first');
+    await finishJob(home, job, 'second');
+    for (const fixture of [former, home]) await fixture.ended(submitted?.job ?? '');
+    const later = await runReaderJob(former, 'dataset', extracted, { [extracted]: 'first' });
     await merge();
-    expect((await jobOf(made?.job ?? '')).outcomeRivals).toHaveLength(1);
-    expect([await textOf(await correctedInput(later)), await textOf(extracted)]).toEqual(['first', 'second']);
+    expect((await getJob(submitted?.job ?? '')).outcomeRivals).toHaveLength(1);
+    expect([await readText(await correctedInput(later)), await readText(extracted)]).toEqual(['first', 'second']);
   });
 
   it('shows a list with the elements that it read', async () => {
     const [a, b, id] = [await former.submit('draw'), await former.submit('draw'), nextId()];
     await write(former, list(id, [a.output, b.output]));
-    await end(former, a.job, 'only');
+    await finishJob(former, a.job, 'only');
     await merge();
-    await end(former, b.job, 'first');
-    await end(home, b.job, 'second');
-    const job = await reader(former, 'collection', id, { [a.output]: 'only', [b.output]: 'first' });
+    await finishJob(former, b.job, 'first');
+    await finishJob(home, b.job, 'second');
+    const job = await runReaderJob(former, 'collection', id, { [a.output]: 'only', [b.output]: 'first' });
     await merge();
     expect(await textsIn(await correctedInput(job))).toEqual(['only', 'first']);
     expect(await textsIn(id)).toEqual(['only', 'second']);
@@ -274,13 +284,13 @@ describe('a later job', () => {
           name: key,
           extension: 'txt',
           visible: false,
-          content: await contentOf(text),
+          content: await storeContent(text),
         })),
       ),
     });
-    await end(former, split, '', {}, await discovered({ a: 'a1', b: 'b1' }));
-    await end(home, split, '', {}, await discovered({ a: 'a2', c: 'c2' }));
-    const job = await reader(former, 'collection', id, {
+    await finishJob(former, split, '', {}, await discovered({ a: 'a1', b: 'b1' }));
+    await finishJob(home, split, '', {}, await discovered({ a: 'a2', c: 'c2' }));
+    const job = await runReaderJob(former, 'collection', id, {
       [discoveredDatasetId(split, 'a')]: 'a1',
       [discoveredDatasetId(split, 'b')]: 'b1',
     });

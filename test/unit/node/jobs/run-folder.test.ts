@@ -5,7 +5,7 @@ import { createRunFolder } from '../../../../node/jobs/handler/run-environment.j
 import type { RunSpec } from '../../../../node/jobs/run-spec.js';
 import { scratchFolder } from '../../../support/processes.js';
 
-it("a run's folder is made without its parent, and has nothing of an earlier one", () => {
+it('creates a run folder and its missing parent, clearing any earlier contents', () => {
   const scratch = scratchFolder();
   onTestFinished(() => scratch.remove());
   const folder = join(scratch.path, 'jobs', 'a-1');

@@ -64,18 +64,18 @@ function readBack(changes: object): RunSpec | undefined {
   return readSavedRun(folder)?.spec;
 }
 
-describe('a run that is kept on the disk', () => {
+describe('a run saved on disk', () => {
   it.each<[string, object]>([
     ['a container', {}],
     ['a sandbox', { work: { ...work, place: { kind: 'sandbox', reads: [] } } }],
-    ['older control groups', { bounds: { by: 'cgroup v1', memory: '/m', pids: '/p', cpu: '/c' } }],
-    ['limits of single processes', { bounds: { by: 'prlimit', program: '/prlimit' } }],
+    ['cgroup v1', { bounds: { by: 'cgroup v1', memory: '/m', pids: '/p', cpu: '/c' } }],
+    ['prlimit', { bounds: { by: 'prlimit', program: '/prlimit' } }],
     ['fields of another version', { more: 1, work: { ...work, more: 2 } }],
-  ])('is read as it was written, with %s', (_case, changes) => {
+  ])('is read back unchanged, with %s', (_case, changes) => {
     expect(readBack(changes)).toEqual({ ...spec, ...changes });
   });
 
-  it('is found though it has numbers that JSON cannot write', () => {
+  it('is readable even if it had numbers that JSON cannot represent', () => {
     const endless = Number.POSITIVE_INFINITY;
     expect(readBack({ memoryMb: endless, limits: { ...spec.limits, memoryMbMax: endless } })?.limits).toEqual(
       spec.limits,
@@ -88,19 +88,19 @@ describe('a run that is kept on the disk', () => {
     ['an unknown engine', { work: { ...work, place: { ...work.place, engine: 'rm' } } }],
     ['a control group without a folder', { bounds: { by: 'cgroup v2' } }],
     ['no limits', { limits: {} }],
-  ])('is not taken up with %s, and says where it is damaged', (_case, changes) => {
+  ])('is rejected with %s, naming the invalid field', (_case, changes) => {
     expect(readBack(changes)).toBeUndefined();
     expect(describeRunCorruption(folder)).toMatch(
-      new RegExp(`^its run.json is damaged at spec.${Object.keys(changes)[0]}`),
+      new RegExp(`^the job's run.json is invalid at spec.${Object.keys(changes)[0]}`),
     );
   });
 
-  it('has the name under which every version looks for it', () => {
+  it('has a name that is stable across releases', () => {
     expect(uniqueRunName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
   });
 });
 
-it('a run is removed whole, and nothing that its links lead to', async () => {
+it('removes a run completely without following its links', async () => {
   const place = join(root, 'removed');
   const [theirs, full, linked] = [join(place, 'theirs'), join(place, 'a-1'), join(place, 'b-1')];
   for (const one of [theirs, join(full, 'working', 'deep'), runStateFolder(full)]) mkdirSync(one, { recursive: true });

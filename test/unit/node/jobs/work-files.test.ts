@@ -12,28 +12,28 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-describe('the files of a folder', () => {
-  it('are listed in order, and nothing is said when the list is whole', async () => {
+describe('listRunFiles', () => {
+  it('lists files in order, with no notes if the list is complete', async () => {
     mkdirSync(join(root, 'b'));
     for (const path of ['c', 'a', 'b/1']) writeFileSync(join(root, path), '');
     expect(await listRunFiles(root, { recurse: true, shown: 'it' })).toEqual({ paths: ['a', 'b/1', 'c'], notes: [] });
     expect(await listRunFiles(root, { recurse: false, shown: 'it' })).toEqual({ paths: ['a', 'c'], notes: [] });
   });
 
-  it('that are too many are listed as far as is possible, which is told', async () => {
+  it('stops at the entry limit and adds a note', async () => {
     for (const path of ['a', 'b', 'c']) writeFileSync(join(root, path), '');
     expect(await listRunFiles(root, { recurse: true, shown: 'reads', entriesMax: 2 })).toEqual({
       paths: ['a', 'b'],
-      notes: ['More than 2 names are in reads; the rest was not looked at.'],
+      notes: ['There are more than 2 files and folders in reads; the rest were skipped.'],
     });
   });
 
-  it('that are too deep are left out, which is told', async () => {
+  it('skips folders that are nested too deeply and adds a note', async () => {
     mkdirSync(join(root, ...Array.from({ length: 40 }, () => 'd')), { recursive: true });
     writeFileSync(join(root, 'a'), '');
     expect(await listRunFiles(root, { recurse: true, shown: 'reads' })).toEqual({
       paths: ['a'],
-      notes: ['Folders in reads are more than 32 deep; what is deeper was not looked at.'],
+      notes: ['Folders nested more than 32 levels deep in reads were skipped.'],
     });
   });
 });

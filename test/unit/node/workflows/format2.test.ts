@@ -1,4 +1,4 @@
-/** Format 2: read as people write it, with names for numbers; written so that it is read as the same workflow again. */
+/** Tests reading hand-written Format 2 workflows, which refer to steps by name, and writing them back without loss. */
 import { expect, it } from 'vitest';
 import { toFormat2, toFormat2Yaml } from '../../../../node/workflows/format2-write.js';
 import { serializeGaWorkflow } from '../../../../node/workflows/ga.js';
@@ -46,7 +46,7 @@ steps:
     runtime_inputs: [options]
 `;
 
-it('reads names as places, links as connections, and what is done with outputs', () => {
+it('resolves step names, links and output actions', () => {
   const { steps, ...about } = readWorkflow(
     TEXT.replace("'0/out_file1'", 'sorted/out_file1').replace("id: '0'", 'id: sorted'),
   );
@@ -92,7 +92,7 @@ it('reads names as places, links as connections, and what is done with outputs',
   });
 });
 
-it('writes what it reads again as the same', () => {
+it('round-trips a workflow', () => {
   const text = TEXT.replace("'0/out_file1'", 'sorted/out_file1').replace("id: '0'", 'id: sorted');
   const once = readWorkflow(text);
   const again = readWorkflow(toFormat2Yaml(once));
@@ -105,7 +105,7 @@ it('writes what it reads again as the same', () => {
   });
 });
 
-it('reads a file of several, in which one runs another', () => {
+it('reads a $graph file in which one workflow runs another', () => {
   const { name, steps } = readWorkflow(`
 $graph:
 - {id: part, class: GalaxyWorkflow, inputs: {a: data}, outputs: {}, steps: {}}
@@ -117,13 +117,13 @@ $graph:
 it.each([
   [
     'class: GalaxyWorkflow\nsteps: {a: {tool_id: x, in: {i: gone/out}}}',
-    /step 1 \("a"\) takes something from "gone\/out"/,
+    /step 1 \("a"\) refers to the source "gone\/out"/,
   ],
   ['class: GalaxyWorkflow\nsteps: {a: {run: other}}', /step 1 \("a"\) runs "other", which is not in this file/],
   ['class: [', /neither JSON nor YAML/],
   ['', /it is empty/],
-])('refuses %j', (text, words) => {
-  expect(() => readWorkflow(text)).toThrow(words);
+])('rejects %j', (text, message) => {
+  expect(() => readWorkflow(text)).toThrow(message);
 });
 
 it('leaves the rules of a step as they are', () => {

@@ -1,12 +1,14 @@
-/** Galaxy's file of a workflow: files of all ages are read, written again without loss, and refused by the step's name. */
+/**
+ * Tests Galaxy's .ga workflow format: reading old and current files, lossless writing, and errors that name the step.
+ */
 import { expect, it } from 'vitest';
 import { WORKFLOW_STEPS_MAX } from '../../../../node/workflows/check.js';
 import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
 
 const CONNECTED = { __class__: 'ConnectedValue' };
 
-const input = (id: number, more: object = {}) => ({ id, type: 'data_input', label: `reads ${id}`, ...more });
-const tool = (id: number, from: number | undefined, more: object = {}) => ({
+const input = (id: number, overrides: object = {}) => ({ id, type: 'data_input', label: `reads ${id}`, ...overrides });
+const tool = (id: number, from: number | undefined, overrides: object = {}) => ({
   id,
   type: 'tool',
   tool_id: 'cat1',
@@ -15,11 +17,11 @@ const tool = (id: number, from: number | undefined, more: object = {}) => ({
   tool_state: { input1: CONNECTED },
   input_connections:
     from === undefined ? {} : { input1: { id: from, output_name: from === 0 ? 'output' : 'out_file1' } },
-  ...more,
+  ...overrides,
 });
 const workflow = (...steps: object[]) => ({ name: 'W', steps: Object.fromEntries(steps.entries()) });
 
-const PRESENT = {
+const CURRENT_FORMAT = {
   a_galaxy_workflow: 'true',
   annotation: 'Joins two files',
   comments: [{ id: 0, type: 'frame', child_steps: [2], position: [0, 0], size: [10, 10], data: { title: 'All' } }],
@@ -92,8 +94,8 @@ const PRESENT = {
   version: 3,
 };
 
-it('gives a file of today back as it came, also nested in another', () => {
-  expect(serializeGaWorkflow(parseGaWorkflow(PRESENT))).toEqual(PRESENT);
+it('round-trips a current file, including as a subworkflow', () => {
+  expect(serializeGaWorkflow(parseGaWorkflow(CURRENT_FORMAT))).toEqual(CURRENT_FORMAT);
   const outer = parseGaWorkflow({
     name: 'Outer',
     steps: [
@@ -101,7 +103,7 @@ it('gives a file of today back as it came, also nested in another', () => {
       {
         id: 1,
         type: 'subworkflow',
-        subworkflow: PRESENT,
+        subworkflow: CURRENT_FORMAT,
         input_connections: { One: { id: 0, output_name: 'output' } },
       },
       tool(2, undefined, { input_connections: { input1: { id: 1, output_name: 'joined' } } }),
@@ -109,11 +111,11 @@ it('gives a file of today back as it came, also nested in another', () => {
   });
   expect(outer.steps[1]?.connections).toEqual([{ input: 'One', from: { step: 0, output: 'output' }, inner: 0 }]);
   const written = serializeGaWorkflow(outer);
-  expect(written).toMatchObject({ steps: { '1': { subworkflow: PRESENT } } });
+  expect(written).toMatchObject({ steps: { '1': { subworkflow: CURRENT_FORMAT } } });
   expect(serializeGaWorkflow(parseGaWorkflow(written))).toEqual(written);
 });
 
-it('reads what old Galaxies wrote: state within state, inputs named there, outputs by name, no UUIDs', () => {
+it('reads legacy files: doubly encoded state, input names in the state, outputs as strings, no UUIDs', () => {
   const state = {
     __page__: 0,
     input1: JSON.stringify(CONNECTED),
@@ -146,7 +148,7 @@ it('reads what old Galaxies wrote: state within state, inputs named there, outpu
   for (const uuid of uuids) expect(uuid).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 });
 
-it('puts steps after those that they take something from, and keeps connections and frames with them', () => {
+it('sorts steps topologically, and renumbers connections and frames to match', () => {
   const { steps, comments } = parseGaWorkflow({
     ...workflow(
       tool(7, undefined, { input_connections: { input1: { id: 3, output_name: 'output' } } }),
@@ -161,35 +163,47 @@ it('puts steps after those that they take something from, and keeps connections 
 });
 
 it.each<[string, unknown, RegExp]>([
-  ['a circle', workflow(input(0), tool(1, 2), tool(2, 1)), /step [23] \("cat [12]"\) takes "input1" from .* a circle/],
-  ['itself', workflow(tool(1, 1)), /step 1 \("cat 1"\) .* a circle/],
   [
-    'a step that is not there',
+    'a cycle',
+    workflow(input(0), tool(1, 2), tool(2, 1)),
+    /step [23] \("cat [12]"\) has its input "input1" connected to .* a cycle/,
+  ],
+  ['a step connected to itself', workflow(tool(1, 1)), /step 1 \("cat 1"\) .* a cycle/],
+  [
+    'a connection to a missing step',
     workflow(tool(0, 5)),
-    /step 1 \("cat 0"\) takes "input1" from step 6, which is not there/,
+    /step 1 \("cat 0"\) has its input "input1" connected to step 6, which does not exist/,
   ],
   [
-    'an output that is not there',
+    'a connection to a missing output',
     workflow(input(0), tool(1, undefined, { input_connections: { input1: { id: 0, output_name: 'none' } } })),
-    /step 2 \("cat 1"\) takes "input1" from the output "none" of step 1 \("reads 0"\)/,
+    /step 2 \("cat 1"\) has its input "input1" connected to the output "none" of step 1 \("reads 0"\)/,
   ],
-  ['two labels', workflow(input(0, { label: 'a' }), input(1, { label: 'a' })), /step 2 \("a"\) has the same label/],
-  ['two UUIDs', workflow(input(0, { uuid: 'u' }), input(1, { uuid: 'u' })), /step 2 \("reads 1"\) has the same UUID/],
+  [
+    'duplicate labels',
+    workflow(input(0, { label: 'a' }), input(1, { label: 'a' })),
+    /step 2 \("a"\) has the same label/,
+  ],
+  [
+    'duplicate UUIDs',
+    workflow(input(0, { uuid: 'u' }), input(1, { uuid: 'u' })),
+    /step 2 \("reads 1"\) has the same UUID/,
+  ],
   ['an unknown type', workflow(input(0, { type: 'oracle' })), /step 1 \("reads 0"\) has the unknown type "oracle"/],
-  ['no tool', workflow(tool(0, undefined, { tool_id: null })), /step 1 \("cat 0"\) names no tool/],
-  ['a text for a step', workflow('cat' as unknown as object), /step 1 is not as steps are/],
-  ['an empty object', {}, /no workflow: "steps"/],
-  ['a text', 'workflow', /no workflow/],
+  ['no tool', workflow(tool(0, undefined, { tool_id: null })), /step 1 \("cat 0"\) does not specify a tool/],
+  ['a string for a step', workflow('cat' as unknown as object), /step 1 is malformed/],
+  ['an empty object', {}, /not a valid workflow: "steps"/],
+  ['a string', 'workflow', /not a valid workflow/],
   [
     '10,000 steps',
     workflow(...Array.from({ length: 10_000 }, (_, id) => input(id))),
-    /\("reads 3000"\) is one too many/,
+    /\("reads 3000"\) exceeds the limit of 3000 steps/,
   ],
-])('refuses %s', (_, given, words) => {
-  expect(() => parseGaWorkflow(given)).toThrow(words);
+])('rejects %s', (_, given, message) => {
+  expect(() => parseGaWorkflow(given)).toThrow(message);
 });
 
-it('takes as many steps in a row as are possible, and refuses a hundred workflows within each other', () => {
+it('accepts a chain with the maximum number of steps, and rejects 100 nested subworkflows', () => {
   const row = workflow(input(0), ...Array.from({ length: WORKFLOW_STEPS_MAX - 1 }, (_, n) => tool(n + 1, n)));
   expect(
     parseGaWorkflow({ ...row, steps: Object.values(row.steps).reverse() }).steps[WORKFLOW_STEPS_MAX - 1]?.label,
@@ -198,5 +212,5 @@ it('takes as many steps in a row as are possible, and refuses a hundred workflow
   for (let depth = 0; depth < 100; depth += 1) {
     nested = workflow({ id: 0, type: 'subworkflow', label: `level ${depth}`, subworkflow: nested });
   }
-  expect(() => parseGaWorkflow(nested)).toThrow(/step 1 \("level 79"\) is nested deeper than 20 workflows/);
+  expect(() => parseGaWorkflow(nested)).toThrow(/step 1 \("level 79"\) is nested more than 20 subworkflows deep/);
 });

@@ -1,4 +1,4 @@
-/** Reading and writing a workflow keeps everything that affects a run, or refuses the file. */
+/** Tests that reading and writing a workflow either preserves everything that affects a run or rejects the file. */
 import { describe, expect, it } from 'vitest';
 import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
 import { toFormat2Yaml } from '../../../../node/workflows/format2-write.js';
@@ -31,7 +31,7 @@ describe.each<[string, (given: unknown) => WorkflowDefinition]>([
     });
   });
 
-  it('keeps the older spellings, defaults of steps and ordering connections', () => {
+  it('keeps legacy syntax, step defaults and ordering connections', () => {
     const steps = [
       { type: 'input_collection', label: 'pairs', collection_type: 'paired' },
       {
@@ -104,7 +104,7 @@ it.each([
   [format2({ steps: [{ tool_id: 'a', in: { i: { valueFrom: 'x' } } }] }), /"valueFrom"/],
   [format2({ steps: [{ run: { class: 'CommandLineTool' } }] }), /unknown class/],
   [{ steps: [{ tool_id: 'a', tool_state: '{"x": ' }] }, /not a JSON object/],
-  [{ ...loop, subworkflows: { loop } }, /nested deeper/],
-])('refuses %j', (given, message) => {
+  [{ ...loop, subworkflows: { loop } }, /nested more than 20 subworkflows deep/],
+])('rejects %j', (given, message) => {
   expect(() => readWorkflow(given)).toThrow(message);
 });

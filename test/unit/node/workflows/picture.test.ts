@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { renderWorkflowSvg } from '../../../../node/workflows/picture.js';
 import { connections, step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
 
-it('draws a box for each step and a line for each connection, and texts stay text', () => {
+it('draws a box per step and a line per connection, and escapes labels', () => {
   const drawn = workflow(
     step('data_input', { label: 'reads & <b>', position: { left: -50, top: 10 } }),
     toolStep('cat1', { input1: [0, 'output'] }, { position: { left: 300, top: 'no number' } }),

@@ -30,19 +30,19 @@ function stored(by: '0.2.0' | 'this version', definition: WorkflowDefinition, pr
 const toolIn = ({ steps }: WorkflowDefinition) =>
   resolveStepTool(steps[1] ?? {}, { toolbox, ownTool: () => undefined }).tool?.id;
 
-it("answers a Tool Shed id with an administrator's wrapper, but never with a bundled tool", () => {
+it("resolves a Tool Shed id to an administrator's wrapper, but never to a bundled tool", () => {
   expect(toolbox.tool('shed.example.org/repos/ada/double/double/1')?.id).toBe('double');
   expect(toolbox.tool(INTERSECT)).toBeUndefined();
   expect(toolIn(stored('this version', intersect()))).toBeUndefined();
 });
 
-it('keeps the bundled tool for a step of 0.2.0 that fits it, also in a copy and after an edit', () => {
+it('keeps using the bundled tool for a compatible step saved by 0.2.0, even after a copy or edit', () => {
   const old = stored('0.2.0', intersect({ __page__: null }));
   const versions = [old, stored('this version', old), stored('this version', intersect(), old)];
   expect(versions.map(toolIn)).toEqual(Array(3).fill('bedtools_intersectbed'));
 });
 
-it('counts the tool as missing for a step of 0.2.0 that would lose a value or a connection', () => {
+it('treats the tool as missing if a step saved by 0.2.0 would lose a value or connection', () => {
   expect(toolIn(stored('0.2.0', intersect({ invert: true })))).toBeUndefined();
   expect(toolIn(stored('0.2.0', intersect({}, 'genome')))).toBeUndefined();
 });

@@ -55,8 +55,8 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 afterEach(() => Pair.removeAll());
 
-/** Both have the wrappers, and the home has no free slot. */
-async function busy(): Promise<Pair> {
+/** Creates a home node and a lender that both have the wrappers, and fills the home node's only slot. */
+async function createBusyPair(): Promise<Pair> {
   const pair = await Pair.create(({ home, peer }) => {
     home.deps = { toolbox, tables };
     peer.deps = { toolbox };
@@ -74,65 +74,72 @@ async function run({ home }: Pair, id: string, inputs: JsonObject): Promise<stri
   return (await home.jobs.submit(ANNA, plan.submissions, plan.implicit))[0]?.job ?? '';
 }
 
-async function list(pair: Pair): Promise<JsonObject> {
+async function createList(pair: Pair): Promise<JsonObject> {
   const elements = [{ identifier: 'sample7', kind: 'dataset', id: await pair.dataset('abc') }];
   const payload = { id: nextId(), history: HISTORY, hid: 2, name: 'l', collectionType: 'list', elements, createdAt: 1 };
   await pair.home.log.append(ANNA, () => [{ type: 'collection.created', payload }]);
   return { src: 'hdca', id: payload.id };
 }
 
-async function commandThere(pair: Pair, job: string): Promise<string> {
-  const stays = () => pair.home.jobs.lendingOf(job).find((line) => /^Not |^It stays: it(s| reads)/.test(line));
-  await pair.until(() => pair.runs(pair.peer, job) || stays());
-  return pair.peer.fake.given[0]?.facts?.commandLine ?? stays() ?? '';
+async function waitForLenderCommand(pair: Pair, job: string): Promise<string> {
+  const findStayReason = () =>
+    pair.home.jobs
+      .lendingOf(job)
+      .find((line) => /^Cannot use |^The job stays on this node: the (job's|job uses|parameter|tool runs)/.test(line));
+  await pair.until(() => pair.runs(pair.peer, job) || findStayReason());
+  return pair.peer.fake.given[0]?.facts?.commandLine ?? findStayReason() ?? '';
 }
 
 describe('with real wrappers', () => {
-  it('one of many jobs over a collection is rendered at the lender, which learns no password', async () => {
-    const pair = await busy();
-    const job = await run(pair, 'one', { i: { batch: true, values: [await list(pair)] } });
-    expect(await commandThere(pair, job)).toContain(`echo 'sample7' 1 anna | cat - '${pair.peer.folder}`);
+  it('a mapped-over job is rendered by the lender, which receives no password hash', async () => {
+    const pair = await createBusyPair();
+    const job = await run(pair, 'one', { i: { batch: true, values: [await createList(pair)] } });
+    expect(await waitForLenderCommand(pair, job)).toContain(`echo 'sample7' 1 anna | cat - '${pair.peer.folder}`);
     expect(JSON.stringify(pair.offers)).not.toContain('secret');
   });
 
-  it('so is a job that reads a whole collection', async () => {
-    const pair = await busy();
-    expect(await commandThere(pair, await run(pair, 'all', { i: await list(pair) }))).toContain(pair.peer.folder);
+  it('a job that reads a whole collection is rendered by the lender', async () => {
+    const pair = await createBusyPair();
+    expect(await waitForLenderCommand(pair, await run(pair, 'all', { i: await createList(pair) }))).toContain(
+      pair.peer.folder,
+    );
   });
 
-  it('a job whose input was converted at its home reads what was made there', async () => {
-    const pair = await busy();
+  it('an offloaded job reads the input that its home node converted', async () => {
+    const pair = await createBusyPair();
     const { home } = pair;
     await pair.until(() => home.fake.runs.length === 1);
-    // The converter gets a slot that is gone when it has ended.
+    // Add a temporary slot for the converter, and remove it before the converter finishes.
     home.fake.grow(2);
-    const packed = { extension: 'fastqsanger.gz' };
-    const job = await run(pair, 'reads', { i: { src: 'hda', id: await pair.dataset('packed', packed, packed) } });
+    const compressed = { extension: 'fastqsanger.gz' };
+    const job = await run(pair, 'reads', {
+      i: { src: 'hda', id: await pair.dataset('packed', compressed, compressed) },
+    });
     await pair.until(() => home.fake.runs.length === 2);
     home.fake.slotCount = 1;
     pair.finish(home, home.fake.runs[1]?.spec.job ?? '', 'plain reads');
-    const path = /^cat '([^']+)'/.exec(await commandThere(pair, job))?.[1] ?? '';
+    const path = /^cat '([^']+)'/.exec(await waitForLenderCommand(pair, job))?.[1] ?? '';
     expect([path.startsWith(pair.peer.folder), readFileSync(path, 'utf8')]).toEqual([true, 'plain reads']);
   });
 
-  it("a job that reads its home's data table stays", async () => {
-    const pair = await busy();
-    expect(await commandThere(pair, await run(pair, 'index', { g: 'phix' }))).toContain(
-      "reads this node's data tables",
+  it("a job that reads the home node's data table is not offloaded", async () => {
+    const pair = await createBusyPair();
+    expect(await waitForLenderCommand(pair, await run(pair, 'index', { g: 'phix' }))).toContain(
+      "uses this node's data tables",
     );
   });
 
-  it('a job whose input is a link stays', async () => {
-    const pair = await busy();
+  it('a job with a linked input is not offloaded', async () => {
+    const pair = await createBusyPair();
     const linked = { node: 'node-a', nodeName: 'Uppsala', uri: 'gxfiles://lab/a', size: 3, changedAt: 1 };
     const job = await run(pair, 'one', { i: { src: 'hda', id: await pair.dataset('abc', {}, { files: [], linked }) } });
     await pair.until(() =>
-      pair.home.jobs.lendingOf(job).includes('It stays: an input is a link to a file of this node.'),
+      pair.home.jobs.lendingOf(job).includes('The job stays on this node: an input is a link to a file on this node.'),
     );
   });
 
-  it('the lender refuses parameters that its tool does not take, and records that lack an input', async () => {
-    const pair = await busy();
+  it('the lender rejects invalid parameters, and records that lack an input', async () => {
+    const pair = await createBusyPair();
     pair.beforeOffer = () => Promise.reject(new Error('not sent'));
     await run(pair, 'one', { i: { src: 'hda', id: await pair.dataset('abc') } });
     await pair.until(() => pair.offers.length > 0);
@@ -140,24 +147,25 @@ describe('with real wrappers', () => {
     if (offer === undefined) throw new Error('nothing was offered');
     const { records } = offer;
     const job = { ...records.job, params: { ...records.job.params, n: 'seven' } };
-    const refusal = (changed: object) => pair.lender.offer('node-a', { ...offer, records: { ...records, ...changed } });
-    expect((await refusal({ job }))?.reason).toMatch(/^its parameter n does not hold/);
-    expect((await refusal({ datasets: [] }))?.reason).toMatch(/^its inputs are not ready/);
-    expect([await refusal({}), await refusal({})]).toEqual([undefined, undefined]);
+    const rejection = (changed: object) =>
+      pair.lender.offer('node-a', { ...offer, records: { ...records, ...changed } });
+    expect((await rejection({ job }))?.reason).toMatch(/^the parameter n is only valid on the job's home node/);
+    expect((await rejection({ datasets: [] }))?.reason).toMatch(/^the job's inputs are not ready/);
+    expect([await rejection({}), await rejection({})]).toEqual([undefined, undefined]);
     await pair.until(() => pair.runs(pair.peer, job.id));
   });
 });
 
-it('the lender takes no case of a conditional but the one that it has checked, and no datatype that is shell text', async () => {
-  const pair = await busy();
+it('the lender rejects a mismatched conditional case, and a datatype that contains shell syntax', async () => {
+  const pair = await createBusyPair();
   pair.beforeOffer = () => Promise.reject(new Error('not sent'));
   await run(pair, 'either', { 'c|kind': 'none' });
   await pair.until(() => pair.offers.length > 0);
   const offer = pair.offers[0] as (typeof pair.offers)[number];
   const { records } = offer;
   const job = { ...records.job, params: { c: { kind: 'none', __current_case__: 1, n: 'no number' } } };
-  const refusal = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
-  expect(refusal?.reason).toBe('its parameters are not those that its tool makes of them');
+  const rejection = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
+  expect(rejection?.reason).toBe("the job's parameters differ from their validated form");
   const datasets = records.datasets.map((one) => ({ ...one, extension: "txt' x" }));
   expect([records, { ...records, datasets }].map((one) => lentJobRecordsSchema.safeParse(one).success)).toEqual([
     true,
@@ -165,19 +173,19 @@ it('the lender takes no case of a conditional but the one that it has checked, a
   ]);
 });
 
-describe('what is never lent', () => {
+describe('jobs that are never offloaded', () => {
   it.each<[string, string, object]>([
-    ['an upload', '__DATA_FETCH__', {}],
-    ['an operation', '__FLATTEN__', {}],
-    ["a user's own tool", 't', { confine: 'sandbox' }],
-    ['an interactive tool', 't', { entryPoints: [] }],
-    ['its tool is a part', 't', { action: 'source' }],
-  ])('%s', (words, id, fields) => {
+    ['uploads run on the node', '__DATA_FETCH__', {}],
+    ['collection operations', '__FLATTEN__', {}],
+    ['user-defined tools', 't', { confine: 'sandbox' }],
+    ['interactive tools', 't', { entryPoints: [] }],
+    ['the tool runs inside the node', 't', { action: 'source' }],
+  ])('%s', (reason, id, fields) => {
     const tool = () => ({ version: '1', action: 'command', ...fields }) as Tool;
-    expect(checkToolOffloadable({ toolbox: { ...toolbox, tool } }, id, '1')).toContain(words);
+    expect(checkToolOffloadable({ toolbox: { ...toolbox, tool } }, id, '1')).toContain(reason);
   });
 
-  it('a job of a batch system, or one that the administrator sets up', () => {
+  it('batch system jobs, and jobs with node-specific settings', () => {
     const plain = JobRoutingRules.none({ cores: 1, memoryMb: null, walltimeMs: null }).withoutRules;
     expect(checkDestinationOffloadable(plain)).toBeUndefined();
     for (const more of [{ runner: 'slurm' as const }, { env: { KEY: 'x' } }, { setUp: '. env.sh' }, { gpus: 1 }]) {

@@ -8,19 +8,19 @@ import { Pair } from './pair.js';
 
 afterEach(() => Pair.removeAll());
 
-/** How often its owner was told that it has ended. */
-const ends = ({ home }: Pair, job: string) =>
+/** Counts the events in which the home node reported the job as finished. */
+const countFinishEvents = ({ home }: Pair, job: string) =>
   home.changes.filter((one) => one.job === job && ['ok', 'error', 'deleted'].includes(one.state)).length;
-const isQueued = (pair: Pair, job: string) => pair.until(() => pair.home.jobs.local(job)?.state === 'queued');
-const explains = (pair: Pair, job: string, words: string) =>
-  pair.until(() => pair.home.jobs.lendingOf(job).join(' ').includes(words));
+const waitUntilQueued = (pair: Pair, job: string) => pair.until(() => pair.home.jobs.local(job)?.state === 'queued');
+const waitForExplanation = (pair: Pair, job: string, text: string) =>
+  pair.until(() => pair.home.jobs.lendingOf(job).join(' ').includes(text));
 
-/** The lender is cut off, the home has taken the job back, and runs it. */
-async function takenBack() {
+/** Lends a job, then disconnects the lender until the home node reclaims the job and runs it locally. */
+async function lendAndReclaim() {
   const pair = await Pair.create();
   const { first, job, output } = await pair.lent();
   pair.isCut = true;
-  pair.say({ routable: false });
+  pair.setLenderStatus({ routable: false });
   await pair.until(() => {
     pair.clock.advance(REMOTE_JOB_GRACE_MS / 4);
     return pair.home.jobs.local(job)?.state === 'queued';
@@ -30,13 +30,13 @@ async function takenBack() {
   return { pair, job, output };
 }
 
-describe('a job that would wait', () => {
-  it('runs at a peer that has no log of its account, says so, and its output comes home', async () => {
+describe('a job that would wait for a slot', () => {
+  it("runs on a peer without the account's log, reports where it runs, and returns its output", async () => {
     const pair = await Pair.create();
     const { home, peer } = pair;
     const { job, output } = await pair.lent();
-    expect(home.jobs.local(job)).toEqual({ state: 'running', reason: 'runs at Lyon, which lends a slot' });
-    expect(home.jobs.lendingOf(job).at(-1)).toBe('It goes to Lyon.');
+    expect(home.jobs.local(job)).toEqual({ state: 'running', reason: 'running at Lyon, which has lent a job slot' });
+    expect(home.jobs.lendingOf(job).at(-1)).toBe('The job is offloaded to Lyon.');
     expect(home.jobs.counts()).toMatchObject({ queued: 0, running: 1 });
     expect(JSON.stringify(peer.fake.given[0]?.work)).toContain(peer.folder);
     expect(peer.jobs.busySince()).toBeLessThanOrEqual(pair.clock.now());
@@ -50,45 +50,42 @@ describe('a job that would wait', () => {
   });
 
   it.each<[string, (pair: Pair) => void]>([
-    ['it lends no slots (jobs.lend)', (pair) => Object.assign(pair.lenderOptions, { slots: 0 })],
+    ['it does not lend slots (jobs.lend)', (pair) => Object.assign(pair.lenderOptions, { slots: 0 })],
     ['(replication.mayHoldFrom)', (pair) => Object.assign(pair.lenderOptions, { mayHoldFrom: ['Oslo'] })],
-    ['not among replication.maySendTo', (pair) => Object.assign(pair, { maySendTo: ['Oslo'] })],
-    [
-      "sh 1 is not among the node's tools",
-      (pair) => Object.assign(pair.peer.toolbox, { tool: () => ({ version: '2' }) }),
-    ],
-    ['it is leaving the network', (pair) => pair.say({ state: 'draining' })],
-  ])('is not offered, and says why: %s', async (words, prepare) => {
+    ['not listed in replication.maySendTo', (pair) => Object.assign(pair, { maySendTo: ['Oslo'] })],
+    ['sh 1 is not installed', (pair) => Object.assign(pair.peer.toolbox, { tool: () => ({ version: '2' }) })],
+    ['it is leaving the network', (pair) => pair.setLenderStatus({ state: 'draining' })],
+  ])('is not offered, with the reason: %s', async (text, prepare) => {
     const pair = await Pair.create(prepare);
-    await explains(pair, (await pair.waiting()).job, words);
+    await waitForExplanation(pair, (await pair.waiting()).job, text);
     expect(pair.offers).toEqual([]);
   });
 
   it('is not offered to a lender that answers without a tool digest, as 0.2.0 does', async () => {
     const pair = await Pair.create();
     pair.lender.slot = () => ({ lackingBytes: 0 });
-    await explains(pair, (await pair.waiting()).job, 'could give another result');
+    await waitForExplanation(pair, (await pair.waiting()).job, 'could change the result');
     expect(pair.offers).toEqual([]);
   });
 
-  it('is refused for another tool digest, and for a bundled tool without a digest', async () => {
+  it('is rejected if the tool digest differs, or is missing for a bundled tool', async () => {
     const { lender, peer } = await Pair.create();
-    const question = { tool: 'sh', toolVersion: '1', files: [] };
-    expect(lender.slot('node-a', { ...question, toolDigest: 'other' })).toMatchObject({ refusal: { of: 'tool' } });
-    expect(lender.slot('node-a', question)).toMatchObject({ lackingBytes: 0 });
+    const request = { tool: 'sh', toolVersion: '1', files: [] };
+    expect(lender.slot('node-a', { ...request, toolDigest: 'other' })).toMatchObject({ refusal: { of: 'tool' } });
+    expect(lender.slot('node-a', request)).toMatchObject({ lackingBytes: 0 });
     Object.assign(peer.toolbox, { tool: () => ({ version: '1', bundled: true }) });
-    expect(lender.slot('node-a', question)).toMatchObject({ refusal: { of: 'tool' } });
+    expect(lender.slot('node-a', request)).toMatchObject({ refusal: { of: 'tool' } });
   });
 
-  it('takes no more slots than are lent', async () => {
+  it("is not offloaded beyond the lender's slot limit", async () => {
     const pair = await Pair.create();
     await pair.lent();
-    await explains(pair, (await pair.home.submit('third')).job, 'jobs.lendSlots');
+    await waitForExplanation(pair, (await pair.home.submit('third')).job, 'jobs.lendSlots');
   });
 
-  it('counts against the limits of its home wherever it runs', async () => {
+  it("counts against its home node's limits wherever it runs", async () => {
     const routing = await fromConf('limits: [{type: anonymous_user_concurrent_jobs, value: 2}]');
-    const pair = await Pair.create((made) => Object.assign(made.home.deps, { routing }));
+    const pair = await Pair.create((created) => Object.assign(created.home.deps, { routing }));
     const { job } = await pair.lent();
     const { job: third } = await pair.home.submit('third');
     pair.home.fake.grow(3);
@@ -97,18 +94,18 @@ describe('a job that would wait', () => {
     await pair.until(() => pair.runs(pair.home, third));
   });
 
-  it('keeps no timer while nothing waits', async () => {
+  it('is required for any offloading timer to run', async () => {
     const pair = await Pair.create();
     await pair.until(() => pair.clock.timersLeft === 0);
   });
 });
 
-describe('a refusal', () => {
-  it('puts the job back into the queue, and it is not offered there again', async () => {
+describe('a rejection by the lender', () => {
+  it('requeues the job, which is not offered to that lender again', async () => {
     const pair = await Pair.create();
     pair.beforeOffer = async () => pair.peer.jobs.lock(true);
     const { first, job } = await pair.waiting();
-    await explains(pair, job, 'it has had this job before');
+    await waitForExplanation(pair, job, 'it has already been offered this job');
     pair.home.fake.finish(first);
     await pair.until(() => pair.runs(pair.home, job));
     pair.finish(pair.home, job, 'at home');
@@ -116,37 +113,37 @@ describe('a refusal', () => {
     expect([pair.offers.length, pair.peer.fake.given]).toEqual([1, []]);
   });
 
-  it("comes late when the lender's own users have taken the slots while the inputs travelled", async () => {
+  it("occurs if the lender's own users fill its slots during the input transfer", async () => {
     const pair = await Pair.create();
     pair.beforeBlob = async () => {
       for (const script of ['a', 'b', 'c']) await pair.peer.submit(script, { account: BERT });
     };
     const { job } = await pair.waiting();
-    await pair.until(() => pair.givenBack.includes('it has no free slot any more'));
-    await isQueued(pair, job);
+    await pair.until(() => pair.givenBack.includes('that node no longer has a free slot'));
+    await waitUntilQueued(pair, job);
     expect(pair.peer.fake.given.map((spec) => spec.job)).not.toContain(job);
   });
 
-  it('comes when the inputs do not arrive', async () => {
+  it('occurs if the inputs do not arrive in time', async () => {
     const pair = await Pair.create();
     pair.beforeBlob = () => Promise.reject(new Error('nobody has it'));
     const { job } = await pair.waiting();
     await pair.until(() => pair.peer.jobs.local(job));
     pair.clock.setBy(LOAN_FETCH_TIMEOUT_MS_MIN);
     pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
-    await pair.until(() => pair.givenBack.includes('its inputs did not arrive in time'));
-    await isQueued(pair, job);
+    await pair.until(() => pair.givenBack.includes("the job's inputs did not arrive in time"));
+    await waitUntilQueued(pair, job);
   });
 
-  it("is what a run gives that meets the lender's bounds: no error of the job", async () => {
+  it("occurs instead of a job failure if the run exceeds the lender's resource limits", async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     pair.peer.fake.finish(job, { state: 'error', failure: 'memory_limit_reached' });
-    await isQueued(pair, job);
-    expect(ends(pair, job)).toBe(0);
+    await waitUntilQueued(pair, job);
+    expect(countFinishEvents(pair, job)).toBe(0);
   });
 
-  it('is assumed when the answer to the offer is lost, and the run there is ended', async () => {
+  it('is assumed if the response to the offer is lost, and the remote run is stopped', async () => {
     const pair = await Pair.create();
     const { job } = await pair.waiting();
     pair.afterOffer = async () => {
@@ -154,13 +151,13 @@ describe('a refusal', () => {
       throw new Error('the answer was lost');
     };
     await pair.until(() => pair.peer.fake.given.length === 1);
-    await isQueued(pair, job);
+    await waitUntilQueued(pair, job);
     await pair.peerIsFree();
   });
 });
 
 describe('faults', () => {
-  it('the home is killed: the run goes on, and its outcome waits for the next start', async () => {
+  it('if the home node is killed, the run continues and its outcome is delivered after the restart', async () => {
     const pair = await Pair.create();
     const { job, output } = await pair.lent();
     await pair.kill(pair.home);
@@ -173,7 +170,7 @@ describe('faults', () => {
     expect(String(await pair.home.bytes(output))).toBe('meanwhile');
   });
 
-  it('the lender is killed and starts again: it finds the run, which is not begun a second time', async () => {
+  it('if the lender is killed and restarted, it reattaches to the run instead of repeating it', async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     await pair.kill(pair.peer);
@@ -184,17 +181,17 @@ describe('faults', () => {
     expect(pair.peer.fake.given).toEqual([]);
   });
 
-  it("the lender's machine is restarted: the job returns to the queue of its home", async () => {
+  it("if the lender's machine reboots, the job returns to its home node's queue", async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     await pair.kill(pair.peer);
     await pair.startPeer(new FakeExecutor());
-    await isQueued(pair, job);
+    await waitUntilQueued(pair, job);
     expect(pair.peer.fake.given).toEqual([]);
   });
 
-  it('the lender is dead or cut off for long: the job runs at home, and the lender ends its run when it hears of that', async () => {
-    const { pair, job } = await takenBack();
+  it('if the lender stays unreachable, the home node runs the job and the lender stops its run on reconnecting', async () => {
+    const { pair, job } = await lendAndReclaim();
     pair.isCut = false;
     pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
     await pair.peerIsFree();
@@ -202,7 +199,7 @@ describe('faults', () => {
     expect(await pair.outcome(job)).toMatchObject({ executor: 'node-a', attempt: 2 });
   });
 
-  it('the line is cut for a short while: nothing runs twice', async () => {
+  it('a brief disconnection does not run the job twice', async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
@@ -213,43 +210,43 @@ describe('faults', () => {
     expect(await pair.outcome(job)).toMatchObject({ executor: 'node-b', attempt: 1 });
   });
 
-  it('an outcome under a token that was taken back is no end, and the run at home goes on to the only one', async () => {
-    const { pair, job, output } = await takenBack();
+  it("the outcome of a reclaimed attempt is ignored, and only the home node's run finishes the job", async () => {
+    const { pair, job, output } = await lendAndReclaim();
     pair.finish(pair.peer, job, 'too late');
     await pair.until(() => pair.peer.jobs.local(job) === undefined);
     pair.isCut = false;
     await pair.peerIsFree();
     expect([(await pair.home.view()).get('job', job)?.outcome, pair.runs(pair.home, job)]).toEqual([undefined, true]);
     pair.finish(pair.home, job, 'at home');
-    await pair.until(() => ends(pair, job) > 0);
-    expect([String(await pair.home.bytes(output)), ends(pair, job)]).toEqual(['at home', 1]);
+    await pair.until(() => countFinishEvents(pair, job) > 0);
+    expect([String(await pair.home.bytes(output)), countFinishEvents(pair, job)]).toEqual(['at home', 1]);
   });
 
-  it('its owner cancels it: it ends at once, and is killed there', async () => {
+  it('a cancelled job finishes immediately and is killed on the lender', async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     const [run] = pair.peer.fake.runs;
-    // Without renewals only the recall can end it.
+    // Stop the lender's renewals, so that only the recall can stop the run.
     await pair.lender.stop();
     await pair.home.jobs.cancel(ANNA, job);
     await pair.peerIsFree();
-    expect([run?.cancelled, ends(pair, job)]).toEqual([true, 1]);
-    const message = 'The job was cancelled while it ran at Lyon.';
+    expect([run?.cancelled, countFinishEvents(pair, job)]).toEqual([true, 1]);
+    const message = 'The job was cancelled while it was running at Lyon.';
     expect(await pair.outcome(job)).toMatchObject({ state: 'deleted', message });
   });
 });
 
 describe('a drain', () => {
-  it('of the lender gives the run back at its deadline', async () => {
+  it('of the lender returns the job at the deadline', async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     pair.peer.jobs.stopTaking({ keepUploads: true });
     await pair.peer.jobs.abandon(job);
-    await isQueued(pair, job);
+    await waitUntilQueued(pair, job);
     await pair.peerIsFree();
   });
 
-  it('of the lender is not held up by an outcome that no home takes', async () => {
+  it('of the lender is not blocked by an undeliverable outcome', async () => {
     const pair = await Pair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
@@ -260,7 +257,7 @@ describe('a drain', () => {
     expect([pair.peer.jobs.running(), pair.peer.jobs.undelivered]).toEqual([[], 0]);
   });
 
-  it('of the home does not wait for the run, which ends at the next home even if that is the lender', async () => {
+  it('of the home node does not wait for the run, which reports to the next home node even if that is the lender', async () => {
     const pair = await Pair.create();
     const { home, peer } = pair;
     const { first, job } = await pair.lent();

@@ -1,4 +1,4 @@
-/** A home and a lender on real job managers, with a line between them that can be cut and a clock that the test moves. */
+/** Test fixture: a home node and a lender with real job managers, a connection that can be cut, and a manual clock. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as realPause } from 'node:timers/promises';
@@ -16,8 +16,8 @@ import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
 import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-/** Its runs are found again by the next start, as real ones are. */
-class LastingExecutor extends FakeExecutor {
+/** A fake executor that saves its runs to disk, so that they are recovered after a restart like real ones. */
+class PersistentExecutor extends FakeExecutor {
   override run(spec: RunSpec, events: RunEvents): boolean {
     mkdirSync(runStateFolder(spec.folder), { recursive: true });
     saveRun({ spec, machineBoot: '', givenAt: 0 });
@@ -29,26 +29,26 @@ class LastingExecutor extends FakeExecutor {
   }
 }
 
-type Running = Lender | JobOffloader | RemoteJobMonitor;
+type LendingService = Lender | JobOffloader | RemoteJobMonitor;
 
 const pairs: Pair[] = [];
 
 export class Pair {
   readonly clock = new ManualClock();
   readonly offers: LendingJobOffer[] = [];
-  /** The lender's reasons. The home may find out by asking before it hears one. */
+  /** The reasons that the lender gave for returning jobs. The home node may detect a return earlier by polling. */
   readonly givenBack: string[] = [];
   lenderOptions: LenderOptions = { slots: 1, mayHoldFrom: null };
   maySendTo: string[] | null = null;
-  /** What the coordinator says of the lender. */
+  /** The lender's status, as the coordinator would report it. */
   status: LenderCandidate = { peerId: 'node-b', name: 'Lyon', state: 'serving', routable: true, slots: 2, running: 0 };
   isCut = false;
-  /** Between the answer about a slot and the offer, after the offer was taken, and before a blob travels. */
+  /** Test hooks, called before an offer is sent, after the lender has responded, and before a blob is copied. */
   beforeOffer = async () => {};
   afterOffer = async () => {};
   beforeBlob = async () => {};
   lender!: Lender;
-  private readonly parts = new Map<World, Running[]>();
+  private readonly services = new Map<World, LendingService[]>();
   private readonly changes = new Listeners();
 
   private constructor(
@@ -56,7 +56,7 @@ export class Pair {
     readonly peer: World,
   ) {}
 
-  /** `prepare` comes before either starts. */
+  /** Creates and starts both nodes. `prepare` is called before either node starts. */
   static async create(prepare: (pair: Pair) => void = () => {}): Promise<Pair> {
     const pair = new Pair(await World.create('node-a'), await World.create('node-b'));
     pairs.push(pair);
@@ -69,14 +69,14 @@ export class Pair {
 
   async startHome(): Promise<void> {
     const { home, peer, clock } = this;
-    home.executor = new LastingExecutor(1);
+    home.executor = new PersistentExecutor(1);
     home.deps = { ...home.deps, clock, bringBlob: (_account, blob) => this.copy(blob, peer, home) };
     await home.open();
     const onChange = (listener: () => void) => this.changes.add(listener);
-    const elsewhere = new RemoteJobMonitor({
+    const monitor = new RemoteJobMonitor({
       ...{ jobs: home.jobs.across, clock, logger: silentLogger },
       ask: (_peer, jobs) =>
-        this.over(() =>
+        this.callPeer(() =>
           peer.jobs.across.wordsOn(
             ANNA,
             jobs.map(({ job }) => job),
@@ -89,27 +89,27 @@ export class Pair {
       {
         side: home.jobs.jobSide,
         line: {
-          slot: (_peer, question) => this.over(async () => this.lender.slot(home.node, question)),
+          slot: (_peer, request) => this.callPeer(async () => this.lender.slot(home.node, request)),
           offer: async (_peer, offer) => {
             this.offers.push(offer);
             await this.beforeOffer();
             const sent = offerJobCall.request.parse(JSON.parse(JSON.stringify(offer)));
-            const refusal = await this.over(() => this.lender.offer(home.node, sent));
+            const rejection = await this.callPeer(() => this.lender.offer(home.node, sent));
             await this.afterOffer();
-            return refusal;
+            return rejection;
           },
-          recall: (_peer, attempt) => this.over(() => this.lender.recall(home.node, attempt)),
+          recall: (_peer, attempt) => this.callPeer(() => this.lender.recall(home.node, attempt)),
         },
         peers: { list: () => [this.status], onChange },
         bytesPerSecond: () => undefined,
-        onLent: () => elsewhere.look(),
+        onLent: () => monitor.look(),
       },
       { maySendTo: this.maySendTo },
     );
-    await this.begin(home, [elsewhere, offloader]);
+    await this.startServices(home, [monitor, offloader]);
   }
 
-  async startPeer(executor: FakeExecutor = new LastingExecutor(2)): Promise<void> {
+  async startPeer(executor: FakeExecutor = new PersistentExecutor(2)): Promise<void> {
     const { home, peer, clock } = this;
     peer.executor = executor;
     peer.deps = {
@@ -117,114 +117,124 @@ export class Pair {
       bringBlob: (_account, blob) => this.copy(blob, home, peer),
       home: {
         deliver: (account, outcome, signal) =>
-          this.over(() => home.jobs.across.acceptOutcome(account, outcome, peer.node, signal)),
+          this.callPeer(() => home.jobs.across.acceptOutcome(account, outcome, peer.node, signal)),
         gaveUp: (account, job, reason) => {
           this.givenBack.push(reason);
-          return this.over(() => home.jobs.across.acceptGaveUp(account, job, peer.node, reason));
+          return this.callPeer(() => home.jobs.across.acceptGaveUp(account, job, peer.node, reason));
         },
       },
     };
     await peer.open();
-    const ofHome = () =>
+    const createHomeLender = () =>
       new Lender({ ...names, side: home.jobs.jobSide, renew: async () => false }, this.lenderOptions);
     const names = { nameOf: () => 'Uppsala', epochOf: (lease: string) => Number(lease.split(':')[2]) };
     this.lender = new Lender(
-      { ...names, side: peer.jobs.jobSide, renew: (attempt) => this.over(() => ofHome().isOver(attempt)) },
+      {
+        ...names,
+        side: peer.jobs.jobSide,
+        renew: (attempt) => this.callPeer(() => createHomeLender().isOver(attempt)),
+      },
       this.lenderOptions,
     );
-    await this.begin(peer, [this.lender]);
+    await this.startServices(peer, [this.lender]);
   }
 
-  async kill(world: World): Promise<void> {
-    const parts = this.parts.get(world) ?? [];
-    this.parts.delete(world);
-    await Promise.all([world.crash(), ...parts.map((part) => part.stop())]);
+  async kill(fixture: World): Promise<void> {
+    const parts = this.services.get(fixture) ?? [];
+    this.services.delete(fixture);
+    await Promise.all([fixture.crash(), ...parts.map((service) => service.stop())]);
   }
 
-  say(status: Partial<LenderCandidate>): void {
+  setLenderStatus(status: Partial<LenderCandidate>): void {
     this.status = { ...this.status, ...status };
     this.changes.tell();
   }
 
-  /** Time passes, and the disks get their turn, until it holds. The test's own deadline ends it. */
-  async until(holds: () => unknown): Promise<void> {
-    while (!(await holds())) {
+  /**
+   * Advances the manual clock and yields to I/O until the condition is true. Only the test's timeout limits the wait.
+   */
+  async until(condition: () => unknown): Promise<void> {
+    while (!(await condition())) {
       if (!pairs.includes(this)) throw new Error('the test is over');
       this.clock.advance(100);
       await realPause(2);
     }
   }
 
-  /** A dataset at the home alone. */
-  async dataset(text: string, fields: object = {}, ofContent: object = {}): Promise<string> {
+  /** Creates a dataset whose content is stored only on the home node, and returns its id. */
+  async dataset(text: string, fields: object = {}, contentFields: object = {}): Promise<string> {
     const { blob, size } = await this.home.blobs.put([Buffer.from(text)] as never);
     const files = [{ role: 'primary', path: '', blob, size }];
-    const said = { peek: '', blurb: '', info: '', metadata: {} };
-    const content = { state: 'ok', extension: 'txt', files, size, ...said, ...ofContent };
+    const details = { peek: '', blurb: '', info: '', metadata: {} };
+    const content = { state: 'ok', extension: 'txt', files, size, ...details, ...contentFields };
     const id = nextId();
     const payload = { id, history: HISTORY, hid: 1, uuid: id, createdAt: 1, name: 'in', extension: 'txt', content };
     await this.home.log.append(ANNA, () => [{ type: 'dataset.created', payload: { ...payload, ...fields } }]);
     return id;
   }
 
-  /** One job has the home's only slot, and another waits. */
+  /** Submits one job that fills the home node's only slot, and a second job that has to wait. */
   async waiting(): Promise<{ first: string; job: string; output: string }> {
     const { job: first } = await this.home.submit('long');
     return { first, ...(await this.home.submit('cat $in', { input: await this.dataset('abc') })) };
   }
 
-  /** The one that waited runs at the lender. */
+  /** Submits two jobs to the home node, and waits until the second is running on the lender. */
   async lent(): ReturnType<Pair['waiting']> {
     const jobs = await this.waiting();
     await this.until(() => this.runs(this.peer, jobs.job));
     return jobs;
   }
 
-  runs(world: World, job: string): boolean {
-    return world.fake.runs.some(({ spec }) => spec.job === job);
+  runs(fixture: World, job: string): boolean {
+    return fixture.fake.runs.some(({ spec }) => spec.job === job);
   }
 
-  /** Its run ends well, with this text as its output. */
-  finish(world: World, job: string, text: string): void {
-    const spec = world.fake.runs.find((run) => run.spec.job === job)?.spec;
+  /** Finishes the job's run successfully, with `text` as its output. */
+  finish(fixture: World, job: string, text: string): void {
+    const spec = fixture.fake.runs.find((run) => run.spec.job === job)?.spec;
     const [output] = spec ? getDeclaredRunOutputs(spec) : [];
-    if (output === undefined) throw new Error(`${job} does not run at ${world.node}`);
+    if (output === undefined) throw new Error(`${job} is not running on ${fixture.node}`);
     const { name, file, extension } = output;
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
-    const seen = { extension, peek: '', blurb: '', info: '', metadata: {} };
+    const details = { extension, peek: '', blurb: '', info: '', metadata: {} };
     const endedAt = this.clock.now();
-    world.fake.finish(job, { startedAt: endedAt - 1000, endedAt, outputs: [{ name, file, state: 'ok', ...seen }] });
+    fixture.fake.finish(job, {
+      startedAt: endedAt - 1000,
+      endedAt,
+      outputs: [{ name, file, state: 'ok', ...details }],
+    });
   }
 
-  async outcome(job: string, world = this.home) {
-    await this.until(async () => (await world.view()).get('job', job)?.outcome);
-    return world.ended(job);
+  async outcome(job: string, fixture = this.home) {
+    await this.until(async () => (await fixture.view()).get('job', job)?.outcome);
+    return fixture.ended(job);
   }
 
-  /** The lender has nothing of any other node's job. */
+  /** Waits until the lender has no lent slots and no running jobs. */
   peerIsFree(): Promise<void> {
     const { jobs } = this.peer;
     return this.until(() => jobs.jobSide.keeper.loans.size === 0 && jobs.running().length === 0);
   }
 
-  private async begin(world: World, parts: Running[]): Promise<void> {
-    this.parts.set(world, parts);
-    for (const part of parts) await part.start();
+  private async startServices(fixture: World, parts: LendingService[]): Promise<void> {
+    this.services.set(fixture, parts);
+    for (const service of parts) await service.start();
   }
 
-  private async over<T>(call: () => Promise<T>): Promise<T> {
-    if (this.isCut || this.parts.size < 2) throw new Error('no answer');
+  private async callPeer<T>(call: () => Promise<T>): Promise<T> {
+    if (this.isCut || this.services.size < 2) throw new Error('no answer');
     return call();
   }
 
   private async copy(blob: string, from: World, to: World): Promise<void> {
     await this.beforeBlob();
-    await this.over(() => to.blobs.put(from.blobs.read(blob)));
+    await this.callPeer(() => to.blobs.put(from.blobs.read(blob)));
   }
 
   static async removeAll(): Promise<void> {
-    for (const pair of pairs.splice(0)) for (const part of [...pair.parts.values()].flat()) await part.stop();
+    for (const pair of pairs.splice(0)) for (const service of [...pair.services.values()].flat()) await service.stop();
     await removeWorlds();
   }
 }

@@ -1,4 +1,4 @@
-/** Two homes go on with one workflow run during a partition, and its first jobs give them different data. */
+/** Two home nodes continue the same invocation during a partition, and its first jobs give each node different data. */
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
@@ -20,7 +20,7 @@ import {
   workflow,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 
-type Home = { world: World; engine: Engine; epoch: number };
+type Home = { fixture: World; engine: Engine; epoch: number };
 let toolbox: Toolbox;
 let former: Home;
 let home: Home;
@@ -31,13 +31,13 @@ beforeAll(async () => {
 afterAll(removeCollectionTools);
 
 async function start(epoch: number): Promise<Home> {
-  const world = await World.create(`node-${epoch}`);
-  world.leases.set(ANNA, epoch);
-  world.fake.slotCount = 0;
-  const bringBlob = async (_: string, blob: string) => void (await world.blobs.put(former.world.blobs.read(blob)));
-  world.deps = { toolbox, bringBlob };
-  await world.open();
-  return { world, epoch, engine: await engineOf(world, toolbox, { bringBlob, hasMoved: epoch > 1 }) };
+  const fixture = await World.create(`node-${epoch}`);
+  fixture.leases.set(ANNA, epoch);
+  fixture.fake.slotCount = 0;
+  const bringBlob = async (_: string, blob: string) => void (await fixture.blobs.put(former.fixture.blobs.read(blob)));
+  fixture.deps = { toolbox, bringBlob };
+  await fixture.open();
+  return { fixture, epoch, engine: await engineOf(fixture, toolbox, { bringBlob, hasMoved: epoch > 1 }) };
 }
 
 beforeEach(async () => {
@@ -49,17 +49,17 @@ afterEach(async () => {
 });
 
 async function merge(): Promise<void> {
-  const { log } = former.world;
+  const { log } = former.fixture;
   const run = await log.read({ account: ANNA, epoch: 1, writer: log.writer }, 1, 2 ** 20);
-  if (run) await home.world.log.receive(run);
-  await home.world.jobs.across.adopt(ANNA);
+  if (run) await home.fixture.log.receive(run);
+  await home.fixture.jobs.across.adopt(ANNA);
 }
 
-/** An unfinished dataset, whose job the test ends. */
-async function pending(name: string, extension = 'txt') {
+/** Creates an unfinished dataset. The test finishes its job by calling the returned `end` function. */
+async function createPendingDataset(name: string, extension = 'txt') {
   const [job, id] = [nextId(), nextId()];
   const place = { history: HISTORY, createdAt: 1 };
-  await former.world.log.append(ANNA, (view) => [
+  await former.fixture.log.append(ANNA, (view) => [
     createDraftEntry('dataset.created', {
       ...place,
       id,
@@ -80,14 +80,14 @@ async function pending(name: string, extension = 'txt') {
       outputs: { out: id },
     }),
   ]);
-  async function end({ world, epoch }: Home, text: string, state: 'ok' | 'error' = 'ok') {
+  async function end({ fixture, epoch }: Home, text: string, state: 'ok' | 'error' = 'ok') {
     const files = [
-      { role: 'primary' as const, path: '', ...(await world.blobs.put(Readable.from([Buffer.from(text)]))) },
+      { role: 'primary' as const, path: '', ...(await fixture.blobs.put(Readable.from([Buffer.from(text)]))) },
     ];
     const out = { state, extension, files, size: text.length, peek: '', blurb: '', info: '', metadata: {} };
-    const run = { id: job, epoch, attempt: 1, executor: world.node, startedAt: 1, endedAt: 2, exitCode: 0 };
+    const run = { id: job, epoch, attempt: 1, executor: fixture.node, startedAt: 1, endedAt: 2, exitCode: 0 };
     await appendOutcome(
-      world.log,
+      fixture.log,
       ANNA,
       { ...run, state, commandLine: '', stdout: '', stderr: '', outputs: { out } },
       undefined,
@@ -97,11 +97,17 @@ async function pending(name: string, extension = 'txt') {
   return { id, name, end };
 }
 
-/** Filter Failed keeps the samples a and b at the former home, and a and c at the new one. */
-async function filtered(...steps: WorkflowStep[]): Promise<string> {
-  const [list, samples] = [nextId(), [await pending('a'), await pending('b'), await pending('c')]];
+/**
+ * Starts a workflow whose Filter Failed step selects samples a and b on the former home node, and a and c on the new
+ * one.
+ */
+async function startFilterWorkflow(...steps: WorkflowStep[]): Promise<string> {
+  const [list, samples] = [
+    nextId(),
+    [await createPendingDataset('a'), await createPendingDataset('b'), await createPendingDataset('c')],
+  ];
   const elements = samples.map(({ id, name }) => ({ identifier: name, kind: 'dataset' as const, id }));
-  await former.world.log.append(ANNA, () => [
+  await former.fixture.log.append(ANNA, () => [
     createDraftEntry('collection.created', {
       id: list,
       history: HISTORY,
@@ -116,13 +122,13 @@ async function filtered(...steps: WorkflowStep[]): Promise<string> {
   const id = await former.engine.run(workflow(step('data_collection_input'), filter, ...steps), {
     inputs: { 0: { kind: 'collection', id: list } },
   });
-  await former.world.until(async () => (await former.world.view()).get('job', deriveStepJobId(id, 1, 0)));
+  await former.fixture.until(async () => (await former.fixture.view()).get('job', deriveStepJobId(id, 1, 0)));
   await merge();
   for (const { name, end } of samples) {
     await end(former, name, name === 'c' ? 'error' : 'ok');
     await end(home, name, name === 'b' ? 'error' : 'ok');
   }
-  for (const { world } of [former, home]) await world.ended(deriveStepJobId(id, 1, 0));
+  for (const { fixture } of [former, home]) await fixture.ended(deriveStepJobId(id, 1, 0));
   return id;
 }
 
@@ -132,11 +138,11 @@ async function endAndMerge(id: string): Promise<string[]> {
   return states;
 }
 
-it('keeps the selection of each home', async () => {
-  const id = await filtered();
+it('preserves the filtered list of each home node', async () => {
+  const id = await startFilterWorkflow();
   await endAndMerge(id);
-  await home.world.until(async () => (await home.world.view()).get('job', deriveStepJobId(id, 1, 0))?.keptResults);
-  const view = await home.world.view();
+  await home.fixture.until(async () => (await home.fixture.view()).get('job', deriveStepJobId(id, 1, 0))?.keptResults);
+  const view = await home.fixture.view();
   const lists = [...view.list('collection')].filter(({ job }) => job);
   expect(lists.map(({ elements }) => elements.map(({ identifier }) => identifier).join()).sort()).toEqual([
     'a,b',
@@ -147,36 +153,36 @@ it('keeps the selection of each home', async () => {
 
 it('never shows the result of one sample under the name of another', async () => {
   await endAndMerge(
-    await filtered(toolStep('double', { one: [1, 'output'] }), toolStep('double', { one: [2, 'out'] })),
+    await startFilterWorkflow(toolStep('double', { one: [1, 'output'] }), toolStep('double', { one: [2, 'out'] })),
   );
-  const view = await home.world.view();
-  const sampleOf = (id = ''): string | undefined => {
+  const view = await home.fixture.view();
+  const findSampleName = (id = ''): string | undefined => {
     const { job, name } = view.get('dataset', id) ?? {};
-    return job ? sampleOf(view.get('job', job)?.inputs.one?.[0]?.id) : name;
+    return job ? findSampleName(view.get('job', job)?.inputs.one?.[0]?.id) : name;
   };
   const lists = [...view.list('collection')].filter(({ implicit }) => implicit);
   const shown = lists.map(({ elements }) =>
-    elements.map(({ identifier, id }) => `${identifier}=${sampleOf(id)}`).join(),
+    elements.map(({ identifier, id }) => `${identifier}=${findSampleName(id)}`).join(),
   );
   expect(shown.sort()).toEqual(['a=a,b=b', 'a=a,b=b', 'a=a,c=c', 'a=a,c=c']);
-  const obstacles = ({ world }: Home) => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(world.store);
+  const obstacles = ({ fixture }: Home) => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
   expect([await obstacles(former), await obstacles(home)]).toEqual([[], [expect.stringContaining('another home')]]);
 });
 
-it('refuses to pair the list of one home with that of the other', async () => {
+it('fails a step that would pair lists from different home nodes', async () => {
   const pause = step('pause', { connections: connections({ input: [1, 'output'] }) });
   const pair = toolStep('both', { left: [3, 'out'], right: [4, 'output'] });
-  const id = await filtered(pause, toolStep('double', { one: [2, 'output'] }), pause, pair);
+  const id = await startFilterWorkflow(pause, toolStep('double', { one: [2, 'output'] }), pause, pair);
   await former.engine.invocations.review(ANNA, id, 2, true);
-  await former.world.until(async () => (await former.world.view()).get('job', deriveStepJobId(id, 3, 1)));
+  await former.fixture.until(async () => (await former.fixture.view()).get('job', deriveStepJobId(id, 3, 1)));
   await merge();
   await home.engine.invocations.review(ANNA, id, 4, true);
   expect((await home.engine.ended(id)).messages).toMatchObject([{ details: expect.stringContaining('two nodes') }]);
 });
 
-/** A run whose third step gets a file from the first step and a computed value from the second. */
-async function computed(third: WorkflowStep) {
-  const [file, value] = [await pending('file'), await pending('value', 'expression.json')];
+/** Starts a workflow whose third step gets a file from the first step and a computed value from the second. */
+async function startWithComputedValue(third: WorkflowStep) {
+  const [file, value] = [await createPendingDataset('file'), await createPendingDataset('value', 'expression.json')];
   await file.end(former, 'text');
   const inputs = { 0: dataset(file.id), 1: dataset(value.id) };
   const id = await former.engine.run(workflow(step('data_input'), step('data_input'), third), { inputs });
@@ -195,29 +201,41 @@ it.each([
   ['a computed parameter', labelled, ['"x"', '"y"'], ['x', 'y']],
   ['a computed parameter of a subworkflow', nested, ['"x"', '"y"'], ['x', 'y']],
   ['a condition', conditional, ['true', 'false'], ['end', 'skipped']],
-] as const)('keeps the job of each home when they differ in %s', async (_, third, [first, second], expected) => {
-  const { id, value } = await computed(third);
-  await value.end(home, second);
-  await value.end(former, first);
-  expect(await endAndMerge(id)).toEqual(['scheduled', 'scheduled']);
-  const view = await home.world.view();
-  const summary = (job: string) => view.get('job', job)?.outcome?.state ?? view.get('job', job)?.params.label;
-  const jobs = [...view.list('job')].filter(({ inputs }) => inputs.one);
-  expect(jobs.map((job) => summary(job.id)).sort()).toEqual(expected);
-  expect(getAllInvocationJobs(home.engine.invocations.get(view, id)).map(summary)).toEqual([expected[1]]);
-});
+] as const)(
+  'preserves the job of each home node when they differ in %s',
+  async (_, third, [first, second], expected) => {
+    const { id, value } = await startWithComputedValue(third);
+    await value.end(home, second);
+    await value.end(former, first);
+    expect(await endAndMerge(id)).toEqual(['scheduled', 'scheduled']);
+    const view = await home.fixture.view();
+    const summary = (job: string) => view.get('job', job)?.outcome?.state ?? view.get('job', job)?.params.label;
+    const jobs = [...view.list('job')].filter(({ inputs }) => inputs.one);
+    expect(jobs.map((job) => summary(job.id)).sort()).toEqual(expected);
+    expect(getAllInvocationJobs(home.engine.invocations.get(view, id)).map(summary)).toEqual([expected[1]]);
+  },
+);
 
-it.each(['former', 'new'])('is scheduled although it failed at the %s home', async (failing) => {
-  const { id, value } = await computed(labelled);
-  await value.end(former, '"x"', failing === 'former' ? 'error' : 'ok');
-  await value.end(home, '"x"', failing === 'new' ? 'error' : 'ok');
-  expect((await endAndMerge(id)).sort()).toEqual(['failed', 'scheduled']);
-  expect((await home.engine.ended(id)).state).toBe('scheduled');
-});
+it.each(['former', 'new'])(
+  'shows an invocation as scheduled if it failed only on the %s home node',
+  async (failing) => {
+    const { id, value } = await startWithComputedValue(labelled);
+    await value.end(former, '"x"', failing === 'former' ? 'error' : 'ok');
+    await value.end(home, '"x"', failing === 'new' ? 'error' : 'ok');
+    expect((await endAndMerge(id)).sort()).toEqual(['failed', 'scheduled']);
+    expect((await home.engine.ended(id)).state).toBe('scheduled');
+  },
+);
 
-/** A list whose jobs need two batches, a file, and a value that is not yet computed. */
-async function largeInputs() {
-  const [list, file, value] = [nextId(), await pending('file'), await pending('value', 'expression.json')];
+/**
+ * Creates three inputs: a list large enough to need two batches of jobs, a file, and a value that is not yet computed.
+ */
+async function createLargeInputs() {
+  const [list, file, value] = [
+    nextId(),
+    await createPendingDataset('file'),
+    await createPendingDataset('value', 'expression.json'),
+  ];
   await file.end(former, 'text');
   const elements = Array.from({ length: WORKFLOW_JOBS_PER_BATCH + 1 }, (_, index) => ({
     identifier: `sample ${index}`,
@@ -225,26 +243,28 @@ async function largeInputs() {
     id: file.id,
   }));
   const place = { history: HISTORY, hid: 3, createdAt: 1 };
-  await former.world.log.append(ANNA, () => [
+  await former.fixture.log.append(ANNA, () => [
     createDraftEntry('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
   ]);
   const inputs = { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection' as const, id: list } };
   return { inputs, value, elements };
 }
 
-const jobsLabelled = async ({ world }: Home, label: string) =>
-  [...(await world.view()).list('job')].filter(({ params }) => params.label === label);
+const jobsLabelled = async ({ fixture }: Home, label: string) =>
+  [...(await fixture.view()).list('job')].filter(({ params }) => params.label === label);
 
-/** Takes the account away after the first batch of a step. The returned function waits for that, and gives it back. */
+/**
+ * Removes the account's lease after a step's first batch. The returned function waits for that and restores the lease.
+ */
 function interruptStep(at: Home, label: string): () => Promise<void> {
-  const { log, leases } = at.world;
+  const { log, leases } = at.fixture;
   const append = log.append.bind(log);
-  const leaving = vi.spyOn(log, 'append').mockImplementation(async (...given) => {
+  const leaving = vi.spyOn(log, 'append').mockImplementation(async (...args) => {
     if ((await jobsLabelled(at, label)).length > 0) leases.set(ANNA, undefined);
-    return append(...given);
+    return append(...args);
   });
   return async () => {
-    await at.world.until(async () => (await jobsLabelled(at, label))[0]);
+    await at.fixture.until(async () => (await jobsLabelled(at, label))[0]);
     await at.engine.scheduler.stop();
     leaving.mockRestore();
     expect(await jobsLabelled(at, label)).toHaveLength(WORKFLOW_JOBS_PER_BATCH);
@@ -255,7 +275,7 @@ function interruptStep(at: Home, label: string): () => Promise<void> {
 it.each(['present', 'installed later'])(
   'completes a half-submitted fork of a scheduled run, with its tool %s',
   async (tool) => {
-    const { inputs, value, elements } = await largeInputs();
+    const { inputs, value, elements } = await createLargeInputs();
     const mapped = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
     const id = await former.engine.run(workflow(step('data_collection_input'), step('data_input'), mapped), {
       inputs: { 0: inputs[3], 1: inputs[1] },
@@ -268,15 +288,15 @@ it.each(['present', 'installed later'])(
     await former.engine.ended(id);
     await merge();
     const lookup = tool === 'present' ? undefined : vi.spyOn(toolbox, 'tool').mockReturnValue(undefined);
-    home.engine = await engineOf(home.world, toolbox, { hasMoved: true });
+    home.engine = await engineOf(home.fixture, toolbox, { hasMoved: true });
     home.engine.scheduler.waits.add(() => lookup?.mockRestore());
-    await home.world.until(async () => (await jobsLabelled(home, 'y'))[WORKFLOW_JOBS_PER_BATCH]);
+    await home.fixture.until(async () => (await jobsLabelled(home, 'y'))[WORKFLOW_JOBS_PER_BATCH]);
     expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
   },
 );
 
 it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
-  const { inputs, value, elements } = await largeInputs();
+  const { inputs, value, elements } = await createLargeInputs();
   const interrupted = interruptStep(former, 'end');
   const mapped = toolStep('double', { one: [3, 'output'] });
   const id = await former.engine.run(

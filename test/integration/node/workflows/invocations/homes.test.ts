@@ -39,9 +39,9 @@ afterEach(async () => {
   epoch = 1;
 });
 
-/** Runs jobs for real, and tells of no end while it is held. */
+/** An executor that really runs jobs, but withholds their results while `isHeld` is set. */
 class HeldExecutor implements JobExecutor {
-  private kept: (() => void)[] = [];
+  private heldResults: (() => void)[] = [];
   isHeld = false;
 
   constructor(private readonly pool: HandlerPool) {}
@@ -52,15 +52,15 @@ class HeldExecutor implements JobExecutor {
       waiting: () => events.waiting(),
       lost: (reason) => events.lost(reason),
       finished: (result) => {
-        if (this.isHeld) this.kept.push(() => events.finished(result));
+        if (this.isHeld) this.heldResults.push(() => events.finished(result));
         else events.finished(result);
       },
     });
   }
 
-  letGo(): void {
+  release(): void {
     this.isHeld = false;
-    for (const tell of this.kept.splice(0)) tell();
+    for (const deliver of this.heldResults.splice(0)) deliver();
   }
 
   slots = () => this.pool.slots();
@@ -71,21 +71,21 @@ class HeldExecutor implements JobExecutor {
 
 class Home {
   private constructor(
-    readonly world: World,
+    readonly fixture: World,
     readonly runs: HeldExecutor,
     private readonly pool: HandlerPool,
     public engine: Engine,
   ) {}
 
   static async start(name: string, isHome = false): Promise<Home> {
-    const world = await World.create(name);
-    if (!isHome) world.leases.set(ANNA, undefined);
+    const fixture = await World.create(name);
+    if (!isHome) fixture.leases.set(ANNA, undefined);
     const pool = createHandlerPool();
     const runs = new HeldExecutor(pool);
-    const bringBlob = (_: string, blob: string) => bring(world, blob);
-    const home = () => nodes.find((node) => node.world.leases.current(ANNA)?.epoch === epoch)?.world.jobs.across;
-    world.executor = runs;
-    world.deps = {
+    const bringBlob = (_: string, blob: string) => copyBlob(fixture, blob);
+    const home = () => nodes.find((node) => node.fixture.leases.current(ANNA)?.epoch === epoch)?.fixture.jobs.across;
+    fixture.executor = runs;
+    fixture.deps = {
       toolbox,
       bringBlob,
       home: {
@@ -94,74 +94,74 @@ class Home {
       },
     };
     await pool.start();
-    await world.open();
-    const node = new Home(world, runs, pool, await engineOf(world, toolbox, { bringBlob }));
+    await fixture.open();
+    const node = new Home(fixture, runs, pool, await engineOf(fixture, toolbox, { bringBlob }));
     nodes.push(node);
     return node;
   }
 
-  /** Becomes the home with what it has of the log; `former` still runs what it ran. */
+  /** Makes this node the home node, using its copy of the log. Jobs that started on `former` continue there. */
   async adopt(former?: Home): Promise<void> {
-    const { world, engine } = this;
+    const { fixture, engine } = this;
     epoch += 1;
-    world.leases.set(ANNA, epoch);
-    await world.log.adopted(ANNA);
-    const peer = former?.world.node;
-    const open = [...(await world.view()).list('job')].filter(({ outcome }) => outcome === undefined);
+    fixture.leases.set(ANNA, epoch);
+    await fixture.log.adopted(ANNA);
+    const peer = former?.fixture.node;
+    const open = [...(await fixture.view()).list('job')].filter(({ outcome }) => outcome === undefined);
     const running = open.filter(({ attempts }) => peer !== undefined && lastExecutor(attempts) === peer);
-    await world.jobs.across.adopt(ANNA, new Map(running.map(({ id }) => [id, { peer: peer ?? '' }])));
+    await fixture.jobs.across.adopt(ANNA, new Map(running.map(({ id }) => [id, { peer: peer ?? '' }])));
     await engine.scheduler.adopt(ANNA);
   }
 
-  /** As a drain does it. */
+  /** Hands the account over to `next`, in the same way as a drain. */
   async handOver(next: Home): Promise<void> {
-    const { world, engine } = this;
-    world.jobs.stopTaking({ keepUploads: true });
-    await world.log.seal(ANNA);
-    world.leases.set(ANNA, undefined);
+    const { fixture, engine } = this;
+    fixture.jobs.stopTaking({ keepUploads: true });
+    await fixture.log.seal(ANNA);
+    fixture.leases.set(ANNA, undefined);
     engine.scheduler.release(ANNA);
-    await world.jobs.across.release(ANNA);
-    await merge(world, next.world);
+    await fixture.jobs.across.release(ANNA);
+    await merge(fixture, next.fixture);
     await next.adopt(this);
   }
 
-  /** Dies; the next home has what was copied before, of the log no more than the entries `through`. */
+  /** Crashes this node and fails over to `next`, which receives the log up to the entry `through`. */
   async crash(next: Home, through?: number): Promise<void> {
-    await merge(this.world, next.world, through);
+    await merge(this.fixture, next.fixture, through);
     await this.engine.scheduler.stop();
-    await this.world.crash();
+    await this.fixture.crash();
     await next.adopt();
   }
 
   async text(invocation: string, at: number): Promise<string> {
-    const given = resolveStepOutput(this.engine.invocations.get(await this.world.view(), invocation), at, 'out');
-    if (given.is !== 'known' || given.value.kind !== 'dataset') throw new Error(`step ${at} has no dataset`);
-    const { id } = given.value;
-    const { job = '' } = (await this.world.view()).get('dataset', id) ?? {};
-    expect(await this.world.ended(job)).toMatchObject({ state: 'ok' });
-    return (await this.world.bytes(id)).toString();
+    const output = resolveStepOutput(this.engine.invocations.get(await this.fixture.view(), invocation), at, 'out');
+    if (output.is !== 'known' || output.value.kind !== 'dataset') throw new Error(`step ${at} has no dataset`);
+    const { id } = output.value;
+    const { job = '' } = (await this.fixture.view()).get('dataset', id) ?? {};
+    expect(await this.fixture.ended(job)).toMatchObject({ state: 'ok' });
+    return (await this.fixture.bytes(id)).toString();
   }
 
-  /** Every job but uploads: its tool, and who brought it to its end. */
+  /** Lists the tool, final state and executing node of every job except uploads. */
   async ends(): Promise<string[]> {
-    const jobs = [...(await this.world.view()).list('job')].filter(({ tool }) => tool !== '__DATA_FETCH__');
+    const jobs = [...(await this.fixture.view()).list('job')].filter(({ tool }) => tool !== '__DATA_FETCH__');
     return jobs.map(({ tool, outcome }) => `${tool} ${outcome?.state} ${outcome?.executor}`).sort();
   }
 
   async stop(): Promise<void> {
     await this.engine.scheduler.stop();
-    await this.world.jobs.stop().catch(() => {});
+    await this.fixture.jobs.stop().catch(() => {});
     await this.pool.stop();
   }
 }
 
-async function bring(to: World, blob: string): Promise<void> {
-  const holder = nodes.find(({ world }) => world !== to && world.blobs.has(blob));
+async function copyBlob(to: World, blob: string): Promise<void> {
+  const holder = nodes.find(({ fixture }) => fixture !== to && fixture.blobs.has(blob));
   if (holder === undefined) throw new Error('nobody has it');
-  await to.blobs.put(holder.world.blobs.read(blob));
+  await to.blobs.put(holder.fixture.blobs.read(blob));
 }
 
-/** `through`: the last entry of a segment that comes along. */
+/** Copies the account log from one node to another. `through` is the last entry to copy from each segment. */
 async function merge(from: World, to: World, through?: number): Promise<void> {
   for (const key of Object.keys(await from.log.vector(ANNA))) {
     const [account = '', at, writer = ''] = key.split('/');
@@ -170,51 +170,51 @@ async function merge(from: World, to: World, through?: number): Promise<void> {
   }
 }
 
-/** How many entries this home has written. */
-async function length({ log }: World): Promise<number> {
+/** Returns the number of log entries that the node has written. */
+async function countEntries({ log }: World): Promise<number> {
   return Object.values(await log.vector(ANNA))[0]?.seq ?? 0;
 }
 
-const spread = workflow(
+const scatterGather = workflow(
   step('data_input'),
   toolStep('pieces', { one: [0, 'output'] }),
   step('pause', { connections: connections({ input: [1, 'parts'] }) }),
   toolStep('double', { one: [2, 'output'] }, { state: { label: '-' } }),
   toolStep('gather', { parts: [3, 'out'] }),
 );
-const SPREAD = 'a:x\nx\n-\nb:y\ny\n-\n';
+const GATHERED_TEXT = 'a:x\nx\n-\nb:y\ny\n-\n';
 
-it('goes on at the next home, which waits for the step that still runs at the former', async () => {
+it('continues an invocation on the next home node, waiting for a step still running on the former one', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.world, 'x\ny\n');
+  const input = await uploaded(first.fixture, 'x\ny\n');
   first.runs.isHeld = true;
-  const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.untilState(deriveStepJobId(id, 1, 0), 'running');
+  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  await first.fixture.untilState(deriveStepJobId(id, 1, 0), 'running');
   await first.handOver(second);
   await second.engine.invocations.review(ANNA, id, 2, true);
-  first.runs.letGo();
+  first.runs.release();
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  expect(await second.text(id, 4)).toBe(SPREAD);
+  expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
   expect(await second.ends()).toEqual(['double ok node-b', 'double ok node-b', 'gather ok node-b', 'pieces ok node-a']);
 });
 
-it('is taken up after a crash where it waits for what a job finds, for a condition, and for a person', async () => {
+it('resumes an invocation after a crash while it waits for discovered outputs, a condition and a review', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.world, 'x\ny\n');
+  const input = await uploaded(first.fixture, 'x\ny\n');
   first.runs.isHeld = true;
   const waiting = workflow(
-    ...spread.steps,
+    ...scatterGather.steps,
     toolStep('double', { one: [0, 'output'] }, { state: { label: 'yes' } }),
     toolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("yes"))' }),
     toolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("no"))' }),
   );
   const id = await first.engine.run(waiting, { inputs: { 0: dataset(input) } });
-  await first.world.untilState(deriveStepJobId(id, 1, 0), 'running');
-  await first.world.untilState(deriveStepJobId(id, 5, 0), 'running');
+  await first.fixture.untilState(deriveStepJobId(id, 1, 0), 'running');
+  await first.fixture.untilState(deriveStepJobId(id, 5, 0), 'running');
   await first.crash(second);
   await second.engine.invocations.review(ANNA, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  expect(await second.text(id, 4)).toBe(SPREAD);
+  expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
   expect(await second.text(id, 6)).toBe('x\ny\nx\ny\nend\n');
   expect(await second.ends()).toEqual([
     ...Array.from({ length: 4 }, () => 'double ok node-b'),
@@ -224,81 +224,81 @@ it('is taken up after a crash where it waits for what a job finds, for a conditi
   ]);
 });
 
-it('is the same steps when two homes that do not hear each other go on with it', async () => {
+it('creates identical steps when two partitioned home nodes continue an invocation', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.world, 'x\ny\n');
-  const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.ended(deriveStepJobId(id, 1, 0));
-  await merge(first.world, second.world);
+  const input = await uploaded(first.fixture, 'x\ny\n');
+  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  await first.fixture.ended(deriveStepJobId(id, 1, 0));
+  await merge(first.fixture, second.fixture);
   await second.adopt();
   const both = [first, second];
   for (const { engine } of both) await engine.invocations.review(ANNA, id, 2, true);
   for (const { engine } of both) expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  for (const node of both) expect(await node.text(id, 4)).toBe(SPREAD);
-  const before = things(await second.world.view());
-  await merge(first.world, second.world);
-  await merge(second.world, first.world);
-  const [one, other] = [await first.world.view(), await second.world.view()];
+  for (const node of both) expect(await node.text(id, 4)).toBe(GATHERED_TEXT);
+  const before = summarizeRecords(await second.fixture.view());
+  await merge(first.fixture, second.fixture);
+  await merge(second.fixture, first.fixture);
+  const [one, other] = [await first.fixture.view(), await second.fixture.view()];
   expect(viewToCanonicalJson(one)).toBe(viewToCanonicalJson(other));
-  expect(things(one)).toEqual(before);
+  expect(summarizeRecords(one)).toEqual(before);
   expect(await first.ends()).toEqual(['double ok node-b', 'double ok node-b', 'gather ok node-b', 'pieces ok node-a']);
 });
 
-it('runs a job again of whose end not everything had arrived', async () => {
+it('reruns a job whose outcome was only partly replicated', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.world, 'x\ny\n');
-  const id = await first.engine.run(spread, { inputs: { 0: dataset(input) } });
-  await first.world.ended(deriveStepJobId(id, 1, 0));
-  await first.crash(second, (await length(first.world)) - 1);
+  const input = await uploaded(first.fixture, 'x\ny\n');
+  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  await first.fixture.ended(deriveStepJobId(id, 1, 0));
+  await first.crash(second, (await countEntries(first.fixture)) - 1);
   await second.engine.invocations.review(ANNA, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  expect(await second.text(id, 4)).toBe(SPREAD);
+  expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
   expect(await second.ends()).toContain('pieces ok node-b');
 });
 
 it('completes a step that was half submitted, wherever the log was cut off', async () => {
   const first = await Home.start('node-a', true);
-  const input = await uploaded(first.world, 'x\ny\n');
+  const input = await uploaded(first.fixture, 'x\ny\n');
   const more = workflow(
-    ...spread.steps,
+    ...scatterGather.steps,
     step('parameter_input', { state: { parameter_type: 'boolean', optional: false } }),
     toolStep('double', { one: [2, 'output'], deep: [5, 'output'] }, { when: '$(inputs.deep)' }),
   );
   const inputs = { 0: dataset(input), 5: { kind: 'value' as const, value: false } };
   const id = await first.engine.run(more, { inputs });
-  await first.world.ended(deriveStepJobId(id, 1, 0));
-  first.world.jobs.lock(true);
-  const begun = await length(first.world);
+  await first.fixture.ended(deriveStepJobId(id, 1, 0));
+  first.fixture.jobs.lock(true);
+  const begun = await countEntries(first.fixture);
   await first.engine.invocations.review(ANNA, id, 2, true);
   await first.engine.ended(id);
-  const [whole, last] = [things(await first.world.view()), await length(first.world)];
+  const [whole, last] = [summarizeRecords(await first.fixture.view()), await countEntries(first.fixture)];
   expect(last - begun).toBeGreaterThan(10);
-  // By threes it ends behind a job, behind a dataset, and within a collection.
+  // A stride of three cuts the log after a job, after a dataset and inside a collection.
   for (let through = begun + 1; through < last; through += 3) {
-    const world = await World.create('node-b');
-    world.leases.set(ANNA, undefined);
-    world.deps = { toolbox };
-    await world.open();
-    world.jobs.lock(true);
-    await merge(first.world, world, through);
-    const engine = await engineOf(world, toolbox);
-    world.leases.set(ANNA, 2);
-    await world.jobs.across.adopt(ANNA);
+    const fixture = await World.create('node-b');
+    fixture.leases.set(ANNA, undefined);
+    fixture.deps = { toolbox };
+    await fixture.open();
+    fixture.jobs.lock(true);
+    await merge(first.fixture, fixture, through);
+    const engine = await engineOf(fixture, toolbox);
+    fixture.leases.set(ANNA, 2);
+    await fixture.jobs.across.adopt(ANNA);
     await engine.scheduler.adopt(ANNA);
     expect(await engine.ended(id), `after ${through} entries`).toMatchObject({ state: 'scheduled' });
-    expect(things(await world.view()), `after ${through} entries`).toEqual(whole);
+    expect(summarizeRecords(await fixture.view()), `after ${through} entries`).toEqual(whole);
     await engine.scheduler.stop();
   }
 });
 
-it('goes on where it is when its log was sealed for a hand-over that did not come about', async () => {
-  const { world, engine } = await Home.start('node-a', true);
-  const input = await uploaded(world, 'a\n');
+it('continues an invocation on the same node after an aborted handover', async () => {
+  const { fixture, engine } = await Home.start('node-a', true);
+  const input = await uploaded(fixture, 'a\n');
   await engine.scheduler.stop();
   const id = await engine.run(workflow(step('data_input'), toolStep('double', { one: [0, 'output'] })), {
     inputs: { 0: dataset(input) },
   });
-  await world.log.seal(ANNA);
+  await fixture.log.seal(ANNA);
   const clock = new ManualClock();
   const waits = new Promise<void>((resolve) => {
     const after = clock.after.bind(clock);
@@ -307,16 +307,18 @@ it('goes on where it is when its log was sealed for a hand-over that did not com
       return after(...timer);
     };
   });
-  const again = await engineOf(world, toolbox, { clock });
+  const again = await engineOf(fixture, toolbox, { clock });
   await waits;
-  world.log.unseal(ANNA);
+  fixture.log.unseal(ANNA);
   clock.advance(60_000);
   expect(await again.ended(id)).toMatchObject({ state: 'scheduled' });
   await again.scheduler.stop();
 });
 
-/** What there is, apart from how far it is and from numbers, which the home settles. */
-function things(view: AccountView): Record<string, unknown> {
+/**
+ * Summarises the jobs, datasets and collections, omitting their states and the hids, which the home node may change.
+ */
+function summarizeRecords(view: AccountView): Record<string, unknown> {
   const jobs = [...view.list('job')].map(({ id, tool, outputs }) => [id, { tool, outputs }]);
   const datasets = [...view.list('dataset')].map(({ id, name, extension, visible }) => [
     id,

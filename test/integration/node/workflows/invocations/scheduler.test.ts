@@ -25,7 +25,7 @@ import {
 import { createHandlerPool } from '../../jobs/real-handlers.js';
 
 let toolbox: Toolbox;
-let world: World;
+let fixture: World;
 let pool: HandlerPool;
 let engine: Engine;
 
@@ -38,43 +38,50 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  world = await World.create();
+  fixture = await World.create();
   pool = createHandlerPool();
-  world.executor = pool;
-  world.deps = { toolbox };
+  fixture.executor = pool;
+  fixture.deps = { toolbox };
   await pool.start();
-  await world.open();
-  engine = await engineOf(world, toolbox);
+  await fixture.open();
+  engine = await engineOf(fixture, toolbox);
 });
 
 afterEach(async () => {
   await engine.scheduler.stop();
-  await world.jobs.stop();
+  await fixture.jobs.stop();
   await pool.stop();
   await removeWorlds();
 });
 
-const upload = (text: string) => uploaded(world, text);
+const upload = (text: string) => uploaded(fixture, text);
 
-async function made(id: string, at: number, name = 'out'): Promise<{ kind: 'dataset' | 'collection'; id: string }> {
-  const given = resolveStepOutput(engine.invocations.get(await world.view(), id), at, name);
+async function getStepOutput(
+  id: string,
+  at: number,
+  name = 'out',
+): Promise<{ kind: 'dataset' | 'collection'; id: string }> {
+  const given = resolveStepOutput(engine.invocations.get(await fixture.view(), id), at, name);
   if (given.is !== 'known' || given.value.kind === 'value') throw new Error(`step ${at} has no ${name}`);
   return given.value;
 }
 
 async function text(id: string, at: number, name = 'out'): Promise<string> {
-  const { id: found } = await made(id, at, name);
-  const { job } = (await world.view()).get('dataset', found) ?? {};
-  expect(await world.ended(job ?? '')).toMatchObject({ state: 'ok' });
-  return (await world.bytes(found)).toString();
+  const { id: found } = await getStepOutput(id, at, name);
+  const { job } = (await fixture.view()).get('dataset', found) ?? {};
+  expect(await fixture.ended(job ?? '')).toMatchObject({ state: 'ok' });
+  return (await fixture.bytes(found)).toString();
 }
 
-/** A dataset for each name, with the name in it; of a `list:list` each in a list of its own. */
-async function listOf(names: string[], collectionType = 'list'): Promise<InvocationInput> {
+/**
+ * Creates a collection with one dataset per name, containing that name. A `list:list` wraps each dataset in its own
+ * list.
+ */
+async function createList(names: string[], collectionType = 'list'): Promise<InvocationInput> {
   const all: string[] = [];
   for (const name of names) {
     const id = await upload(`${name}\n`);
-    await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id, name } }]);
+    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id, name } }]);
     all.push(id);
   }
   const place = { history: HISTORY, hid: 100, createdAt: 1 };
@@ -86,7 +93,7 @@ async function listOf(names: string[], collectionType = 'list'): Promise<Invocat
       ? { identifier: names[at] as string, kind: 'collection', id: inner.list }
       : { identifier: names[at] as string, kind: 'dataset', id: one };
   });
-  await world.log.append(ANNA, () => [
+  await fixture.log.append(ANNA, () => [
     ...drafts.map(({ one, list }) => ({
       type: 'collection.created',
       payload: {
@@ -99,18 +106,18 @@ async function listOf(names: string[], collectionType = 'list'): Promise<Invocat
   return { kind: 'collection', id };
 }
 
-/** What the elements of a list hold, once their jobs have ended well. */
+/** Waits for the jobs of a step's output list to succeed, and returns the text of each element. */
 async function texts(id: string, at: number, name = 'out'): Promise<string[]> {
-  const view = await world.view();
+  const view = await fixture.view();
   const found: string[] = [];
-  for (const one of view.get('collection', (await made(id, at, name)).id)?.elements ?? []) {
-    expect(await world.ended(view.get('dataset', one.id)?.job ?? '')).toMatchObject({ state: 'ok' });
-    found.push((await world.bytes(one.id)).toString());
+  for (const one of view.get('collection', (await getStepOutput(id, at, name)).id)?.elements ?? []) {
+    expect(await fixture.ended(view.get('dataset', one.id)?.job ?? '')).toMatchObject({ state: 'ok' });
+    found.push((await fixture.bytes(one.id)).toString());
   }
   return found;
 }
 
-it('runs a chain of tools to its end', async () => {
+it('runs a chain of tools to completion', async () => {
   const input = await upload('a\n');
   const chain = workflow(
     step('data_input'),
@@ -122,36 +129,36 @@ it('runs a chain of tools to its end', async () => {
   expect(await text(id, 2)).toBe('a\na\nfirst\na\na\nfirst\nsecond\n');
 });
 
-it('says in the log no more of a chain than that it began and ended', async () => {
+it('writes only the created and ended invocation entries for a chain of tools', async () => {
   const input = await upload('a\n');
   const types: string[] = [];
-  const told = new Promise<void>((resolve) => {
-    world.log.onApplied(({ entries }) => {
+  const notified = new Promise<void>((resolve) => {
+    fixture.log.onApplied(({ entries }) => {
       types.push(...entries.map(({ type }) => type));
       if (types.includes('invocation.ended')) resolve();
     });
   });
   const steps = Array.from({ length: 20 }, (_, n) => toolStep('double', { one: [n, n === 0 ? 'output' : 'out'] }));
   await engine.run(workflow(step('data_input'), ...steps), { inputs: { 0: dataset(input) } });
-  await told;
+  await notified;
   expect(types.filter((type) => type === 'job.submitted')).toHaveLength(20);
   expect(types.filter((type) => type.startsWith('invocation.'))).toEqual(['invocation.created', 'invocation.ended']);
 });
 
-it('waits for what is in a collection before a tool is run over it, and gives a tool for lists all of it', async () => {
+it('waits for a collection to be populated before mapping over it, and passes it whole to a collection input', async () => {
   const input = await upload('x\ny\n');
-  const spread = workflow(
+  const scatterGather = workflow(
     step('data_input'),
     toolStep('pieces', { one: [0, 'output'] }),
     toolStep('double', { one: [1, 'parts'] }, { state: { label: '-' } }),
     toolStep('gather', { parts: [2, 'out'] }),
   );
-  const id = await engine.run(spread, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(scatterGather, { inputs: { 0: dataset(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 3)).toBe('a:x\nx\n-\nb:y\ny\n-\n');
 });
 
-it('goes on after a pause when a person says so, and is cancelled when she says no', async () => {
+it('continues after a pause that the user approves, and cancels after one that the user rejects', async () => {
   const input = await upload('a\n');
   const paused = workflow(
     step('data_input'),
@@ -172,7 +179,7 @@ it('goes on after a pause when a person says so, and is cancelled when she says 
   expect(await text(first, 2)).toContain('a\na\n');
 });
 
-it('runs a workflow within another, whose steps wait for what it gives', async () => {
+it('runs a subworkflow and passes its outputs to later steps', async () => {
   const input = await upload('a\n');
   const inner = workflow(
     step('data_input', { label: 'file' }),
@@ -195,7 +202,7 @@ it('runs a workflow within another, whose steps wait for what it gives', async (
   expect(await text(id, 2)).toBe('a\na\ninner\na\na\ninner\nouter\n');
 });
 
-it('ends a workflow for the reason for which one within it has ended, and says where', async () => {
+it("fails with a subworkflow's failure reason and step path", async () => {
   const inner = workflow(step('data_input', { label: 'file' }), toolStep('double', {}));
   const connection = { input: 'file', inner: 0, from: { step: 0, output: 'output' } };
   const outer = workflow(step('data_input'), step('subworkflow', { subworkflow: inner, connections: [connection] }));
@@ -206,7 +213,7 @@ it('ends a workflow for the reason for which one within it has ended, and says w
   });
 });
 
-it('names what a step makes, with what was said at the start', async () => {
+it('renames, tags and hides an output, using replacement parameters', async () => {
   const input = await upload('a\n');
   const actions: PostJobAction[] = [
     { type: 'RenameDatasetAction', output: 'out', arguments: { newname: `\${sample}: #{one | upper}` } },
@@ -216,31 +223,31 @@ it('names what a step makes, with what was said at the start', async () => {
   const named = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }, { actions }));
   const id = await engine.run(named, { inputs: { 0: dataset(input) }, replacements: { sample: 'S1' } });
   await engine.ended(id);
-  const { id: found } = await made(id, 1);
-  expect((await world.view()).get('dataset', found)).toMatchObject({
+  const { id: found } = await getStepOutput(id, 1);
+  expect((await fixture.view()).get('dataset', found)).toMatchObject({
     name: 'S1: SOME LINES',
     tags: ['name:mapped'],
     visible: false,
   });
 });
 
-it('names what each job of many makes after its own input, and the list after the list', async () => {
+it('renames each mapped output after its input, and the output list after the input list', async () => {
   const actions: PostJobAction[] = [
     { type: 'RenameDatasetAction', output: 'out', arguments: { newname: '#{one} twice' } },
   ];
-  const list = await listOf(['x', 'y']);
+  const list = await createList(['x', 'y']);
   const named = workflow(step('data_collection_input'), toolStep('double', { one: [0, 'output'] }, { actions }));
   const id = await engine.run(named, { inputs: { 0: list } });
   await engine.ended(id);
-  const view = await world.view();
-  const all = view.get('collection', (await made(id, 1)).id);
+  const view = await fixture.view();
+  const all = view.get('collection', (await getStepOutput(id, 1)).id);
   expect(all?.name).toBe('a list twice');
   expect(all?.elements.map((one) => view.get('dataset', one.id)?.name)).toEqual(['x twice', 'y twice']);
 });
 
-it('takes from one output a tag that came with the input', async () => {
+it('removes an inherited tag from an output', async () => {
   const input = await upload('a\n');
-  await world.log.append(ANNA, () => [
+  await fixture.log.append(ANNA, () => [
     { type: 'dataset.updated', payload: { id: input, tags: ['name:old', 'name:kept'] } },
   ]);
   const actions: PostJobAction[] = [{ type: 'RemoveTagDatasetAction', output: 'out', arguments: { tags: 'name:old' } }];
@@ -248,18 +255,18 @@ it('takes from one output a tag that came with the input', async () => {
     inputs: { 0: dataset(input) },
   });
   await engine.ended(id);
-  expect((await world.view()).get('dataset', (await made(id, 1)).id)?.tags).toEqual(['name:kept']);
+  expect((await fixture.view()).get('dataset', (await getStepOutput(id, 1)).id)?.tags).toEqual(['name:kept']);
 });
 
-it('takes many datasets list by list, so that each list of a list of lists is put together by itself', async () => {
-  const nested = await listOf(['x', 'y'], 'list:list');
+it('reduces each inner list of a list:list separately for a multiple-dataset input', async () => {
+  const nested = await createList(['x', 'y'], 'list:list');
   const whole = workflow(step('data_collection_input'), toolStep('all_of', { many: [0, 'output'] }));
   const id = await engine.run(whole, { inputs: { 0: nested } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await texts(id, 1)).toEqual(['x\n', 'y\n']);
 });
 
-it('runs a workflow within another for each dataset of a list, and puts none of them together', async () => {
+it('maps a subworkflow over a list without merging the elements', async () => {
   const marked = { outputs: [{ output: 'out', label: 'all', uuid: '' }] };
   const inner = workflow(
     step('data_input', { label: 'file' }),
@@ -272,38 +279,38 @@ it('runs a workflow within another for each dataset of a list, and puts none of 
     step('subworkflow', { subworkflow: inner, connections: [connection] }),
     toolStep('all_of', { many: [1, 'all'] }),
   );
-  const id = await engine.run(outer, { inputs: { 0: await listOf(['x', 'y']) } });
+  const id = await engine.run(outer, { inputs: { 0: await createList(['x', 'y']) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await texts(id, 1, 'all')).toEqual(['x\nx\n-\n', 'y\ny\n-\n']);
   expect(await text(id, 2)).toBe('x\nx\n-\ny\ny\n-\n');
 });
 
-it('is cancelled when its history is deleted, also while it waits for a person', async () => {
+it('cancels an invocation whose history is deleted, even at a pause step', async () => {
   const paused = workflow(
     step('data_input'),
     step('pause', { connections: connections({ input: [0, 'output'] }) }),
     toolStep('double', { one: [0, 'output'] }),
   );
   const id = await engine.run(paused, { inputs: { 0: dataset(await upload('a\n')) } });
-  expect(await world.ended(deriveStepJobId(id, 2, 0))).toMatchObject({ state: 'ok' });
+  expect(await fixture.ended(deriveStepJobId(id, 2, 0))).toMatchObject({ state: 'ok' });
   const created = { type: 'history.created', payload: { id: HISTORY, createdAt: 1, name: 'all' } };
-  await world.log.append(ANNA, () => [created, { type: 'history.updated', payload: { id: HISTORY, deleted: true } }]);
+  await fixture.log.append(ANNA, () => [created, { type: 'history.updated', payload: { id: HISTORY, deleted: true } }]);
   expect(await engine.ended(id)).toMatchObject({ state: 'cancelled', messages: [{ reason: 'history_deleted' }] });
 });
 
-it('takes the default of a parameter that is asked for at each run when nothing was said of it', async () => {
+it('uses the default of a run-time parameter that was not supplied', async () => {
   const state = { label: { __class__: 'RuntimeValue' } };
   const asking = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }, { state }));
   const input = dataset(await upload('a\n'));
   const id = await engine.run(asking, { inputs: { 0: input } });
   await engine.ended(id);
   expect(await text(id, 1)).toBe('a\na\nend\n');
-  const said = await engine.run(asking, { inputs: { 0: input }, parameters: { 1: { label: 'said' } } });
-  await engine.ended(said);
-  expect(await text(said, 1)).toBe('a\na\nsaid\n');
+  const supplied = await engine.run(asking, { inputs: { 0: input }, parameters: { 1: { label: 'said' } } });
+  await engine.ended(supplied);
+  expect(await text(supplied, 1)).toBe('a\na\nsaid\n');
 });
 
-it('deletes at the end what only its steps needed, and asks for an e-mail, when its author wants that', async () => {
+it('deletes intermediate datasets and requests an e-mail if the workflow has those actions', async () => {
   const marked = { outputs: [{ output: 'out', label: 'result', uuid: '' }] };
   const actions: PostJobAction[] = [
     { type: 'DeleteIntermediatesAction', output: 'out', arguments: {} },
@@ -321,28 +328,28 @@ it('deletes at the end what only its steps needed, and asks for an e-mail, when 
   ]).toEqual([true, false]);
   const input = await upload('a\n');
   const id = await engine.run(chain, { inputs: { 0: dataset(input) }, isTidy: true });
-  await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
-  const view = await world.view();
-  const isDeleted = async (at: number) => view.get('dataset', (await made(id, at)).id)?.deleted ?? false;
+  await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
+  const view = await fixture.view();
+  const isDeleted = async (at: number) => view.get('dataset', (await getStepOutput(id, at)).id)?.deleted ?? false;
   expect([await isDeleted(1), await isDeleted(2), await isDeleted(3)]).toEqual([true, false, false]);
   expect(view.get('dataset', input)?.deleted ?? false).toBe(false);
   expect([...view.list('jobNotice')]).toMatchObject([{ jobs: [deriveStepJobId(id, 2, 0)] }]);
 });
 
-it('tells its owner once when all jobs have ended, if she asked for it', async () => {
+it('notifies the owner once when all jobs have finished, if requested', async () => {
   const chain = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }));
   const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTold: true });
-  await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
-  const view = await world.view();
+  await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
+  const view = await fixture.view();
   expect(view.get('job', deriveStepJobId(id, 1, 0))?.outcome).toMatchObject({ state: 'ok' });
-  const told = [...view.list('notification')];
-  expect(told).toMatchObject([
-    { variant: 'info', content: { message: expect.stringMatching(/^All jobs have ended well/) } },
+  const notified = [...view.list('notification')];
+  expect(notified).toMatchObject([
+    { variant: 'info', content: { message: expect.stringMatching(/^All jobs finished successfully/) } },
   ]);
-  expect(view.get('dataset', (await made(id, 1)).id)?.deleted ?? false).toBe(false);
+  expect(view.get('dataset', (await getStepOutput(id, 1)).id)?.deleted ?? false).toBe(false);
 });
 
-it('keeps everything when a job has failed', async () => {
+it('does not delete intermediate datasets if a job has failed', async () => {
   const marked = { outputs: [{ output: 'out_file1', label: 'result', uuid: '' }] };
   const chain = workflow(
     step('data_input'),
@@ -350,13 +357,13 @@ it('keeps everything when a job has failed', async () => {
     toolStep('Show beginning1', { input: [1, 'out'] }, { ...marked, state: { lineNum: 0 } }),
   );
   const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTidy: true });
-  await world.until(async () => (await world.view()).get('invocation', id)?.tidied || undefined);
-  const view = await world.view();
+  await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
+  const view = await fixture.view();
   expect(view.get('job', deriveStepJobId(id, 2, 0))?.outcome).toMatchObject({ state: 'error' });
-  expect(view.get('dataset', (await made(id, 1)).id)?.deleted ?? false).toBe(false);
+  expect(view.get('dataset', (await getStepOutput(id, 1)).id)?.deleted ?? false).toBe(false);
 });
 
-it("takes a tool's default for a value that it no longer takes, when that is allowed", async () => {
+it("replaces an invalid stored value with the tool's default if corrections are allowed", async () => {
   const input = await upload('a\n');
   const old = workflow(
     step('data_input'),
@@ -365,24 +372,26 @@ it("takes a tool's default for a value that it no longer takes, when that is all
   const refused = await engine.run(old, { inputs: { 0: dataset(input) } });
   expect(await engine.ended(refused)).toMatchObject({
     state: 'failed',
-    messages: [{ details: expect.stringContaining('lineNum: ') }],
+    messages: [{ details: expect.stringContaining('"Select first" (lineNum): ') }],
   });
   const id = await engine.run(old, { inputs: { 0: dataset(input) }, isCorrected: true });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 1, 'out_file1')).toBe('a\n');
 });
 
-it('ends with the reason when a tool does not take what it gets', async () => {
+it("fails with the reason if a tool's parameters are invalid", async () => {
   const id = await engine.run(workflow(toolStep('double', {})));
   expect(await engine.ended(id)).toMatchObject({
     state: 'failed',
-    messages: [{ reason: 'unexpected_failure', workflow_step_id: 0, details: expect.stringContaining('one: ') }],
+    messages: [
+      { reason: 'unexpected_failure', workflow_step_id: 0, details: expect.stringContaining('"File" (one): ') },
+    ],
   });
 });
 
-it('ends its jobs when it is cancelled, and starts no more', async () => {
+it('cancels the jobs of a cancelled invocation', async () => {
   const input = await upload('a\n');
-  world.jobs.lock(true);
+  fixture.jobs.lock(true);
   const chain = workflow(
     step('data_input'),
     toolStep('double', { one: [0, 'output'] }),
@@ -391,13 +400,13 @@ it('ends its jobs when it is cancelled, and starts no more', async () => {
   const id = await engine.run(chain, { inputs: { 0: dataset(input) } });
   await engine.ended(id);
   await engine.invocations.cancel(ANNA, id);
-  const { id: last } = await made(id, 2);
-  const { job = '' } = (await world.view()).get('dataset', last) ?? {};
-  expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
-  expect((await world.view()).get('invocation', id)?.ended).toMatchObject({ state: 'cancelled' });
+  const { id: last } = await getStepOutput(id, 2);
+  const { job = '' } = (await fixture.view()).get('dataset', last) ?? {};
+  expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
+  expect((await fixture.view()).get('invocation', id)?.ended).toMatchObject({ state: 'cancelled' });
 });
 
-it('leaves out a step whose condition is false, and says so of its job', async () => {
+it('skips a step whose condition is false, and marks its job as skipped', async () => {
   const input = await upload('a\n');
   const conditional = (when: string) =>
     workflow(
@@ -411,11 +420,11 @@ it('leaves out a step whose condition is false, and says so of its job', async (
     return { id, ended: await engine.ended(id) };
   };
   const left = await run('$(inputs.deep > 3)', 3);
-  const { id: skipped } = await made(left.id, 2);
-  const record = (await world.view()).get('dataset', skipped);
+  const { id: skipped } = await getStepOutput(left.id, 2);
+  const record = (await fixture.view()).get('dataset', skipped);
   expect(record).toMatchObject({ extension: 'expression.json', visible: false });
-  expect(await world.ended(record?.job ?? '')).toMatchObject({ state: 'skipped' });
-  expect((await world.bytes(skipped)).toString()).toBe('null');
+  expect(await fixture.ended(record?.job ?? '')).toMatchObject({ state: 'skipped' });
+  expect((await fixture.bytes(skipped)).toString()).toBe('null');
   expect(await text((await run('$(inputs.deep > 3)', 4)).id, 2)).toContain('a\na\n');
   expect((await run('$(inputs.deep)', 4)).ended).toMatchObject({
     state: 'failed',
@@ -426,7 +435,7 @@ it('leaves out a step whose condition is false, and says so of its job', async (
   });
 });
 
-it('leaves out a step that lacks an optional input when its condition is false, and goes on', async () => {
+it('skips a step with a missing optional input if its condition is false, and continues', async () => {
   const input = await upload('a\n');
   const lacking = (when: string) =>
     workflow(
@@ -442,14 +451,14 @@ it('leaves out a step that lacks an optional input when its condition is false, 
   for (const when of ['$(inputs.go)', '$(inputs.one !== null)']) {
     const { id, ended } = await run(when, {});
     expect(ended).toMatchObject({ state: 'scheduled' });
-    const { job = '' } = (await world.view()).get('dataset', (await made(id, 2)).id) ?? {};
-    expect(await world.ended(job)).toMatchObject({ state: 'skipped' });
+    const { job = '' } = (await fixture.view()).get('dataset', (await getStepOutput(id, 2)).id) ?? {};
+    expect(await fixture.ended(job)).toMatchObject({ state: 'skipped' });
   }
   const { id } = await run('$(inputs.one !== null)', { 0: dataset(input) });
   expect(await text(id, 2)).toBe('a\na\nend\n');
   expect((await run('$(!inputs.go)', {})).ended).toMatchObject({
     state: 'failed',
-    messages: [{ details: expect.stringContaining('one: ') }],
+    messages: [{ details: expect.stringContaining('"File" (one): ') }],
   });
 });
 
@@ -466,21 +475,21 @@ it('skips a subworkflow for exactly the elements whose condition is false', asyn
       ],
     }),
   );
-  const files = await listOf(['x', 'y']);
-  // An upload takes its file away, so no two have the same text.
-  const run = async (...words: string[]) =>
-    engine.ended(await engine.run(outer, { inputs: { 0: files, 1: await listOf(words) } }));
+  const files = await createList(['x', 'y']);
+  // Each text must differ, because the upload helper derives the file name from it and an upload deletes its file.
+  const run = async (...conditions: string[]) =>
+    engine.ended(await engine.run(outer, { inputs: { 0: files, 1: await createList(conditions) } }));
   expect(await run('false', 'false ')).toMatchObject({ state: 'scheduled' });
-  expect([...(await world.view()).list('job')].map(({ outcome }) => outcome?.state)).toContain('skipped');
-  const id = await engine.run(outer, { inputs: { 0: files, 1: await listOf(['true', 'false  ']) } });
+  expect([...(await fixture.view()).list('job')].map(({ outcome }) => outcome?.state)).toContain('skipped');
+  const id = await engine.run(outer, { inputs: { 0: files, 1: await createList(['true', 'false  ']) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   const ends = await Promise.all(
-    [0, 1].map((number) => world.ended(deriveStepJobId(deriveSubInvocationId(id, 2), 1, number))),
+    [0, 1].map((number) => fixture.ended(deriveStepJobId(deriveSubInvocationId(id, 2), 1, number))),
   );
   expect(ends).toMatchObject([{ state: 'ok' }, { state: 'skipped' }]);
 });
 
-it('takes what earlier jobs have made of the same, step after step, when that is wanted', async () => {
+it('reuses cached jobs for consecutive steps on request', async () => {
   const input = await upload('a\n');
   const one = workflow(
     step('data_input'),
@@ -490,29 +499,29 @@ it('takes what earlier jobs have made of the same, step after step, when that is
   const first = await engine.run(one, { inputs: { 0: dataset(input) } });
   await engine.ended(first);
   const before = await text(first, 2);
-  world.jobs.lock(true);
+  fixture.jobs.lock(true);
   const again = await engine.run(one, { inputs: { 0: dataset(input) }, useCached: true });
   await engine.ended(again);
-  // The second step gets other datasets than before, with the same in them.
+  // The second step's input is a new dataset with the same content as before.
   expect(await text(again, 2)).toBe(before);
-  expect((await made(again, 2)).id).not.toBe((await made(first, 2)).id);
+  expect((await getStepOutput(again, 2)).id).not.toBe((await getStepOutput(first, 2)).id);
 });
 
-it('makes empty collections of an empty one', async () => {
+it('produces an empty collection when mapping over an empty one', async () => {
   const input = await upload('');
-  const spread = workflow(
+  const scatterGather = workflow(
     step('data_input'),
     toolStep('pieces', { one: [0, 'output'] }),
     toolStep('double', { one: [1, 'parts'] }),
     toolStep('gather', { parts: [2, 'out'] }),
   );
-  const id = await engine.run(spread, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(scatterGather, { inputs: { 0: dataset(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
-  expect((await world.view()).get('collection', (await made(id, 2)).id)).toMatchObject({ elements: [] });
+  expect((await fixture.view()).get('collection', (await getStepOutput(id, 2)).id)).toMatchObject({ elements: [] });
   expect(await text(id, 3)).toBe('');
 });
 
-it('goes on after a crash with the same jobs, and runs none of them twice', async () => {
+it('resumes after a crash with the same jobs, and runs none of them twice', async () => {
   const input = await upload('x\ny\n');
   const paused = workflow(
     step('data_input'),
@@ -523,32 +532,32 @@ it('goes on after a crash with the same jobs, and runs none of them twice', asyn
   );
   const id = await engine.run(paused, { inputs: { 0: dataset(input) } });
   const { job = '' } =
-    (await world.view()).get(
+    (await fixture.view()).get(
       'collection',
-      (await world.until(async () => made(id, 1, 'parts').catch(() => undefined))).id,
+      (await fixture.until(async () => getStepOutput(id, 1, 'parts').catch(() => undefined))).id,
     ) ?? {};
-  await world.ended(job);
+  await fixture.ended(job);
   await engine.scheduler.stop();
-  await world.crash();
-  await world.open();
-  engine = await engineOf(world, toolbox);
+  await fixture.crash();
+  await fixture.open();
+  engine = await engineOf(fixture, toolbox);
   await engine.invocations.review(ANNA, id, 2, true);
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 4)).toBe('a:x\nx\nend\nb:y\ny\nend\n');
-  const jobs = [...(await world.view()).list('job')].filter(({ tool }) => tool !== '__DATA_FETCH__');
+  const jobs = [...(await fixture.view()).list('job')].filter(({ tool }) => tool !== '__DATA_FETCH__');
   const runs = jobs.map(({ tool, attempts }) => `${tool} ${Object.keys(attempts)}`);
   expect(runs.sort()).toEqual(['double 1', 'double 1', 'gather 1', 'pieces 1']);
 });
 
-it('submits only those jobs of a step that the log does not have', async () => {
+it('submits only the jobs of a step that are not yet in the log', async () => {
   const [first, second] = ['00000000000000f1', '00000000000000f2'];
-  const around = { output: 'out', label: 'all', collectionType: 'list', hidden: false, identifiers: [['a'], ['b']] };
+  const implicit = { output: 'out', label: 'all', collectionType: 'list', hidden: false, identifiers: [['a'], ['b']] };
   const both = [submission('true'), submission('true')];
-  await world.jobs.submit(ANNA, both.slice(0, 1), [around], { jobs: [first] });
-  const [only, ...more] = await world.jobs.submit(ANNA, both, [around], { jobs: [first, second] });
+  await fixture.jobs.submit(ANNA, both.slice(0, 1), [implicit], { jobs: [first] });
+  const [only, ...more] = await fixture.jobs.submit(ANNA, both, [implicit], { jobs: [first, second] });
   expect(only?.job).toBe(second);
   expect(more).toEqual([]);
-  const view = await world.view();
+  const view = await fixture.view();
   const collections = [...view.list('collection')];
   expect(collections).toHaveLength(1);
   expect(view.get('dataset', only?.outputs.out ?? '')).toMatchObject({ visible: false });

@@ -10,83 +10,92 @@ afterEach(removeWorlds);
 
 const PAIRS = { s1: { forward: 'f1', reverse: 'r1' }, s2: { forward: 'f2', reverse: 'r2' } };
 
-describe('operations on collections', () => {
-  it('each tool has its operation', () => {
+describe('collection operations', () => {
+  it('every operation tool has an implementation', () => {
     expect(COLLECTION_OPERATION_IDS.filter((id) => findCollectionOperation(id) === undefined)).toEqual([]);
     expect(findCollectionOperation('toString')).toBeUndefined();
   });
 
-  it('zip makes a pair of two datasets, and a list of pairs of two lists; unzip takes them apart', async () => {
-    const here = await OperationWorld.open();
-    const [one, two] = [await here.dataset('a'), await here.dataset('b')];
-    expect(await here.made('__ZIP_COLLECTION__', { input_forward: hda(one), input_reverse: hda(two) })).toEqual({
+  it('zip pairs two datasets or two lists, and unzip separates them', async () => {
+    const operations = await OperationWorld.open();
+    const [one, two] = [await operations.dataset('a'), await operations.dataset('b')];
+    expect(
+      await operations.runAndRead('__ZIP_COLLECTION__', { input_forward: hda(one), input_reverse: hda(two) }),
+    ).toEqual({
       output: { forward: 'a', reverse: 'b' },
     });
-    const forward = await here.collection('list', { s1: 'f1', s2: 'f2' });
-    const reverse = await here.collection('list', { s1: 'r1', s2: 'r2' });
+    const forward = await operations.collection('list', { s1: 'f1', s2: 'f2' });
+    const reverse = await operations.collection('list', { s1: 'r1', s2: 'r2' });
     const lists = { input_forward: hdca(forward), input_reverse: hdca(reverse) };
-    expect(await here.made('__ZIP_COLLECTION__', lists)).toEqual({ output: PAIRS });
-    const pairs = await here.collection('list:paired', PAIRS);
-    expect(await here.made('__UNZIP_COLLECTION__', { input: hdca(pairs) })).toEqual({
+    expect(await operations.runAndRead('__ZIP_COLLECTION__', lists)).toEqual({ output: PAIRS });
+    const pairs = await operations.collection('list:paired', PAIRS);
+    expect(await operations.runAndRead('__UNZIP_COLLECTION__', { input: hdca(pairs) })).toEqual({
       forward: { s1: 'f1', s2: 'f2' },
       reverse: { s1: 'r1', s2: 'r2' },
     });
   });
 
-  it('flatten, merge and sort keep what they are told to keep, in order', async () => {
-    const here = await OperationWorld.open();
-    const pairs = await here.collection('list:paired', PAIRS);
+  it('flatten, merge and sort produce the requested elements in order', async () => {
+    const operations = await OperationWorld.open();
+    const pairs = await operations.collection('list:paired', PAIRS);
     const flat = { s1_forward: 'f1', s1_reverse: 'r1', s2_forward: 'f2', s2_reverse: 'r2' };
-    expect(await here.made('__FLATTEN__', { input: hdca(pairs) })).toEqual({ output: flat });
+    expect(await operations.runAndRead('__FLATTEN__', { input: hdca(pairs) })).toEqual({ output: flat });
     const [first, second] = [
-      await here.collection('list', { a: '1', b: '2' }),
-      await here.collection('list', { b: '3', c: '4' }),
+      await operations.collection('list', { a: '1', b: '2' }),
+      await operations.collection('list', { b: '3', c: '4' }),
     ];
     const merged = async (rule?: string) => {
       const inputs = { 'inputs_0|input': hdca(first), 'inputs_1|input': hdca(second) };
       const advanced: JsonObject = rule ? { 'advanced|conflict|duplicate_options': rule } : {};
-      return (await here.made('__MERGE_COLLECTION__', { ...inputs, ...advanced })).output;
+      return (await operations.runAndRead('__MERGE_COLLECTION__', { ...inputs, ...advanced })).output;
     };
     expect(await merged()).toEqual({ a: '1', b: '2', c: '4' });
     expect(await merged('keep_last')).toEqual({ a: '1', b: '3', c: '4' });
     expect(await merged('suffix_conflict')).toEqual({ a: '1', b_1: '2', b_2: '3', c: '4' });
     expect(await merged('suffix_conflict_rest')).toEqual({ a: '1', b: '2', b_2: '3', c: '4' });
     expect(await merged('suffix_every')).toEqual({ a_1: '1', b_1: '2', b_2: '3', c_2: '4' });
-    await expect(merged('fail')).rejects.toThrow(/"b" stands in more than one/);
-    const list = await here.collection('list', { x10: '10', x9: '9' });
+    await expect(merged('fail')).rejects.toThrow(/"b" occurs in more than one/);
+    const list = await operations.collection('list', { x10: '10', x9: '9' });
     const sorted = async (inputs: object) =>
-      Object.keys((await here.made('__SORTLIST__', { input: hdca(list), ...inputs })).output as object);
+      Object.keys((await operations.runAndRead('__SORTLIST__', { input: hdca(list), ...inputs })).output as object);
     expect(await sorted({ 'sort_type|sort_type': 'alpha' })).toEqual(['x10', 'x9']);
     expect(await sorted({ 'sort_type|sort_type': 'numeric' })).toEqual(['x9', 'x10']);
-    const order = hda(await here.dataset('x9\nx10\n'));
+    const order = hda(await operations.dataset('x9\nx10\n'));
     expect(await sorted({ 'sort_type|sort_type': 'file', 'sort_type|sort_file': order })).toEqual(['x9', 'x10']);
   });
 
-  it('a file says names, tags, and what is left out', async () => {
-    const here = await OperationWorld.open();
-    const input = hdca(await here.collection('list', { a: '1', b: '2' }));
-    const table = hda(await here.dataset('b\tbeta\n', { extension: 'tabular' }));
+  it('relabel, filter and tag read their instructions from a file', async () => {
+    const operations = await OperationWorld.open();
+    const input = hdca(await operations.collection('list', { a: '1', b: '2' }));
+    const table = hda(await operations.dataset('b\tbeta\n', { extension: 'tabular' }));
     const names = { 'how|how_select': 'tabular', 'how|labels': table };
-    expect(await here.made('__RELABEL_FROM_FILE__', { input, ...names })).toEqual({ output: { a: '1', beta: '2' } });
-    await expect(here.made('__RELABEL_FROM_FILE__', { input, ...names, 'how|strict': true })).rejects.toThrow(
-      /1 lines, and the collection 2 elements/,
+    expect(await operations.runAndRead('__RELABEL_FROM_FILE__', { input, ...names })).toEqual({
+      output: { a: '1', beta: '2' },
+    });
+    await expect(
+      operations.runAndRead('__RELABEL_FROM_FILE__', { input, ...names, 'how|strict': true }),
+    ).rejects.toThrow(/lines in the file \(1\) differs from the number of elements \(2\)/);
+    const twice = { 'how|how_select': 'txt', 'how|labels': hda(await operations.dataset('x\nx\n')) };
+    await expect(operations.runAndRead('__RELABEL_FROM_FILE__', { input, ...twice })).rejects.toThrow(
+      /two elements .* "x"/,
     );
-    const twice = { 'how|how_select': 'txt', 'how|labels': hda(await here.dataset('x\nx\n')) };
-    await expect(here.made('__RELABEL_FROM_FILE__', { input, ...twice })).rejects.toThrow(/two elements .* "x"/);
-    const named = { 'how|how_filter': 'remove_if_absent', 'how|filter_source': hda(await here.dataset('b\nz\n')) };
-    expect(await here.made('__FILTER_FROM_FILE__', { input, ...named })).toEqual({
+    const named = {
+      'how|how_filter': 'remove_if_absent',
+      'how|filter_source': hda(await operations.dataset('b\nz\n')),
+    };
+    expect(await operations.runAndRead('__FILTER_FROM_FILE__', { input, ...named })).toEqual({
       output_filtered: { b: '2' },
       output_discarded: { a: '1' },
     });
-    const tags = hda(await here.dataset('a\t#one\tgroup:x\n', { extension: 'tabular' }));
-    const [job] = await here.run('__TAG_FROM_FILE__', { input, tags, how: 'add' });
-    const view = await here.world.view();
+    const tags = hda(await operations.dataset('a\t#one\tgroup:x\n', { extension: 'tabular' }));
+    const [job] = await operations.run('__TAG_FROM_FILE__', { input, tags, how: 'add' });
+    const view = await operations.fixture.view();
     const [first] = view.get('collection', job?.collections?.output ?? '')?.elements ?? [];
     expect(view.get('dataset', first?.id ?? '')?.tags).toEqual(['name:one', 'group:x']);
   });
 
-  it('failed and empty datasets are left out, also what is packed and holds nothing', async () => {
-    const here = await OperationWorld.open();
+  it('filters drop failed and empty datasets, including empty compressed files', async () => {
+    const operations = await OperationWorld.open();
     const content = {
       state: 'error',
       extension: 'txt',
@@ -97,22 +106,24 @@ describe('operations on collections', () => {
       info: '',
       metadata: {},
     };
-    const failed = await here.dataset('no', { content });
-    const { blob, size } = await here.world.blobs.put(
+    const failed = await operations.dataset('no', { content });
+    const { blob, size } = await operations.fixture.blobs.put(
       (async function* () {
         yield gzipSync('');
       })(),
     );
-    const packed = { ...content, state: 'ok', size, files: [{ role: 'primary', path: '', blob, size }] };
-    const nothing = await here.dataset('x', { extension: 'fastqsanger.gz', content: packed });
-    const input = hdca(await here.collection('list', { good: 'yes', failed, nothing }));
-    expect(await here.made('__FILTER_FAILED_DATASETS__', { input })).toEqual({ output: { good: 'yes', nothing: '' } });
-    expect(await here.made('__FILTER_EMPTY_DATASETS__', { input })).toEqual({ output: { good: 'yes' } });
+    const compressed = { ...content, state: 'ok', size, files: [{ role: 'primary', path: '', blob, size }] };
+    const nothing = await operations.dataset('x', { extension: 'fastqsanger.gz', content: compressed });
+    const input = hdca(await operations.collection('list', { good: 'yes', failed, nothing }));
+    expect(await operations.runAndRead('__FILTER_FAILED_DATASETS__', { input })).toEqual({
+      output: { good: 'yes', nothing: '' },
+    });
+    expect(await operations.runAndRead('__FILTER_EMPTY_DATASETS__', { input })).toEqual({ output: { good: 'yes' } });
   });
 
-  it('rules put a collection together anew', async () => {
-    const here = await OperationWorld.open();
-    const input = hdca(await here.collection('list', { s1_1: 'f1', s1_2: 'r1', s2_1: 'f2', s2_2: 'r2' }));
+  it('Apply Rules restructures a collection', async () => {
+    const operations = await OperationWorld.open();
+    const input = hdca(await operations.collection('list', { s1_1: 'f1', s1_2: 'r1', s2_1: 'f2', s2_2: 'r2' }));
     const rules: JsonObject = {
       rules: [
         { type: 'add_column_metadata', value: 'identifier0' },
@@ -123,19 +134,21 @@ describe('operations on collections', () => {
         { type: 'paired_identifier', columns: [2] },
       ],
     };
-    const [job] = await here.run('__APPLY_RULES__', { input, rules });
-    const view = await here.world.view();
-    const made = job?.collections?.output ?? '';
-    expect(view.get('collection', made)?.collectionType).toBe('list:paired');
-    expect(shapeOf(view, made)).toEqual(PAIRS);
-    await expect(here.run('__APPLY_RULES__', { input, rules: { ...rules, mapping: [] } })).rejects.toThrow(/no column/);
+    const [job] = await operations.run('__APPLY_RULES__', { input, rules });
+    const view = await operations.fixture.view();
+    const output = job?.collections?.output ?? '';
+    expect(view.get('collection', output)?.collectionType).toBe('list:paired');
+    expect(shapeOf(view, output)).toEqual(PAIRS);
+    await expect(operations.run('__APPLY_RULES__', { input, rules: { ...rules, mapping: [] } })).rejects.toThrow(
+      /do not define a column/,
+    );
   });
 
-  it('one waits for inputs that are being made, and is done when they are there', async () => {
-    const here = await OperationWorld.open();
-    const { world } = here;
+  it('an operation that needs input content waits until the inputs are ready', async () => {
+    const operations = await OperationWorld.open();
+    const { fixture } = operations;
     const job = nextId();
-    await world.log.append(ANNA, () => [
+    await fixture.log.append(ANNA, () => [
       {
         type: 'job.submitted',
         payload: {
@@ -150,14 +163,14 @@ describe('operations on collections', () => {
         },
       },
     ]);
-    const coming = await here.dataset('later', { job, output: 'out' });
-    const list = await here.collection('list', { coming, ready: 'now' });
-    // Where things stand is known: a list of the two is there at once, and fills itself.
-    expect(await here.made('__FLATTEN__', { input: hdca(list) })).toEqual({
+    const coming = await operations.dataset('later', { job, output: 'out' });
+    const list = await operations.collection('list', { coming, ready: 'now' });
+    // Flatten needs only the collection's structure, so its output exists before the content does.
+    expect(await operations.runAndRead('__FLATTEN__', { input: hdca(list) })).toEqual({
       output: { coming: '(nothing)', ready: 'now' },
     });
-    const [waiting] = await here.run('__FILTER_EMPTY_DATASETS__', { input: hdca(list) });
-    expect(world.jobs.local(waiting?.job ?? '')).toMatchObject({ state: 'waiting' });
+    const [waiting] = await operations.run('__FILTER_EMPTY_DATASETS__', { input: hdca(list) });
+    expect(fixture.jobs.local(waiting?.job ?? '')).toMatchObject({ state: 'waiting' });
     const content = {
       state: 'empty',
       extension: 'txt',
@@ -169,12 +182,12 @@ describe('operations on collections', () => {
       metadata: {},
     };
     const ending = { epoch: 1, attempt: 1, executor: 'node-a', exitCode: 0, endedAt: 2, startedAt: 1 };
-    const said = { commandLine: '', stdout: '', stderr: '' };
-    await world.log.append(ANNA, () => [
-      { type: 'job.outcome', payload: { id: job, state: 'ok', outputs: { out: content }, ...ending, ...said } },
+    const logs = { commandLine: '', stdout: '', stderr: '' };
+    await fixture.log.append(ANNA, () => [
+      { type: 'job.outcome', payload: { id: job, state: 'ok', outputs: { out: content }, ...ending, ...logs } },
     ]);
-    await world.ended(waiting?.job ?? '');
-    const view = await world.view();
+    await fixture.ended(waiting?.job ?? '');
+    const view = await fixture.view();
     expect(shapeOf(view, waiting?.collections?.output ?? '')).toEqual({ ready: 'now' });
   });
 });

@@ -22,7 +22,7 @@ it.each([
   expect(withoutMatches('Patient_12_tumor_S12_L001_R2_001.fastq.gz', rows, expressions)).toHaveLength(rows);
 });
 
-it('refuses a pattern that backtracks on one name after few steps', () => {
+it('rejects a backtracking pattern at the step limit', () => {
   expect(() => withoutMatches(`${'a'.repeat(40)}!`, 1, ['^(a+)+$'])).toThrow('the limit is 105000');
 });
 
@@ -50,10 +50,10 @@ it.each<[string, JsonObject, string[]]>([
 
 it.each<[string, JsonObject]>([
   ['invalid group reference 3', { ...REGEX, replacement: '\\3' }],
-  ['it asks for 3 groups', { ...REGEX, group_count: 3 }],
+  ['the number of groups is set to 3', { ...REGEX, group_count: 3 }],
   ['"ab" is not a number', { type: 'sort', numeric: true }],
   ['numeric', { type: 'sort' }],
-  ['no such type of rule', { type: 'shuffle' }],
+  ['unknown rule type', { type: 'shuffle' }],
   ['not a sample sheet', { type: 'add_column_from_sample_sheet_index', value: 0 }],
 ])('names the rule that fails: %s', (reason, rule) => {
   expect(() => cellsAfter('ab', rule)).toThrow(new RegExp(`rule 2 \\(${rule.type}\\): .*${reason}`));

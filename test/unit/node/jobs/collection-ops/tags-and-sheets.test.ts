@@ -1,4 +1,4 @@
-/** How collection operations treat tags, sample sheet rows and failed elements. */
+/** Tests how collection operations treat tags, sample sheet rows and failed elements. */
 import { afterEach, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { removeWorlds } from '../../../../fixtures/node/jobs/world.js';
@@ -10,92 +10,102 @@ const IDENTIFIER = { type: 'add_column_metadata', value: 'identifier0' };
 const AS_LIST = { type: 'list_identifiers', columns: [0] };
 const FAILED = { state: 'error', extension: 'txt', files: [], size: 0, peek: '', blurb: '', info: '', metadata: {} };
 
-async function outputOf(here: OperationWorld, tool: string, inputs: JsonObject) {
-  const [job] = await here.run(tool, inputs);
-  const view = await here.world.view();
+async function runForCollection(operations: OperationWorld, tool: string, inputs: JsonObject) {
+  const [job] = await operations.run(tool, inputs);
+  const view = await operations.fixture.view();
   const record = view.get('collection', Object.values(job?.implicit ?? job?.collections ?? {})[0] ?? '');
   return { ...record, elementTags: record?.elements.map(({ id }) => view.get('dataset', id)?.tags) };
 }
 
 it('replaces a failed element, which keeps its tags without passing them to the collection', async () => {
-  const here = await OperationWorld.open();
-  const bad = await here.dataset('no', { content: FAILED, tags: ['name:sample'] });
-  const input = hdca(await here.collection('list', { bad }, { tags: ['name:study', 'plain'] }));
-  const inputs = { input, replacement: hda(await here.dataset('other', { tags: ['name:other'] })) };
+  const operations = await OperationWorld.open();
+  const bad = await operations.dataset('no', { content: FAILED, tags: ['name:sample'] });
+  const input = hdca(await operations.collection('list', { bad }, { tags: ['name:study', 'plain'] }));
+  const inputs = { input, replacement: hda(await operations.dataset('other', { tags: ['name:other'] })) };
   for (const tool of ['__FILTER_FAILED_DATASETS__', '__FILTER_EMPTY_DATASETS__', '__KEEP_SUCCESS_DATASETS__']) {
-    expect(await here.made(tool, inputs)).toEqual({ output: { bad: 'other' } });
+    expect(await operations.runAndRead(tool, inputs)).toEqual({ output: { bad: 'other' } });
   }
-  expect(await outputOf(here, '__FILTER_FAILED_DATASETS__', inputs)).toMatchObject({
+  expect(await runForCollection(operations, '__FILTER_FAILED_DATASETS__', inputs)).toMatchObject({
     tags: ['name:study'],
     elementTags: [['name:sample']],
   });
   const rules = { rules: [IDENTIFIER], mapping: [AS_LIST] };
-  await expect(here.run('__APPLY_RULES__', { input, rules })).rejects.toThrow('(no) failed');
+  await expect(operations.run('__APPLY_RULES__', { input, rules })).rejects.toThrow('(no) failed');
 });
 
 it('gives the copies of Apply Rules only the mapped tags, split at commas', async () => {
-  const here = await OperationWorld.open();
+  const operations = await OperationWorld.open();
   const tags = ['group:k:v', 'plain'];
-  const input = hdca(await here.collection('list', { a: await here.dataset('a', { tags }) }));
+  const input = hdca(await operations.collection('list', { a: await operations.dataset('a', { tags }) }));
   const rules = [IDENTIFIER, { type: 'add_column_metadata', value: 'tags' }];
   const tagsBy = async (...mapping: JsonObject[]) =>
-    (await outputOf(here, '__APPLY_RULES__', { input, rules: { rules, mapping } })).elementTags;
+    (await runForCollection(operations, '__APPLY_RULES__', { input, rules: { rules, mapping } })).elementTags;
   expect(await tagsBy(AS_LIST)).toEqual([[]]);
   expect(await tagsBy(AS_LIST, { type: 'tags', columns: [1] })).toEqual([tags]);
 });
 
-it('builds mixed pairs by rules, with the forward dataset first', async () => {
-  const here = await OperationWorld.open();
-  const input = hdca(await here.collection('list', { a_2: 'r', a_1: 'f', b_u: 'x', c_1: 'y' }));
+it('builds a mix of paired and unpaired elements by rules, with the forward dataset first', async () => {
+  const operations = await OperationWorld.open();
+  const input = hdca(await operations.collection('list', { a_2: 'r', a_1: 'f', b_u: 'x', c_1: 'y' }));
   const split = { type: 'add_column_regex', target_column: 0, expression: '(.)_(.)', group_count: 2 };
   const mapping = [
     { ...AS_LIST, columns: [1] },
     { type: 'paired_or_unpaired_identifier', columns: [2] },
   ];
-  const { output } = await here.made('__APPLY_RULES__', { input, rules: { rules: [IDENTIFIER, split], mapping } });
+  const { output } = await operations.runAndRead('__APPLY_RULES__', {
+    input,
+    rules: { rules: [IDENTIFIER, split], mapping },
+  });
   expect(JSON.stringify(output)).toBe('{"a":{"forward":"f","reverse":"r"},"b":{"unpaired":"x"},"c":{"unpaired":"y"}}');
 });
 
 it('keeps the rows of a sample sheet with their elements', async () => {
-  const here = await OperationWorld.open();
+  const operations = await OperationWorld.open();
   const columns = [
     { name: 'condition', type: 'string', optional: false },
     { name: 'control', type: 'element_identifier', optional: true },
   ];
   const sheet = { columns, rows: { a: ['treated', 'b'], b: ['plain', null] } };
-  const input = hdca(await here.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
-  const mapped = await outputOf(here, '__ZIP_COLLECTION__', { input_forward: input, input_reverse: input });
+  const input = hdca(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
+  const mapped = await runForCollection(operations, '__ZIP_COLLECTION__', {
+    input_forward: input,
+    input_reverse: input,
+  });
   expect(mapped).toMatchObject({ collectionType: 'sample_sheet:paired', sheet });
-  const file = hda(await here.dataset('b\nc\n'));
-  const filtered = await outputOf(here, '__FILTER_FROM_FILE__', { input, 'how|filter_source': file });
+  const file = hda(await operations.dataset('b\nc\n'));
+  const filtered = await runForCollection(operations, '__FILTER_FROM_FILE__', { input, 'how|filter_source': file });
   expect(filtered.sheet).toEqual({ columns, rows: { b: sheet.rows.b } });
-  const relabelled = await outputOf(here, '__RELABEL_FROM_FILE__', { input, 'how|labels': file });
+  const relabelled = await runForCollection(operations, '__RELABEL_FROM_FILE__', { input, 'how|labels': file });
   expect(relabelled.sheet?.rows).toEqual({ b: ['treated', 'c'], c: ['plain', null] });
-  const converted = await outputOf(here, '__CONVERT_SAMPLE_SHEET__', { input });
+  const converted = await runForCollection(operations, '__CONVERT_SAMPLE_SHEET__', { input });
   expect([converted.collectionType, converted.sheet]).toEqual(['list', undefined]);
   const rules = { rules: [{ type: 'add_column_from_sample_sheet_index', value: 0 }], mapping: [AS_LIST] };
-  expect(await here.made('__APPLY_RULES__', { input, rules })).toEqual({ output: { treated: '1', plain: '2' } });
+  expect(await operations.runAndRead('__APPLY_RULES__', { input, rules })).toEqual({
+    output: { treated: '1', plain: '2' },
+  });
 });
 
-it('nests a list, harmonizes it with nothing, and refuses to merge it with pairs', async () => {
-  const here = await OperationWorld.open();
-  const input = hdca(await here.collection('list', { a: '1' }));
-  expect(await here.made('__NEST__', { input })).toEqual({ output: { a: { a: '1' } } });
-  expect(await here.made('__HARMONIZELISTS__', { input1: input })).toEqual({
+it('nests a list, harmonises it without a second list, and rejects merging it with pairs', async () => {
+  const operations = await OperationWorld.open();
+  const input = hdca(await operations.collection('list', { a: '1' }));
+  expect(await operations.runAndRead('__NEST__', { input })).toEqual({ output: { a: { a: '1' } } });
+  expect(await operations.runAndRead('__HARMONIZELISTS__', { input1: input })).toEqual({
     output1: { a: '1' },
     output2: { a: 'null' },
   });
-  const pairs = hdca(await here.collection('list:paired', { b: { forward: 'f', reverse: 'r' } }));
+  const pairs = hdca(await operations.collection('list:paired', { b: { forward: 'f', reverse: 'r' } }));
   const both = { 'inputs_0|input': input, 'inputs_1|input': pairs };
-  await expect(here.run('__MERGE_COLLECTION__', both)).rejects.toThrow('a list:paired cannot be merged into a list');
+  await expect(operations.run('__MERGE_COLLECTION__', both)).rejects.toThrow(
+    'a list:paired cannot be merged into a list',
+  );
 });
 
 it('writes a sample sheet as a table, with its values unchanged', async () => {
-  const here = await OperationWorld.open();
+  const operations = await OperationWorld.open();
   const columns = ['string', 'float', 'boolean'].map((type) => ({ name: type, type, optional: true }));
   const sheet = { columns, rows: { a: ['x & ü', 2.5, true], b: [null, 1, false] } };
-  const input = hdca(await here.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
-  await here.run('__SAMPLE_SHEET_TO_TABULAR__', { input, none_replace: '-' });
+  const input = hdca(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
+  await operations.run('__SAMPLE_SHEET_TO_TABULAR__', { input, none_replace: '-' });
   const table = JSON.stringify('a\tx & ü\t2.5\tTRUE\nb\t-\t1\tFALSE\n');
-  await expect.poll(() => JSON.stringify(here.world.fake.given), { timeout: 10_000 }).toContain(table);
+  await expect.poll(() => JSON.stringify(operations.fixture.fake.given), { timeout: 10_000 }).toContain(table);
 });

@@ -1,4 +1,6 @@
-/** The real job side with the bundled tools, and datasets and collections that a test says in a line. */
+/**
+ * Test fixture for collection operations: a job manager with the bundled tools, and dataset and collection builders.
+ */
 
 import { buildElementTreeDrafts, type ElementTree } from '../../../../../node/data/collections/collection-drafts.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
@@ -14,33 +16,39 @@ import { ANNA, HISTORY, nextId, World } from '../../../../fixtures/node/jobs/wor
 
 let bundled: Promise<Toolbox> | undefined;
 
-/** A text is a dataset that holds it; an object a collection within. */
+/**
+ * A collection's contents by element identifier: a string is a dataset with that text, an object is a nested
+ * collection.
+ */
 export interface Shape {
   [identifier: string]: string | Shape;
 }
 
 export class OperationWorld {
   private constructor(
-    readonly world: World,
+    readonly fixture: World,
     private readonly toolbox: Toolbox,
   ) {}
 
   static async open(): Promise<OperationWorld> {
     bundled ??= createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [] });
     const toolbox = await bundled;
-    const world = await World.create();
-    world.deps = { toolbox };
-    await world.open();
-    await world.log.append(ANNA, () => [
+    const fixture = await World.create();
+    fixture.deps = { toolbox };
+    await fixture.open();
+    await fixture.log.append(ANNA, () => [
       { type: 'history.created', payload: { id: HISTORY, name: 'one', createdAt: 1 } },
     ]);
-    return new OperationWorld(world, toolbox);
+    return new OperationWorld(fixture, toolbox);
   }
 
-  /** `job`: what it is to come from; it holds nothing before that has ended. */
-  async dataset(text: string, more: JsonObject = {}): Promise<string> {
+  /**
+   * Creates a dataset containing `text`. If the overrides name a `job`, the dataset has no content until that job
+   * finishes.
+   */
+  async dataset(text: string, overrides: JsonObject = {}): Promise<string> {
     const id = nextId();
-    const { blob, size } = await this.world.blobs.put(once(Buffer.from(text)));
+    const { blob, size } = await this.fixture.blobs.put(once(Buffer.from(text)));
     const content = {
       state: 'ok',
       extension: 'txt',
@@ -51,7 +59,7 @@ export class OperationWorld {
       info: '',
       metadata: {},
     };
-    await this.world.log.append(ANNA, (now) => [
+    await this.fixture.log.append(ANNA, (now) => [
       {
         type: 'dataset.created',
         payload: {
@@ -62,15 +70,15 @@ export class OperationWorld {
           createdAt: 1,
           name: text.trim().slice(0, 20) || 'nothing',
           extension: 'txt',
-          ...(more.job === undefined ? { content } : {}),
-          ...more,
+          ...(overrides.job === undefined ? { content } : {}),
+          ...overrides,
         },
       },
     ]);
     return id;
   }
 
-  async collection(collectionType: string, shape: Shape, more: JsonObject = {}): Promise<string> {
+  async collection(collectionType: string, shape: Shape, overrides: JsonObject = {}): Promise<string> {
     const level = async (inner: Shape): Promise<ElementTree> => {
       const made: ElementTree = [];
       for (const [identifier, one] of Object.entries(inner)) {
@@ -81,9 +89,9 @@ export class OperationWorld {
     };
     const id = nextId();
     const members = await level(shape);
-    await this.world.log.append(ANNA, (now) => {
+    await this.fixture.log.append(ANNA, (now) => {
       const base = { history: HISTORY, hid: now.nextHid(HISTORY), createdAt: 1, collectionType };
-      const payload = { ...base, id, name: `a ${collectionType}`, elements: [], ...more };
+      const payload = { ...base, id, name: `a ${collectionType}`, elements: [], ...overrides };
       return [{ type: 'collection.created', payload }, ...buildElementTreeDrafts(id, members, base)];
     });
     return id;
@@ -91,23 +99,23 @@ export class OperationWorld {
 
   async run(tool: string, inputs: JsonObject): Promise<SubmittedJob[]> {
     const found = this.toolbox.tool(tool);
-    if (found === undefined) throw new Error(`there is no ${tool}`);
-    const view = await this.world.view();
-    const context = createToolContext(view, HISTORY, { blobs: this.world.blobs, tables: { table: () => undefined } });
+    if (found === undefined) throw new Error(`tool ${tool} was not found`);
+    const view = await this.fixture.view();
+    const context = createToolContext(view, HISTORY, { blobs: this.fixture.blobs, tables: { table: () => undefined } });
     const plan = planToolRun(this.toolbox, found, inputs, context);
     if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-    return this.world.jobs.submit(ANNA, plan.submissions, plan.implicit);
+    return this.fixture.jobs.submit(ANNA, plan.submissions, plan.implicit);
   }
 
-  /** What one run makes, by output; of a mapped one what all make together. */
-  async made(tool: string, inputs: JsonObject): Promise<Record<string, string | Shape>> {
+  /** Runs a tool and returns the contents of each output. For a mapped run, returns the implicit collections. */
+  async runAndRead(tool: string, inputs: JsonObject): Promise<Record<string, string | Shape>> {
     const [first] = await this.run(tool, inputs);
-    const view = await this.world.view();
+    const view = await this.fixture.view();
     const { outputs = {}, collections = {}, implicit } = first ?? {};
     if (implicit) return Object.fromEntries(Object.entries(implicit).map(([name, id]) => [name, shapeOf(view, id)]));
     return {
       ...Object.fromEntries(Object.entries(collections).map(([name, id]) => [name, shapeOf(view, id)])),
-      ...Object.fromEntries(Object.entries(outputs).map(([name, id]) => [name, textOf(view, id)])),
+      ...Object.fromEntries(Object.entries(outputs).map(([name, id]) => [name, readPeek(view, id)])),
     };
   }
 }
@@ -120,12 +128,12 @@ export function shapeOf(view: AccountView, id: string): Shape {
   return Object.fromEntries(
     (record?.elements ?? []).map((one) => [
       one.identifier,
-      one.kind === 'dataset' ? textOf(view, one.id) : shapeOf(view, one.id),
+      one.kind === 'dataset' ? readPeek(view, one.id) : shapeOf(view, one.id),
     ]),
   );
 }
 
-function textOf(view: AccountView, id: string): string {
+function readPeek(view: AccountView, id: string): string {
   const record = view.get('dataset', id);
   return (record && getDatasetContent(view, record)?.peek) ?? '(nothing)';
 }

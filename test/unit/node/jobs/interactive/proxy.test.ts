@@ -1,4 +1,6 @@
-/** The way from a browser to an interactive tool, over real sockets. A server of the test stands for the container. */
+/**
+ * Tests the proxy between a browser and an interactive tool over real sockets. A test server replaces the container.
+ */
 import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
@@ -31,22 +33,22 @@ const record = { id: JOB, tool: 't', cancelled: false, attempts: {} } as JobReco
 const entry = { id: '', job: JOB, index: 0, record, point: POINT };
 const cancelled: string[] = [];
 let isRunning = true;
-let door: Door;
+let api: Door;
 let url: string;
 let owner: string;
 let ada: { cookie: string };
 let bob: { cookie: string };
 let bobAsAda: { cookie: string };
 
-const tool = createServer(async (asked, answer) => {
-  if (asked.url === '/broken') return void asked.socket.end('no HTTP\r\n\r\n');
-  answer.setHeader('set-cookie', [
+const tool = createServer(async (incoming, response) => {
+  if (incoming.url === '/broken') return void incoming.socket.end('no HTTP\r\n\r\n');
+  response.setHeader('set-cookie', [
     'galaxysession=x',
     '=galaxysession=x',
     'own=1; Path=/; Domain=example.org; HttpOnly',
   ]);
-  answer.setHeader('clear-site-data', '"cookies"').setHeader('x-galaxy-moved', '1').setHeader('location', '/next');
-  answer.end(JSON.stringify({ url: asked.url, headers: asked.headers, body: await text(asked) }));
+  response.setHeader('clear-site-data', '"cookies"').setHeader('x-galaxy-moved', '1').setHeader('location', '/next');
+  response.end(JSON.stringify({ url: incoming.url, headers: incoming.headers, body: await text(incoming) }));
 }).on('upgrade', ({ headers }, socket) => {
   const accept = `Sec-WebSocket-Accept: ${headers['sec-websocket-key']}`;
   socket.write(
@@ -55,8 +57,8 @@ const tool = createServer(async (asked, answer) => {
   socket.on('error', () => {}).pipe(socket);
 });
 
-/** The job is in the log of nobody, and shown to its owner as if it were in hers. */
-class Tools extends InteractiveTools {
+/** Presents the test job as belonging to its owner, although the job is not in any account log. */
+class TestInteractiveTools extends InteractiveTools {
   override at(view: AccountView, address: EntryPointAddress) {
     return super.at(view.account === owner ? ({ get: () => record } as unknown as AccountView) : view, address);
   }
@@ -79,28 +81,29 @@ const deps: InteractiveToolsDeps = {
     close() {},
   }),
 };
-const tools = new Tools(deps);
+const tools = new TestInteractiveTools(deps);
 
 async function signUp(username: string) {
-  const { account } = await door.accounts.signUp({
+  const { account } = await api.accounts.signUp({
     email: `${username}@example.org`,
     username,
     password: 'a long password',
   });
-  return door.accounts.sessions.issue(account);
+  return api.accounts.sessions.issue(account);
 }
 
-/** `socket`: when it became a WebSocket. */
-function ask(path: string, headers: OutgoingHttpHeaders, body?: string) {
-  return new Promise<{ answer: IncomingMessage; socket?: Socket }>((resolve, reject) => {
+/** Sends a request to the node. The result has a `socket` if the connection was upgraded to a WebSocket. */
+function send(path: string, headers: OutgoingHttpHeaders, body?: string) {
+  return new Promise<{ response: IncomingMessage; socket?: Socket }>((resolve, reject) => {
     request(`${url}${path}`, { method: body === undefined ? 'GET' : 'POST', headers, agent: false })
-      .on('response', (answer) => resolve({ answer }))
-      .on('upgrade', (answer, socket) => resolve({ answer, socket }))
+      .on('response', (response) => resolve({ response }))
+      .on('upgrade', (response, socket) => resolve({ response, socket }))
       .on('error', reject)
       .end(body);
   });
 }
-const statusOf = async (...asked: Parameters<typeof ask>) => (await ask(...asked)).answer.resume().statusCode;
+const getStatus = async (...incoming: Parameters<typeof send>) =>
+  (await send(...incoming)).response.resume().statusCode;
 
 beforeAll(async () => {
   for (const path of [folder, runStateFolder(folder)]) mkdirSync(path);
@@ -108,30 +111,30 @@ beforeAll(async () => {
   await once(tool.listen(0, '127.0.0.1'), 'listening');
   await tools.start();
   const options = { allowUserImpersonation: true, masterApiKey: MASTER_KEY };
-  door = await openDoor({ interactive: tools, options });
-  ({ url } = await door.server.start());
-  const [hers, his] = [await signUp('ada'), await signUp('bob')];
-  [ada, bob] = [{ cookie: `galaxysession=${hers.token}` }, { cookie: `galaxysession=${his.token}` }];
-  owner = hers.session.account;
-  const { account, id: session, issuedAt } = his.session;
-  await door.accounts.grantAdmin(account);
-  const { token } = door.accounts.sessions.issue(owner, undefined, { account, session, issuedAt, impersonation: JOB });
+  api = await openDoor({ interactive: tools, options });
+  ({ url } = await api.server.start());
+  const [adaLogin, bobLogin] = [await signUp('ada'), await signUp('bob')];
+  [ada, bob] = [{ cookie: `galaxysession=${adaLogin.token}` }, { cookie: `galaxysession=${bobLogin.token}` }];
+  owner = adaLogin.session.account;
+  const { account, id: session, issuedAt } = bobLogin.session;
+  await api.accounts.grantAdmin(account);
+  const { token } = api.accounts.sessions.issue(owner, undefined, { account, session, issuedAt, impersonation: JOB });
   bobAsAda = { cookie: `galaxysession=${token}` };
 });
 afterAll(async () => {
   await tools.stop();
-  await door.close();
+  await api.close();
   tool.close();
   scratch.remove();
 });
 
-it('the tool gets path and body as they are, and nothing that signs its user in', async () => {
-  const key = JSON.parse(await text((await ask(`/api/users/${owner}/api_key`, ada, '')).answer));
+it("forwards the path and body unchanged, and strips the user's credentials", async () => {
+  const key = JSON.parse(await text((await send(`/api/users/${owner}/api_key`, ada, '')).response));
   const headers = {
     ...{ cookie: `${ada.cookie}; own=1`, 'x-api-key': key, authorization: 'Basic YTpi', 'x-root': '/other' },
     ...{ referer: `${url}/?key=${key}`, 'content-type': 'application/json' },
   };
-  const seen = await text((await ask(`${PREFIX}/a%20b?x=%2f&k%65y=${key}`, headers, '{no json')).answer);
+  const seen = await text((await send(`${PREFIX}/a%20b?x=%2f&k%65y=${key}`, headers, '{no json')).response);
   expect(JSON.parse(seen)).toMatchObject({
     ...{ url: '/a%20b?x=%2f', body: '{no json' },
     headers: { cookie: 'own=1', 'x-root': PREFIX, host: new URL(url).host },
@@ -154,56 +157,56 @@ it('an entry point that was listed a moment before its run began is not active, 
   expect(await early.target(early.of(record)[0] ?? listed)).toBe(`${PREFIX}/lab/`);
 });
 
-it('what the tool answers holds below its own path alone', async () => {
-  const { headers } = (await ask(`${PREFIX}/`, ada)).answer.resume();
+it("scopes the tool's cookies and redirects to its own path", async () => {
+  const { headers } = (await send(`${PREFIX}/`, ada)).response.resume();
   expect(headers['set-cookie']).toEqual([`own=1; HttpOnly; Path=${PREFIX}/`]);
   expect(headers).toMatchObject({ location: `${PREFIX}/next`, 'cache-control': 'private' });
   expect([headers['clear-site-data'], headers['x-galaxy-moved']]).toEqual([undefined, undefined]);
-  expect((await ask(`${PREFIX}?a`, ada)).answer.resume().headers.location).toBe(`${PREFIX}/?a`);
+  expect((await send(`${PREFIX}?a`, ada)).response.resume().headers.location).toBe(`${PREFIX}/?a`);
 });
 
-it('a tool that knows its path is asked with it, and its redirects stay', () => {
-  const way = { prefix: PREFIX, point: { keepsPath: true }, origin: 'http://galaxy.example' };
-  expect(rewritePathForTool('/lab', way)).toBe(`${PREFIX}/lab`);
-  const said = { location: '/next', 'set-cookie': [`a=1; path=${PREFIX}/lab`] };
-  expect(filterHeadersForBrowser(said, way)).toMatchObject({
+it('forwards the full path to a tool that requires it, and does not rewrite its redirects', () => {
+  const route = { prefix: PREFIX, point: { keepsPath: true }, origin: 'http://galaxy.example' };
+  expect(rewritePathForTool('/lab', route)).toBe(`${PREFIX}/lab`);
+  const toolHeaders = { location: '/next', 'set-cookie': [`a=1; path=${PREFIX}/lab`] };
+  expect(filterHeadersForBrowser(toolHeaders, route)).toMatchObject({
     location: '/next',
     'set-cookie': [`a=1; Path=${PREFIX}/lab`],
   });
 });
 
-it.each([{}, WEB_SOCKET])('nobody but its owner gets in: %o', async (more) => {
-  expect(await statusOf(`${PREFIX}/`, more)).toBe(403);
-  expect(await statusOf(`${PREFIX}/`, { ...more, ...bob })).toBe(404);
-  for (const asHer of [bobAsAda, { 'x-api-key': MASTER_KEY, 'run-as': owner }]) {
-    const { answer } = await ask(`${PREFIX}/`, { ...more, ...asHer });
-    expect(answer.statusCode).toBe(403);
-    expect(await text(answer)).toContain("its owner's own session");
+it.each([{}, WEB_SOCKET])('admits only the owner: %o', async (extraHeaders) => {
+  expect(await getStatus(`${PREFIX}/`, extraHeaders)).toBe(403);
+  expect(await getStatus(`${PREFIX}/`, { ...extraHeaders, ...bob })).toBe(404);
+  for (const impersonation of [bobAsAda, { 'x-api-key': MASTER_KEY, 'run-as': owner }]) {
+    const { response } = await send(`${PREFIX}/`, { ...extraHeaders, ...impersonation });
+    expect(response.statusCode).toBe(403);
+    expect(await text(response)).toContain("its owner's own session");
   }
-  expect(await statusOf(`/interactivetool/ep/${JOB}/1/`, { ...more, ...ada })).toBe(404);
+  expect(await getStatus(`/interactivetool/ep/${JOB}/1/`, { ...extraHeaders, ...ada })).toBe(404);
 });
 
-it('a page of another site can neither post nor open a WebSocket with her session', async () => {
+it("rejects cross-site POST and WebSocket requests that carry the user's session", async () => {
   const foreign = { ...ada, origin: 'http://other.example' };
-  expect(await statusOf(`${PREFIX}/`, foreign, 'x')).toBe(403);
-  expect(await statusOf(`${PREFIX}/`, { ...foreign, ...WEB_SOCKET })).toBe(403);
+  expect(await getStatus(`${PREFIX}/`, foreign, 'x')).toBe(403);
+  expect(await getStatus(`${PREFIX}/`, { ...foreign, ...WEB_SOCKET })).toBe(403);
 });
 
-it('an offer of another protocol elsewhere is passed over, and its body is read', async () => {
+it('ignores an upgrade to another protocol, and still reads the body', async () => {
   const headers = { ...ada, connection: 'Upgrade', upgrade: 'h2c', 'content-type': 'text/plain' };
-  expect(await statusOf('/api/version', headers)).toBe(200);
-  expect(JSON.parse(await text((await ask(`${PREFIX}/`, headers, 'body')).answer)).body).toBe('body');
+  expect(await getStatus('/api/version', headers)).toBe(200);
+  expect(JSON.parse(await text((await send(`${PREFIX}/`, headers, 'body')).response)).body).toBe('body');
 });
 
-it('a tool that speaks no HTTP is told of in one line', async () => {
-  const { answer } = await ask(`${PREFIX}/broken`, ada);
-  expect([answer.statusCode, await text(answer)]).toEqual([503, expect.stringContaining('gave no answer in HTTP')]);
+it('responds with 503 and a short reason if the tool does not speak HTTP', async () => {
+  const { response } = await send(`${PREFIX}/broken`, ada);
+  expect([response.statusCode, await text(response)]).toEqual([503, expect.stringContaining('sent no HTTP response')]);
 });
 
 it('a WebSocket carries bytes both ways, and is closed when the run has ended', async () => {
-  const { answer, socket } = await ask(`${PREFIX}/ws`, { ...ada, ...WEB_SOCKET, origin: url });
-  expect(answer.headers).toMatchObject({ 'sec-websocket-accept': 'abc', 'x-got': 'undefined' });
-  if (socket === undefined) throw new Error('it is no WebSocket');
+  const { response, socket } = await send(`${PREFIX}/ws`, { ...ada, ...WEB_SOCKET, origin: url });
+  expect(response.headers).toMatchObject({ 'sec-websocket-accept': 'abc', 'x-got': 'undefined' });
+  if (socket === undefined) throw new Error('the connection was not upgraded');
   const frame = Buffer.from([0x82, 0x02, 0x00, 0xff]);
   socket.write(frame);
   expect(await once(socket, 'data')).toEqual([frame]);
@@ -213,13 +216,13 @@ it('a WebSocket carries bytes both ways, and is closed when the run has ended', 
   isRunning = true;
 });
 
-it('a tool has a bound on its connections', async () => {
+it('limits the number of connections to a tool', async () => {
   const sockets = await Promise.all(Array.from({ length: INTERACTIVE_CONNECTIONS_MAX }, () => tools.connect(entry)));
-  expect(await statusOf(`${PREFIX}/`, ada)).toBe(429);
+  expect(await getStatus(`${PREFIX}/`, ada)).toBe(429);
   for (const socket of sockets) socket.destroy();
 });
 
-it('an account stays where its tool runs, and one that runs at another node is not cancelled from here', async () => {
+it('reports which accounts have a running tool, and cannot stop a tool on another node', async () => {
   expect([tools.runsFor(owner), tools.runsFor('another')]).toEqual([true, false]);
   isRunning = false;
   const begun = { ...record, attempts: { 1: { executor: 'other', startedAt: 1 } } };
@@ -229,12 +232,12 @@ it('an account stays where its tool runs, and one that runs at another node is n
   expect([tools.runsFor(owner), cancelled]).toEqual([false, []]);
 });
 
-it('stopping cancels a job that has not begun, and lets one that runs finish', async () => {
+it('stopping cancels a job that has not started, and lets a running job finish', async () => {
   isRunning = false;
   await tools.finish(owner, entry);
   expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], false]);
   isRunning = true;
   await tools.finish(owner, entry);
   expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], true]);
-  expect(await statusOf(`${PREFIX}/`, ada)).toBe(404);
+  expect(await getStatus(`${PREFIX}/`, ada)).toBe(404);
 });

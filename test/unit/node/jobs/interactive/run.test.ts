@@ -1,4 +1,4 @@
-/** From the wrapper of an interactive tool to the spec of its run. */
+/** Tests how an interactive tool's wrapper is parsed and turned into a run spec. */
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { adaptSpecForInteractiveTool } from '../../../../../node/jobs/interactive/interactive-run.js';
@@ -26,13 +26,13 @@ const inject = (kind: string, text: string) =>
   `<environment_variables><environment_variable name="P" inject="${kind}">${text}</environment_variable></environment_variables>`;
 const PORT = '<entry_point label="a"><port>80</port></entry_point>';
 
-describe('the wrapper', () => {
-  it('of the example has no error for the linter', async () => {
+describe("an interactive tool's wrapper", () => {
+  it('in the documented example has no lint errors', async () => {
     const findings = await lintFile(join(packageRoot(), 'docs/examples/guest_book.xml'));
     expect(findings?.filter(({ level }) => level === 'error')).toEqual([]);
   });
 
-  it('has its entry points, and no other tool has the property', async () => {
+  it('defines entry points, which other tools do not have', async () => {
     const toolbox = await load(
       `<entry_point name="Lab" label="a" requires_domain="False" requires_path_in_url="True" requires_path_in_header_named="X-Root">
         <port> 8888 </port><url>lab</url></entry_point><entry_point><port>80</port></entry_point>`,
@@ -42,7 +42,9 @@ describe('the wrapper', () => {
       { name: 'Lab', label: 'a', port: 8888, url: 'lab', keepsPath: true, pathHeader: 'X-Root', variables: ['P'] },
       { name: 'T', port: 80, url: '', keepsPath: false, variables: [] },
     ]);
-    expect(toolbox.tool('t')).toMatchObject({ notes: [{ line: 3, message: expect.stringContaining('host name') }] });
+    expect(toolbox.tool('t')).toMatchObject({
+      notes: [{ line: 3, message: expect.stringContaining('requires its own domain') }],
+    });
     expect(toolbox.tool('plain')).not.toHaveProperty('entryPoints');
   });
 
@@ -50,44 +52,48 @@ describe('the wrapper', () => {
     ['', '', 'needs 1 to 16 <entry_point>'],
     [PORT.repeat(17), '', 'needs 1 to 16 <entry_point>'],
     ['<entry_point/>', '', 'from 1 to 65535'],
-    ['<entry_point><port>65536</port></entry_point>', '', 'and not "65536"'],
-    ['<entry_point requires_path_in_header_named="Host"><port>1</port></entry_point>', '', '"Host" cannot be'],
+    ['<entry_point><port>65536</port></entry_point>', '', ', not "65536"'],
+    [
+      '<entry_point requires_path_in_header_named="Host"><port>1</port></entry_point>',
+      '',
+      '"Host" is not an allowed header name',
+    ],
     [PORT, inject('entry_point_path_for_label', 'b'), 'has the label "b"'],
     [PORT, inject('api_key', ''), 'inject="api_key"'],
-  ])('is refused with its reason: %#', async (point, more, reason) => {
+  ])('is rejected with the reason: %#', async (point, more, reason) => {
     expect((await load(point, more)).problems()).toMatchObject([{ message: expect.stringContaining(reason) }]);
   });
 });
 
-describe('whether it may run', () => {
-  const able = { isOn: true, isConfined: false, engine: 'podman', isInContainer: true, canEnter: true } as const;
+describe('the prerequisites of an interactive tool', () => {
+  const satisfied = { isOn: true, isConfined: false, engine: 'podman', isInContainer: true, canEnter: true } as const;
 
   it.each([
     [{ isOn: false }, 'interactive.enabled'],
-    [{ isConfined: true }, 'never interactive'],
+    [{ isConfined: true }, 'cannot be interactive'],
     [{ engine: 'docker' as const }, 'need podman'],
     [{ isInContainer: false }, 'no image'],
     [{ canEnter: false }, 'nsenter'],
-  ])('not with %o', (facts, reason) => {
-    expect(checkInteractivePrerequisites(able)).toBeUndefined();
-    expect(checkInteractivePrerequisites({ ...able, ...facts })).toContain(reason);
+  ])('are not met with %o', (overrides, reason) => {
+    expect(checkInteractivePrerequisites(satisfied)).toBeUndefined();
+    expect(checkInteractivePrerequisites({ ...satisfied, ...overrides })).toContain(reason);
   });
 
-  it('a node refuses it unless it is switched on, and never runs it bare', () => {
+  it('require the feature to be enabled and a container engine', () => {
     const tool = { id: 't', requirements: [], entryPoints: [POINT] };
     const resolver = (more: object) =>
       new RequirementResolver(
         { clock: { monotonic: () => 0 } },
         { path: '', environment: null, container: null, ...more },
       );
-    expect(() => resolver({}).refuse(tool)).toThrow('switched off');
-    expect(resolver({}).lacks(tool)).toContain('switched off');
+    expect(() => resolver({}).refuse(tool)).toThrow('are disabled');
+    expect(resolver({}).lacks(tool)).toContain('are disabled');
     expect(() => resolver({ interactive: true }).refuse(tool)).toThrow('need podman');
   });
 });
 
-describe('its run', () => {
-  it('is confined, has no network, is told its path, and fails by its exit code alone', () => {
+describe("an interactive tool's run", () => {
+  it('is confined, has no network, receives its path, and fails only by its exit code', () => {
     expect(adaptSpecForInteractiveTool(specOf('/run'), 't', 1000).work).toMatchObject({
       place: { confined: true, network: false },
       command: {
@@ -102,14 +108,14 @@ describe('its run', () => {
     [null, 1000],
     [5000, 1000],
     [300, 300],
-  ])('with a time limit of %s for the job and 1000 for interactive tools has %s', (walltimeMs, wanted) => {
+  ])('combines a job time limit of %s and an interactive limit of 1000 into %s', (walltimeMs, wanted) => {
     const spec = specOf('/run');
     expect(
       adaptSpecForInteractiveTool({ ...spec, limits: { ...spec.limits, walltimeMs } }, 't', 1000).limits.walltimeMs,
     ).toBe(wanted);
   });
 
-  it('is refused for a batch system', () => {
+  it('is rejected on a batch system', () => {
     const spec: RunSpec = { ...specOf('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
     expect(() => adaptSpecForInteractiveTool(spec, 't', 1000)).toThrow('send t to slurm');
   });

@@ -1,4 +1,4 @@
-/** The run of an interactive tool as the toolbox and the resolver leave it. */
+/** A sample run spec of an interactive tool, as produced by the toolbox and the requirement resolver. */
 import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { EntryPoint } from '../../../../../node/toolbox/tool.js';
 

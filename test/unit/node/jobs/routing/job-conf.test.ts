@@ -20,12 +20,12 @@ import {
   said,
 } from '../../../../fixtures/node/jobs/routing/support.js';
 
-describe('the examples of the manual', () => {
+describe('the examples in the manual', () => {
   const manual = readFileSync(new URL('../../../../../docs/tools/routing.md', import.meta.url), 'utf8');
   const [conf = '', tpv = ''] = [...manual.matchAll(/```yaml\n([\s\S]*?)```/g)].map((found) => found[1]);
   const load = () => fromConf(conf, { 'config/tpv.yml': tpv });
 
-  it('have no problem, and send a tool to its environment with its limits and weights', async () => {
+  it('load without problems, and route a tool to its environment with limits and weights', async () => {
     const routing = await load();
     expect(routing.problems).toEqual([]);
     expect(placed(routing.route(job('cat1', { user: { ...ADA, groups: ['staff', 'course'] } })))).toEqual({
@@ -53,16 +53,16 @@ describe('the examples of the manual', () => {
     expect(placed(routing.route(job('cat1', { resubmitted })))).toMatchObject(long);
   });
 
-  it('size a job by its input and its user, and give it more at each attempt', async () => {
+  it('size a job by its input and user, and raise its resources on each attempt', async () => {
     const routing = await load();
-    let facts = job('bowtie2');
+    let input = job('bowtie2');
     const runs = [];
     for (;;) {
-      const { cores, memoryMb, walltimeMs, env, submitArguments } = placed(routing.route(facts));
+      const { cores, memoryMb, walltimeMs, env, submitArguments } = placed(routing.route(input));
       runs.push([cores, memoryMb, walltimeMs, env.SORT_MEMORY, ...submitArguments]);
-      const again = routing.resubmit(facts, ended('memory_limit_reached'));
+      const again = routing.resubmit(input, ended('memory_limit_reached'));
       if (!again) break;
-      facts = { ...facts, resubmitted: again.resubmitted };
+      input = { ...input, resubmitted: again.resubmitted };
     }
     expect(runs).toEqual([1, 2, 3].map((n) => [8, n * 32_768, n * 12 * HOUR, `${n * 4}G`, '--partition=main']));
     expect(said(routing.route(job('bowtie2', { inputBytes: 5 })))).toBe('placed in this_machine');
@@ -71,13 +71,15 @@ describe('the examples of the manual', () => {
     );
     const student = routing.route(job('bowtie2', { user: { ...ADA, email: 'bo@students.example.org' } }));
     expect(placed(student)).toMatchObject({ cores: 4, memoryMb: 16_384 });
-    expect(student.steps.join('\n')).toMatch(/this_machine \(.*tpv.yml:\d+\) does not take it: cores 4 is above/);
-    expect(student.steps).toContain('A limit holds for it: 200 jobs in cluster may run at a time.');
+    expect(student.steps.join('\n')).toMatch(
+      /this_machine \(.*tpv.yml:\d+\) does not accept the job: cores 4 is above/,
+    );
+    expect(student.steps).toContain('A limit applies: 200 jobs in cluster may run at a time.');
   });
 });
 
 describe('job_conf.yml', () => {
-  it('is not needed', async () => {
+  it('is optional', async () => {
     const routing = await loadRouting({ jobConf: null, tpv: [] }, { cores: 2, memoryMb: 100, walltimeMs: 5 });
     expect(routing.isEmpty).toBe(true);
     const claim = { priority: 0, weight: 1, limits: [] };
@@ -85,7 +87,7 @@ describe('job_conf.yml', () => {
     expect(routing.resubmit(job('x'), ended('unknown_error'))).toBeUndefined();
   });
 
-  it('holds the jobs of other runners, of Python and of addresses, and no others', async () => {
+  it('blocks only the jobs that need an unsupported runner, a Python rule or rules from a URL', async () => {
     const routing = await fromConf(`
 runners:
   k8s: {load: "galaxy.jobs.runners.kubernetes:KubernetesJobRunner"}
@@ -113,16 +115,18 @@ tools:
     ]);
     expect(said(routing.route(job('a')))).toMatch(/^waits: environment sge \(.*job_conf.yml:9\): .*DRMAA/);
     expect(said(routing.route(job('b')))).toMatch(/^waits: .*KubernetesJobRunner/);
-    expect(said(routing.route(job('c')))).toMatch(/^waits: .*pick is Python/);
-    expect(said(routing.route(job('d')))).toMatch(/^waits: .* https:..db.invalid.t.yml is not fetched. Download/);
+    expect(said(routing.route(job('c')))).toMatch(/^waits: .*pick is a Python function/);
+    expect(said(routing.route(job('d')))).toMatch(
+      /^waits: .*cannot be loaded from a URL. Download https:..db.invalid.t.yml,/,
+    );
     expect(said(routing.route(job('e')))).toMatch(/^waits: .*no environment with the id or tag typo/);
-    for (const facts of [job('f'), job('c', { tool: { id: 'c', version: '2.0' } })]) {
+    for (const input of [job('f'), job('c', { tool: { id: 'c', version: '2.0' } })]) {
       const expected = { runner: 'slurm', cores: 3, memoryMb: 3072, submitArguments: ['--comment=a b'] };
-      expect(placed(routing.route(facts))).toMatchObject(expected);
+      expect(placed(routing.route(input))).toMatchObject(expected);
     }
   });
 
-  it('spreads the jobs of a tag, each always to the same environment', async () => {
+  it("spreads jobs over a tag's environments deterministically", async () => {
     const routing = await fromConf(
       'execution: {default: t, environments: {a: &a {runner: local, tags: [t]}, b: {<<: *a}}}',
     );
@@ -132,7 +136,7 @@ tools:
     expect(Math.abs(all().filter((id) => id === 'a').length - 100)).toBeLessThan(30);
   });
 
-  it('keeps the order of env, and leaves to the shell what needs it', async () => {
+  it('preserves the order of env entries, and uses the set-up script for those that need a shell', async () => {
     const routing = await fromConf(`
 execution:
   environments:
@@ -145,7 +149,7 @@ execution:
     });
   });
 
-  it('gives each limit a key that those share who count together', async () => {
+  it('keys each limit by the scope in which jobs are counted', async () => {
     const routing = await fromConf(`
 limits:
   - {type: registered_user_concurrent_jobs, value: 0}
@@ -185,7 +189,7 @@ fairness: {users: {ada: {priority: -1}}}`);
     'execution: {environments: {a: {runner: local, env: [{name: "A B"}]}}}',
     'execution: {environments: {a: {runner: slurm, native_specification: --nodes=2}}}',
     'execution: {environments: {a: 7}}',
-  ])('runs no job as if this mistake were not there: %s', async (text) => {
+  ])('reports an error and blocks jobs for: %s', async (text) => {
     const routing = await fromConf(text);
     expect(routing.problems).toMatchObject([{ level: 'error', line: 1 }]);
     expect(routing.route(job('x')).is).toBe('waits');
@@ -194,15 +198,15 @@ fairness: {users: {ada: {priority: -1}}}`);
   it.each([
     ['<job_conf/>', /it is XML/],
     ['a: [', /line 1/],
-    ['- a', /not a mapping/],
+    ['- a', /not a YAML mapping/],
     ['execution: 3', /execution is not a mapping/],
     [
       'execution: {environments: {t: {runner: dynamic, function: map_tool_to_destination, tpv_config_files: no.yml}}}',
       /no such file/,
     ],
-  ])('is refused as a whole: %s', (text, why) => expect(fromConf(text)).rejects.toThrow(why));
+  ])('fails to load for: %s', (text, why) => expect(fromConf(text)).rejects.toThrow(why));
 
-  it('is found within galaxy.yml, and finds files from the root of Galaxy', async () => {
+  it("can be embedded in galaxy.yml, with paths relative to Galaxy's root", async () => {
     const dispatcher = '{runner: dynamic, function: map_tool_to_destination, tpv_config_files: [config/t.yml]}';
     const routing = await fromConf(`galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}`, {
       'config/t.yml': 'destinations: {d: {runner: local}}',
@@ -215,21 +219,21 @@ describe('resubmitting', () => {
   const withEntry = (entry: string) =>
     fromConf(`execution: {environments: {a: {runner: local, resubmit: [${entry}]}}}`);
 
-  it('has an end, whatever the condition', async () => {
+  it('stops after ten resubmissions, whatever the condition', async () => {
     const routing = await withEntry('{delay: attempt * 1.5}');
     const following = (count: number) => routing.resubmit(job('x', { resubmitted: { count } }), ended('unknown_error'));
     expect(following(9)).toMatchObject({ resubmitted: { count: 10 }, delayMs: 15_000 });
     expect(following(10)).toBeUndefined();
   });
 
-  it('holds a failed job whose condition cannot be evaluated, until the file is mended', async () => {
+  it('blocks a failed job whose condition cannot be evaluated, until the file is fixed', async () => {
     const routing = await withEntry('{condition: job.is_cheap}');
     expect(levels(routing)).toEqual(['waits environment a']);
     expect(routing.route(job('x')).is).toBe('placed');
-    const facts = job('x', { resubmitted: routing.resubmit(job('x'), ended('unknown_error'))?.resubmitted });
-    expect(routing.route(facts).is).toBe('waits');
-    expect((await withEntry('{condition: seconds_running < 60 and attempt == 1}')).route(facts).is).toBe('placed');
-    expect((await withEntry('{condition: walltime_reached}')).route(facts).is).toBe('fails');
+    const input = job('x', { resubmitted: routing.resubmit(job('x'), ended('unknown_error'))?.resubmitted });
+    expect(routing.route(input).is).toBe('waits');
+    expect((await withEntry('{condition: seconds_running < 60 and attempt == 1}')).route(input).is).toBe('placed');
+    expect((await withEntry('{condition: walltime_reached}')).route(input).is).toBe('fails');
   });
 });
 
@@ -241,9 +245,11 @@ describe('a native specification', () => {
     ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null }],
     ['-N1 -n2 --cpus-per-task=3 -p a', { cores: 6, rest: ['-N1', '-p', 'a'] }],
     ['--gres=tmp:9,gpu:a100:2 --mem=2048K', { gpus: 2, memoryMb: 2, rest: ['--gres=tmp:9,gpu:a100:2'] }],
-  ])('says what a job gets: %s', (text, expected) => expect(parseNativeSpecification(text)).toMatchObject(expected));
+  ])('is parsed into job resources: %s', (text, expected) =>
+    expect(parseNativeSpecification(text)).toMatchObject(expected),
+  );
 
-  it.each(['--mem=None', '--time', '-J "a'])('is refused: %s', (text) => {
+  it.each(['--mem=None', '--time', '-J "a'])('is rejected: %s', (text) => {
     expect(parseNativeSpecification(text)).toBeTypeOf('string');
   });
 });
@@ -270,7 +276,9 @@ describe('config validate', () => {
 
   it('passes with notes', async () => {
     const { code, out } = await validate('destinations: {d: {runner: local, params: {docker_enabled: true}}}');
-    expect(out).toMatch(/^note: destination d \(.*t.yml:1\): Without effect here: docker_enabled.\n.* are valid.\n$/);
+    expect(out).toMatch(
+      /^note: destination d \(.*t.yml:1\): Not supported and ignored: docker_enabled.\n.* are valid.\n$/,
+    );
     expect(code).toBe(0);
   });
 

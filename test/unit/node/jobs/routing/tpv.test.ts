@@ -2,10 +2,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TpvIdPattern, TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
 import { ADA, ended, fromTpv, GB, job, levels, placed, said } from '../../../../fixtures/node/jobs/routing/support.js';
 
-const HERE = 'destinations: {here: {runner: local}}';
+const LOCAL_DESTINATION = 'destinations: {here: {runner: local}}';
 
-describe('the entities of TPV', () => {
-  it('lie over the default, their parents, earlier matches and earlier files', async () => {
+describe('TPV entities', () => {
+  it('override the default, their parents, earlier matches and earlier files', async () => {
     const routing = await fromTpv(
       `
 global: {default_inherits: default, context: {per_core: 2}}
@@ -33,7 +33,7 @@ destinations:
     expect(placed(routing.route(job('java'))).env).toEqual({ A: 'a' });
   });
 
-  it('hold in the order tool, role, user, destination', async () => {
+  it('apply in the order tool, role, user, destination', async () => {
     const routing = await fromTpv(`
 tools: {x: {cores: 16, mem: cores * 2, env: {WHO: tool}}}
 roles: {training.*: {max_cores: 8, env: {WHO: role}}}
@@ -48,7 +48,7 @@ destinations:
       submitArguments: ['--gres=gpu:1'],
     });
     const odd = routing.route(job('x', { user: { ...ADA, email: 'bo@x.org', name: 'b $o' } }));
-    expect(said(odd)).toMatch(/^waits: .*a shell would act on/);
+    expect(said(odd)).toMatch(/^waits: .*unsafe in a shell/);
   });
 
   it.each([
@@ -78,7 +78,7 @@ destinations:
 
   it('are matched once for each tool, however many jobs it has', async () => {
     const tools = Array.from({ length: 30 }, (_, n) => `  shed.org/repos/o/r/t${n}/.*: {cores: ${n + 1}}`);
-    const routing = await fromTpv(`tools:\n${tools.join('\n')}`, HERE);
+    const routing = await fromTpv(`tools:\n${tools.join('\n')}`, LOCAL_DESTINATION);
     expect(placed(routing.route(job('t7'))).cores).toBe(8);
     const matches = vi.spyOn(TpvIdPattern.prototype, 'matches');
     onTestFinished(() => matches.mockRestore());
@@ -91,17 +91,17 @@ describe('the destination', () => {
   const kinds = ['require', 'prefer', 'accept', 'reject', undefined];
   const tagged = (kind?: string) => `scheduling: {${kind ? `${kind}: [t]` : ''}}`;
 
-  it('fits by the table of tags', async () => {
+  it('is matched according to the tag compatibility table', async () => {
     const tools = `tools: {${kinds.map((kind) => `${kind}: {${tagged(kind)}}`).join(', ')}}`;
     const table = [];
-    for (const there of kinds) {
-      const routing = await fromTpv(tools, `destinations: {d: {runner: local, ${tagged(there)}}}`);
+    for (const destinationKind of kinds) {
+      const routing = await fromTpv(tools, `destinations: {d: {runner: local, ${tagged(destinationKind)}}}`);
       table.push(kinds.map((kind) => (routing.route(job(`${kind}`)).is === 'placed' ? 'y' : '-')).join(''));
     }
     expect(table).toEqual(['yyy--', 'yyy-y', 'yyy-y', '----y', '-yyyy']);
   });
 
-  it('is the best by tags or by rank of those that accept the size, or the one that a resubmission names', async () => {
+  it('is the best that fits, by tags or rank, unless a resubmission names one', async () => {
     const routing = await fromTpv(`
 tools:
   likes: {scheduling: {prefer: [fast]}}
@@ -117,14 +117,14 @@ destinations:
     expect(routing.problems).toEqual([]);
     const where = ['other', 'likes', 'ranks', 'large'].map((id) => placed(routing.route(job(id))).environment);
     expect(where).toEqual(['plain', 'fast', 'wide', 'wide']);
-    expect(said(routing.route(job('vast')))).toBe('fails: No destination takes this job (cores 100).');
+    expect(said(routing.route(job('vast')))).toBe('fails: No destination accepts this job (cores 100).');
     expect(said(routing.route(job('picky', { user: { ...ADA, email: 'bo@x.org' } })))).toMatch(/^fails: .*tag fast/);
     const { resubmitted } = routing.resubmit(job('large'), ended('unknown_error')) ?? {};
     expect(said(routing.route(job('large', { resubmitted })))).toBe('placed in plain');
   });
 });
 
-describe('Python in the files of TPV', () => {
+describe('code in TPV files', () => {
   const PUBLISHED = `
 tools:
   block:
@@ -148,8 +148,8 @@ tools:
        else 3)
 `;
 
-  it('is named with file, line and entity, and holds only the jobs that come to it', async () => {
-    const routing = await fromTpv(PUBLISHED, HERE);
+  it('that is unsupported is reported with file, line and entity, and blocks only the jobs that reach it', async () => {
+    const routing = await fromTpv(PUBLISHED, LOCAL_DESTINATION);
     expect(routing.problems.map(({ level, entity, line }) => `${level} ${entity} ${line}`)).toEqual([
       'waits tool block 4',
       'waits rule by_args of tool helped 10',
@@ -166,7 +166,7 @@ tools:
     expect(placed(routing.route(job('commented', { params: { mode: '#;' } }))).cores).toBe(2);
   });
 
-  it('holds a job that it would rank, and none once it is overridden', async () => {
+  it('that is unsupported blocks a job that needs ranking, and blocks nothing once overridden', async () => {
     const routing = await fromTpv(
       PUBLISHED,
       `
@@ -198,8 +198,8 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
     'params: {native_specifcation: -p big}',
     'resubmit: {r: {conditon: walltime_reached}}',
     'env: [{name: A, valeu: b}]',
-  ])('and mistakes are found without a job, and hold their tool alone: %s', async (text) => {
-    const routing = await fromTpv(`tools: {x: {${text}}}`, HERE);
+  ])('with a mistake is reported at load time and blocks only its tool: %s', async (text) => {
+    const routing = await fromTpv(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
     expect(levels(routing)).toEqual([expect.stringMatching(/^(waits|error) .*tool x$/)]);
     expect([routing.route(job('x')).is, routing.route(job('y')).is]).toEqual(['waits', 'placed']);
   });
@@ -213,13 +213,13 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
     `cores: "getattr(user, 'quota', 1)"`,
     'env: {A: "{tool_params}"}',
     'context: {loop: &a [*a]}, cores: len(loop)',
-  ])('and what goes wrong with one job holds that job: %s', async (text) => {
-    const routing = await fromTpv(`tools: {x: {${text}}}`, HERE);
+  ])('that fails during evaluation blocks that job: %s', async (text) => {
+    const routing = await fromTpv(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
     expect(said(routing.route(job('x')))).toMatch(/^waits: tool x /);
   });
 
-  it('changes nothing for the next job', async () => {
-    const routing = await fromTpv('tools: {x: {context: {seen: [1, 2]}, cores: seen.pop()}}', HERE);
+  it('has no side effects on the next job', async () => {
+    const routing = await fromTpv('tools: {x: {context: {seen: [1, 2]}, cores: seen.pop()}}', LOCAL_DESTINATION);
     expect([1, 2].map(() => placed(routing.route(job('x'))).cores)).toEqual([2, 2]);
   });
 });

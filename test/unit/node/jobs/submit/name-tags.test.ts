@@ -4,12 +4,12 @@ import { planImplicitCollections, planSubmission } from '../../../../../node/job
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
 
-it('only name: tags go on, each once, and no more than an entry has room for', () => {
+it('propagates only name: tags, deduplicated and limited in number', () => {
   expect(nameTags([['name:a', 'group:b', 'plain'], undefined, ['name:c', 'name:a']])).toEqual(['name:a', 'name:c']);
   expect(nameTags([Array.from({ length: 500 }, (_, number) => `name:${number}`)])).toHaveLength(100);
 });
 
-it('what a tool makes carries the name: tags of its inputs and of the collections around them', () => {
+it('outputs inherit the name: tags of the inputs and of their collections', () => {
   const base = fakeContext([{ id: id(1), hid: 1 }]);
   const dataset = base.dataset(id(1))!;
   const tagged = { ...dataset, record: { ...dataset.record, tags: ['name:in', 'group:x'] } };
@@ -49,8 +49,10 @@ it('what a tool makes carries the name: tags of its inputs and of the collection
   expect(submission?.tags).toEqual(['name:list', 'name:in']);
   const identity = { job: id(9), output: (name: string) => name };
   const { drafts } = planSubmission(submission!, identity, 3, 0);
-  const made = drafts.filter(({ type }) => type.endsWith('.created')).map(({ type, payload }) => [type, payload.tags]);
-  expect(made).toEqual([
+  const created = drafts
+    .filter(({ type }) => type.endsWith('.created'))
+    .map(({ type, payload }) => [type, payload.tags]);
+  expect(created).toEqual([
     ['dataset.created', ['name:list', 'name:in']],
     ['collection.created', ['name:list', 'name:in']],
   ]);

@@ -16,8 +16,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Its content is the blob of that name, when there is one. */
-function dataset(id: string, hid: number, blob?: string, more: Partial<DatasetRecord> = {}): DatasetRecord {
+/** Builds a dataset record. If `blob` is given, that blob is the dataset's content. */
+function dataset(id: string, hid: number, blob?: string, overrides: Partial<DatasetRecord> = {}): DatasetRecord {
   return {
     id,
     history: HISTORY,
@@ -44,7 +44,7 @@ function dataset(id: string, hid: number, blob?: string, more: Partial<DatasetRe
             metadata: {},
           },
         }),
-    ...more,
+    ...overrides,
   };
 }
 
@@ -53,7 +53,7 @@ function collection(
   hid: number,
   collectionType: string,
   elements: [string, 'dataset' | 'collection', string][],
-  more: Partial<CollectionRecord> = {},
+  overrides: Partial<CollectionRecord> = {},
 ): CollectionRecord {
   return {
     id,
@@ -65,11 +65,11 @@ function collection(
     createdAt: 1,
     applied: 1,
     writtenAt: 1,
-    ...more,
+    ...overrides,
   };
 }
 
-function contextOf(datasets: DatasetRecord[], collections: CollectionRecord[] = []) {
+function createContext(datasets: DatasetRecord[], collections: CollectionRecord[] = []) {
   const account = { id: ANA, email: 'ana@example.org', username: 'ana' };
   const all: { [kind: string]: { id: string }[] } = { dataset: datasets, collection: collections, account: [account] };
   const view = {
@@ -101,16 +101,16 @@ const nested = () => [
   ),
 ];
 
-describe('what a tool may ask', () => {
-  it('is who runs it, and which tables this node has', () => {
-    const context = contextOf([]);
+describe('the tool context', () => {
+  it("provides the user and this node's data tables", () => {
+    const context = createContext([]);
     expect(context.user).toEqual({ id: ANA, email: 'ana@example.org', name: 'ana' });
     expect(context.tables?.table('all_fasta')?.rows).toEqual([]);
     expect(context.tables?.table('nothing')).toBeUndefined();
   });
 
-  it('is a nested collection, flat and as it is nested, with its tags', () => {
-    const context = contextOf([dataset('d1', 1), dataset('d2', 2)], nested());
+  it('provides a nested collection both flattened and as a tree, with its tags', () => {
+    const context = createContext([dataset('d1', 1), dataset('d2', 2)], nested());
     const outer = context.collection('outer');
     expect(outer).toMatchObject({ collectionType: 'list:paired', hid: 5, tags: ['name:x'] });
     expect(outer?.elements.map(({ identifier, dataset: one }) => [identifier, one.record.id])).toEqual([
@@ -123,16 +123,16 @@ describe('what a tool may ask', () => {
     expect(context.collection('inner')?.tree).toBeUndefined();
   });
 
-  it('is a place in a collection by its id, a dataset or an inner collection', () => {
-    const context = contextOf([dataset('d1', 1), dataset('d2', 2)], nested());
+  it('finds a collection element by id', () => {
+    const context = createContext([dataset('d1', 1), dataset('d2', 2)], nested());
     const [first] = context.collection('outer')?.tree ?? [];
     const [leaf] = first && 'elements' in first ? first.elements : [];
     expect(context.element?.(leaf?.id ?? '')).toMatchObject({ identifier: 'forward', dataset: { hid: 1 } });
     expect(context.element?.('0000000000000000')).toBeUndefined();
   });
 
-  it('are the collections of the history that can be chosen: not inner, hidden, deleted or still unknown ones', () => {
-    const context = contextOf(
+  it('lists selectable collections, excluding nested, hidden, deleted and unpopulated ones', () => {
+    const context = createContext(
       [dataset('d1', 1), dataset('d2', 2)],
       [
         ...nested(),
@@ -145,65 +145,65 @@ describe('what a tool may ask', () => {
     expect(context.collections?.().map(({ id }) => id)).toEqual(['newest', 'outer']);
   });
 
-  it('what is in a collection is described when it is read, and once however often it is asked for', () => {
-    const asked: string[] = [];
+  it("loads a collection's elements lazily and only once", () => {
+    const accessed: string[] = [];
     const observed = (id: string, hid: number): DatasetRecord => ({
       ...dataset(id, hid),
       get content() {
-        asked.push(id);
+        accessed.push(id);
         return undefined;
       },
     });
-    const context = contextOf([observed('d1', 1), observed('d2', 2)], nested());
+    const context = createContext([observed('d1', 1), observed('d2', 2)], nested());
     expect(context.collections?.().map(({ name }) => name)).toEqual(['outer']);
     expect(context.collection('outer')?.hid).toBe(5);
-    expect(asked).toEqual([]);
+    expect(accessed).toEqual([]);
     expect(context.collections?.().map(({ elements }) => elements.length)).toEqual([2]);
-    expect(asked).toEqual(['d1', 'd2']);
+    expect(accessed).toEqual(['d1', 'd2']);
     expect(context.collection('outer')?.elements[0]?.dataset.hid).toBe(1);
     expect(context.collection('outer')?.tree).toHaveLength(1);
-    expect(asked).toEqual(['d1', 'd2']);
+    expect(accessed).toEqual(['d1', 'd2']);
   });
 
-  it('a collection whose record was replaced is described anew', () => {
+  it('reloads a collection whose record was replaced', () => {
     const collections = [collection('list', 5, 'list', [['a', 'dataset', 'd1']])];
-    const context = contextOf([dataset('d1', 1), dataset('d2', 2)], collections);
+    const context = createContext([dataset('d1', 1), dataset('d2', 2)], collections);
     expect(context.collection('list')?.elements.map(({ identifier }) => identifier)).toEqual(['a']);
     collections[0] = collection('list', 5, 'list', [['b', 'dataset', 'd2']]);
     expect(context.collection('list')?.elements.map(({ identifier }) => identifier)).toEqual(['b']);
   });
 
-  it('a collection that holds itself ends', () => {
-    const context = contextOf([], [collection('self', 1, 'list:list', [['me', 'collection', 'self']])]);
+  it('does not loop on a collection that contains itself', () => {
+    const context = createContext([], [collection('self', 1, 'list:list', [['me', 'collection', 'self']])]);
     expect(context.collection('self')?.elements).toEqual([]);
   });
 });
 
 describe('lines of a dataset', () => {
-  it('are those of its text, without what ends them', () => {
+  it('are returned without line endings', () => {
     writeFileSync(join(folder, 'text'), 'a\tb\r\nc\td\n\nlast');
-    expect(contextOf([dataset('d1', 1, 'text')]).lines?.('d1')).toEqual(['a\tb', 'c\td', '', 'last']);
+    expect(createContext([dataset('d1', 1, 'text')]).lines?.('d1')).toEqual(['a\tb', 'c\td', '', 'last']);
   });
 
-  it('of a long one are the first, and none is cut', () => {
+  it('are limited to the first complete lines of a large file', () => {
     const line = 'x'.repeat(999);
     writeFileSync(join(folder, 'long'), `${line}\n`.repeat(3000));
-    const lines = contextOf([dataset('d1', 1, 'long')]).lines?.('d1') ?? [];
+    const lines = createContext([dataset('d1', 1, 'long')]).lines?.('d1') ?? [];
     expect(lines.length).toBe(Math.floor((1024 * 1024) / 1000));
     expect(new Set(lines)).toEqual(new Set([line]));
   });
 
   it.each([
-    ['bytes that are no text', 'binary'],
-    ['bytes that are elsewhere', 'elsewhere'],
-    ['no bytes yet', undefined],
-  ])('are not known of %s', (_, blob) => {
+    ['binary content', 'binary'],
+    ['content on another node', 'elsewhere'],
+    ['a dataset without content', undefined],
+  ])('are unavailable for %s', (_, blob) => {
     writeFileSync(join(folder, 'binary'), Buffer.from([1, 0, 2]));
-    expect(contextOf([dataset('d1', 1, blob)]).lines?.('d1')).toBeUndefined();
+    expect(createContext([dataset('d1', 1, blob)]).lines?.('d1')).toBeUndefined();
   });
 
-  it('of a purged one are not told', () => {
+  it('are unavailable for a purged dataset', () => {
     writeFileSync(join(folder, 'text'), 'secret\n');
-    expect(contextOf([dataset('d1', 1, 'text', { purged: true })]).lines?.('d1')).toBeUndefined();
+    expect(createContext([dataset('d1', 1, 'text', { purged: true })]).lines?.('d1')).toBeUndefined();
   });
 });

@@ -1,4 +1,4 @@
-/** A run over collections: its jobs, and the collections that they make together. */
+/** Tests the planning of a run that is mapped over collections: its jobs and their implicit output collections. */
 import { describe, expect, it } from 'vitest';
 import { planToolRun, planToolRunAsync } from '../../../../../node/jobs/submit/tool-run.js';
 import type { ExpandedJob, OutputPlan, Tool } from '../../../../../node/toolbox/tool.js';
@@ -20,9 +20,9 @@ const list = (name: string, label: string) => ({
   discover: [],
 });
 
-/** Makes of each job what `plan` says, and remembers what it was asked. */
+/** Creates a toolbox that plans each job's outputs with `plan`, and records the jobs that it planned. */
 function fakeToolbox(jobs: number, plan: (job: ExpandedJob) => OutputPlan) {
-  const asked: ExpandedJob[] = [];
+  const plannedJobs: ExpandedJob[] = [];
   const expanded = Array.from(
     { length: jobs },
     (_, index): ExpandedJob => ({
@@ -32,34 +32,34 @@ function fakeToolbox(jobs: number, plan: (job: ExpandedJob) => OutputPlan) {
   );
   const identifiers = expanded.map((_, index) => [`e${index}`]);
   return {
-    asked,
+    plannedJobs,
     expand: () => ({
       jobs: expanded,
       errors: {},
       mapOver: { collectionType: 'list', identifiers, over: [{ path: 'in', id: 'c' }] },
     }),
     outputPlan(_: Tool, job: ExpandedJob) {
-      asked.push(job);
+      plannedJobs.push(job);
       return plan(job);
     },
   };
 }
 
-const isWhole = ({ inputs }: ExpandedJob) => inputs.in?.[0]?.kind === 'collection';
+const hasCollectionInput = ({ inputs }: ExpandedJob) => inputs.in?.[0]?.kind === 'collection';
 
-describe('a tool that runs over a collection', () => {
-  it('is planned in turns where others wait, with the same result', async () => {
-    const made = () => fakeToolbox(120, () => ({ outputs: [output('a', 'A')], collections: [] }));
-    const toolbox = made();
+describe('a tool that is mapped over a collection', () => {
+  it('can be planned in batches that yield, with the same result', async () => {
+    const buildToolbox = () => fakeToolbox(120, () => ({ outputs: [output('a', 'A')], collections: [] }));
+    const toolbox = buildToolbox();
     const planning = planToolRunAsync(toolbox, tool, {}, context);
-    // What others get to do now, before it goes on.
-    expect(toolbox.asked.length).toBeLessThan(60);
-    expect(await planning).toEqual(planToolRun(made(), tool, {}, context));
+    // Planning must yield to the event loop before it has processed all the jobs.
+    expect(toolbox.plannedJobs.length).toBeLessThan(60);
+    expect(await planning).toEqual(planToolRun(buildToolbox(), tool, {}, context));
   });
 
-  it('is planned once for each job, and once for the labels of all that the jobs make together', () => {
+  it('is planned once per job, and once for the labels of the implicit collections', () => {
     const toolbox = fakeToolbox(3, (job) => {
-      const on = isWhole(job) ? 'collection' : `data ${String(job.state.number)}`;
+      const on = hasCollectionInput(job) ? 'collection' : `data ${String(job.state.number)}`;
       return {
         outputs: [output('a', `A on ${on}`), output('b', `B on ${on}`)],
         collections: [list('c', `C on ${on}`)],
@@ -94,14 +94,14 @@ describe('a tool that runs over a collection', () => {
       'A on data 1',
       'A on data 2',
     ]);
-    expect(toolbox.asked.length).toBe(4);
+    expect(toolbox.plannedJobs.length).toBe(4);
   });
 
-  it('takes the label of an output that only a later job makes from that job', () => {
+  it('labels an output from a later job if only that job produces it', () => {
     const toolbox = fakeToolbox(2, (job) => ({
       outputs: [
         output('a', 'A'),
-        ...(job.state.number === 1 ? [output('late', isWhole(job) ? 'Late on all' : 'Late')] : []),
+        ...(job.state.number === 1 ? [output('late', hasCollectionInput(job) ? 'Late on all' : 'Late')] : []),
       ],
       collections: [],
     }));

@@ -11,20 +11,20 @@ beforeAll(async () => {
 afterAll(removeCollectionTools);
 afterEach(removeWorlds);
 
-it('an invocation of 200 jobs costs the log its jobs, what these make, and a few entries of its own', async () => {
-  const world = await World.create();
-  world.deps = { toolbox };
-  await world.open();
-  const engine = await engineOf(world, toolbox);
+it('an invocation of 200 jobs writes only a few log entries besides its jobs and their outputs', async () => {
+  const fixture = await World.create();
+  fixture.deps = { toolbox };
+  await fixture.open();
+  const engine = await engineOf(fixture, toolbox);
   const [input, list] = [nextId(), nextId()];
   const elements = Array.from({ length: 100 }, (_, at) => ({ identifier: `e${at}`, kind: 'dataset', id: input }));
   const common = { history: HISTORY, createdAt: 1, name: 'x' };
-  await world.log.append(ANNA, () => [
+  await fixture.log.append(ANNA, () => [
     { type: 'dataset.created', payload: { ...common, id: input, hid: 1, uuid: input, extension: 'txt' } },
     { type: 'collection.created', payload: { ...common, id: list, hid: 2, collectionType: 'list', elements } },
   ]);
   const counts: Record<string, number> = {};
-  const stop = world.log.onApplied(({ entries }) => {
+  const stop = fixture.log.onApplied(({ entries }) => {
     for (const { type } of entries) counts[type] = (counts[type] ?? 0) + 1;
   });
   const chain = workflow(
@@ -42,20 +42,20 @@ it('an invocation of 200 jobs costs the log its jobs, what these make, and a few
 });
 
 it('a long workflow does not keep the node from stopping', async () => {
-  const world = await World.create();
-  world.deps = { toolbox };
-  await world.open();
-  const engine = await engineOf(world, toolbox);
+  const fixture = await World.create();
+  fixture.deps = { toolbox };
+  await fixture.open();
+  const engine = await engineOf(fixture, toolbox);
   const input = nextId();
   const payload = { id: input, history: HISTORY, hid: 1, uuid: input, createdAt: 1, name: 'x', extension: 'txt' };
-  await world.log.append(ANNA, () => [{ type: 'dataset.created', payload }]);
+  await fixture.log.append(ANNA, () => [{ type: 'dataset.created', payload }]);
   const steps = Array.from({ length: 200 }, (_, at) => toolStep('double', { one: [at, at === 0 ? 'output' : 'out'] }));
   const id = await engine.run(workflow(step('data_input'), ...steps), {
     inputs: { 0: { kind: 'dataset', id: input } },
   });
-  const jobs = async () => [...(await world.view()).list('job')].length;
-  await world.until(async () => (await jobs()) > 0 || undefined);
+  const jobs = async () => [...(await fixture.view()).list('job')].length;
+  await fixture.until(async () => (await jobs()) > 0 || undefined);
   await engine.scheduler.stop();
   expect(await jobs()).toBeLessThan(200);
-  expect((await world.view()).get('invocation', id)?.ended).toBeUndefined();
+  expect((await fixture.view()).get('invocation', id)?.ended).toBeUndefined();
 });

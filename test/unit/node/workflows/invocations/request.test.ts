@@ -26,16 +26,18 @@ it('reads parameters of steps in every form that clients have sent', () => {
   expect(run?.parameters).toEqual({ 1: { 'cond|moo': 4, 'cond|data': { src: 'hda', id: 'b' } } });
 });
 
-it('names what is given for no step', () => {
+it('reports an input or parameter that matches no step', () => {
   const reads = { 0: 'x' };
   const wrong = (request: JsonObject) => () => expandInvocationRequest(plain, request);
   expect(wrong({ inputs: { ...reads, 7: 'y' } })).toThrow(
-    'for "7", which is no input step of it; its inputs are "reads"',
+    'for "7", which is not an input of the workflow; its inputs are "reads"',
   );
-  expect(wrong({ inputs: reads, parameters: { cutt: { lines: 3 } } })).toThrow('for "cutt", which is no step or tool');
+  expect(wrong({ inputs: reads, parameters: { cutt: { lines: 3 } } })).toThrow(
+    'for "cutt", which is not a step or tool',
+  );
 });
 
-it('takes values of a parameter as its type wants them, and its default where none is given', () => {
+it('converts a parameter value to its type, and leaves an omitted one to its default', () => {
   const given = (state: JsonObject, value?: string | number | boolean | null) =>
     expandInvocationRequest(
       workflow(parameter(state)),
@@ -45,11 +47,11 @@ it('takes values of a parameter as its type wants them, and its default where no
   expect(given({ parameter_type: 'boolean' }, 'False')).toEqual({ 0: false });
   expect(given({ parameter_type: 'integer', default: 7, optional: true })).toEqual({});
   expect(() => given({ parameter_type: 'integer' }, 'five')).toThrow('the input "n" must be a whole number');
-  expect(() => given({ parameter_type: 'text', restrictions: ['a', 'b'] }, 'c')).toThrow('possible are a, b');
+  expect(() => given({ parameter_type: 'text', restrictions: ['a', 'b'] }, 'c')).toThrow('must be one of: a, b');
   expect(() => given({ parameter_type: 'text' })).toThrow('is not optional');
 });
 
-it('offers each value of a list as the one that it takes', () => {
+it('offers options for a restricted parameter that a request then accepts', () => {
   const places = workflow(
     parameter({ parameter_type: 'text', restrictions: ['chr1:1-100', 'a,b', { value: 'c', label: 'C' }] }),
   );
@@ -93,7 +95,7 @@ it('runs once for each pair of linked values, and for all combinations of the ot
   expect(() => runs({ 0: batch(['1', '2']), 1: batch(['x']) })).toThrow('same number of values');
 });
 
-it('puts what is connected into the instance of a repeat that its path names', () => {
+it('puts a connected value into the repeat instance that its path names', () => {
   const state: JsonObject = { queries: [{ input2: null }], cond: { inner: 1 } };
   putToolStateValue(state, 'queries_1|input2', 'second');
   putToolStateValue(state, 'cond|inner', 2);
@@ -101,7 +103,7 @@ it('puts what is connected into the instance of a repeat that its path names', (
   expect(state).toEqual({ queries: [{ input2: null }, { input2: 'second' }], cond: { inner: 2 }, 'other_0|input': 3 });
 });
 
-it('gives columns, another datatype and tags to what a step makes, and leaves other outputs alone', () => {
+it('applies column, datatype and tag actions only to the named output', () => {
   const output = { label: 'x', extension: 'txt', hidden: false };
   const planned = { tool: 't', toolVersion: '1', history: 'h', state: {}, inputs: {} };
   const submissions = [
@@ -120,8 +122,8 @@ it('gives columns, another datatype and tags to what a step makes, and leaves ot
     { type: 'RemoveTagDatasetAction', output: 'a', arguments: { tags: 'organ=lung' } },
   ];
   const names = { replacements: {}, inputName: () => undefined };
-  const [made] = applyPostJobActions({ submissions, implicit: [] }, actions, names).submissions;
-  expect(made?.outputs).toEqual([
+  const [result] = applyPostJobActions({ submissions, implicit: [] }, actions, names).submissions;
+  expect(result?.outputs).toEqual([
     { name: 'a', ...output, extension: 'bed', metadata: { chromCol: 1 }, tags: ['name:first', 'organ:liver'] },
     { name: 'b', ...output },
   ]);

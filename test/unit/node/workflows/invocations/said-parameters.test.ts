@@ -24,11 +24,11 @@ const one = workflow(step('data_input'), sort);
 const whole = workflow(step('data_input'), step('subworkflow', { subworkflow: one }));
 
 it.each([
-  ['a text for a number', one, { 1: { lineNum: 'many' } }],
-  ['the same in a workflow within', whole, { 1: { '1|lineNum': 'many' } }],
-])('refuses %s, naming the step', (_what, definition, parameters: { [step: string]: JsonObject }) => {
+  ['text for a numeric parameter', one, { 1: { lineNum: 'many' } }],
+  ['an invalid value in a subworkflow', whole, { 1: { '1|lineNum': 'many' } }],
+])('rejects %s, naming the step', (_what, definition, parameters: { [step: string]: JsonObject }) => {
   expect(() => validateWorkflowParameters(toolbox, view, context, definition, parameters)).toThrow(
-    /step 2 \("top"\) does not take what was given for lineNum: .*many/,
+    /step 2 \("top"\) has an invalid value for "Select first" \(lineNum\): .*many/,
   );
 });
 
@@ -36,6 +36,6 @@ it('accepts a valid value, and names a requested value that would have no effect
   const check = (requested: JsonObject) => () =>
     validateWorkflowParameters(toolbox, view, context, one, { 1: requested });
   expect(check({ lineNum: '3' })).not.toThrow();
-  expect(check({ unheard: 1 })).toThrow('has no parameter for the requested "unheard"');
-  expect(check({ input: { src: 'hda', id: 'x' } })).toThrow('both a connection and a requested value for "input"');
+  expect(check({ unheard: 1 })).toThrow('was given a value for the unknown parameter "unheard"');
+  expect(check({ input: { src: 'hda', id: 'x' } })).toThrow('both a connection and a run-time value for "input"');
 });
