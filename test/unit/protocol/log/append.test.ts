@@ -75,7 +75,7 @@ describe('appending to an account log', () => {
       {
         draft: { type: 'history.updated', payload: { id: HISTORY, nam: 'x' } },
         code: 'log/invalid-entry',
-        reason: /no field "nam"/,
+        reason: /the field "nam" is unknown/,
       },
       {
         draft: { type: 'dataset.updated', payload: { id: hex(1), metadata: { nested } } },
