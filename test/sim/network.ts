@@ -522,7 +522,7 @@ export class SimHost implements Host {
       if (!host.topics.has(topic) || chance.is(options.gossipLoss)) continue;
       // Gossip takes one or two hops.
       const delay = this.network.delay() + (chance.is(0.3) ? this.network.delay() : 0);
-      time.after(delay, () => host.hearGossip(topic, this.peerId, bytes));
+      time.after(delay, () => host.receiveGossip(topic, this.peerId, bytes));
     }
   }
 
