@@ -70,15 +70,21 @@ function* fragments(log: Uint8Array): Generator<Fragment> {
     while (end - at >= HEADER_BYTES) {
       const view = new DataView(log.buffer, log.byteOffset + at, HEADER_BYTES);
       const [checksum, length, type] = [view.getUint32(0, true), view.getUint16(4, true), view.getUint8(6)];
-      const next = at + HEADER_BYTES + length;
-      const fits = next <= end;
-      const bytes = fits ? log.subarray(at + HEADER_BYTES, next) : new Uint8Array();
+      const start = at + HEADER_BYTES;
       const isKnown = type === FULL || type === FIRST || type === MIDDLE || type === LAST;
-      const valid = fits && isKnown && maskCrc(crc32c(log.subarray(at + HEADER_BYTES - 1, next))) === checksum;
-      yield { at, valid, type, bytes };
-      // With an invalid length, the rest of the block cannot be parsed.
-      if (!fits) break;
-      at = next;
+      const matchesChecksum = (size: number) =>
+        start + size <= end && maskCrc(crc32c(log.subarray(start - 1, start + size))) === checksum;
+      const valid = isKnown && matchesChecksum(length);
+      yield { at, valid, type, bytes: valid ? log.subarray(start, start + length) : new Uint8Array() };
+      // A corrupt length would hide the block's later records and look like a torn write. The checksum does not cover
+      // the length, so it can identify the original one.
+      const original = isKnown && !valid ? withOneByteChanged(length).find(matchesChecksum) : undefined;
+      at = start + (original ?? length);
     }
   }
+}
+
+/** Lists the 16-bit values that share at least one byte with `value`. */
+function withOneByteChanged(value: number): number[] {
+  return Array.from({ length: 256 }, (_, byte) => [(value & 0xff00) | byte, (value & 0xff) | (byte << 8)]).flat();
 }

@@ -69,6 +69,13 @@ describe('the integrity check before opening a store', () => {
     );
   });
 
+  it.each([4, 5])('detects a corrupt length (header byte %i) that hides the rest of the last block', (offset) => {
+    const lastBlockAt = lastRecordAt - (lastRecordAt % 32_768);
+    const changed = Buffer.from(log);
+    changed[lastBlockAt + offset] = changed.readUInt8(lastBlockAt + offset) ^ 0x40;
+    expect(findLogCorruptionOffset(changed)).toBe(lastBlockAt);
+  });
+
   it('names a truncated, modified or missing file after a clean close', async () => {
     const name = (path: string) => path.split('/').at(-1) as string;
     const shorter = copyOf(closed);
