@@ -14,6 +14,8 @@ import type { Clock } from '../runtime/clock.js';
 const COUNTER_MAX = 0xffff;
 /** The largest accepted millisecond value of a hybrid timestamp: half of the 48-bit range. */
 export const HYBRID_CLOCK_MS_MAX = 2 ** 47 - 1;
+/** Pacing stops short of the maximum, so that counter overflows can still carry into the milliseconds. */
+const PACED_MS_MAX = HYBRID_CLOCK_MS_MAX - 2 ** 32;
 export const HYBRID_TIME_ZERO: HybridTime = '0000000000000000';
 
 export function formatHybridTime(ms: number, counter: number): HybridTime {
@@ -78,7 +80,8 @@ export class HybridClock {
   keepPace(): void {
     const now = this.deps.clock.now();
     if (this.ms > now + CLOCK_ERROR_THRESHOLD_MS && now > this.pacedAt) {
-      this.ms = Math.min(this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2), HYBRID_CLOCK_MS_MAX);
+      const paced = this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2);
+      if (paced <= PACED_MS_MAX) this.ms = paced;
     }
     this.pacedAt = now;
   }

@@ -52,6 +52,13 @@ describe('the hybrid clock', () => {
     expect(clock.tick()).toBe(formatHybridTime(8, 1));
   });
 
+  it('still issues valid timestamps after pacing near the maximum', () => {
+    const last = formatHybridTime(HYBRID_CLOCK_MS_MAX - 10, 0xffff);
+    const next = new HybridClock({ clock: { now: () => 1000 } }, last, 0).tick();
+    expect(next > last).toBe(true);
+    expect(parseHybridTime(next)).toBeDefined();
+  });
+
   it('has timestamps that sort the same as text and as numbers', () => {
     fc.assert(
       fc.property(time, time, (a, b) => {
