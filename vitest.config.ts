@@ -9,7 +9,7 @@ const BUILD = './test/support/ensure-built.ts';
 const deadline = (minutes: number) => ({ testTimeout: minutes * 60_000, hookTimeout: minutes * 60_000 });
 
 const IN_PROCESS = {
-  setupFiles: ['./test/support/quick-folders.ts'],
+  setupFiles: ['./test/support/quick-folders.ts', './test/support/property-seed.ts'],
   // Test files leave no state behind, so a worker can load each module once. That saves a third of the time.
   isolate: false,
   // Tests make much short-lived garbage, which a larger young generation collects less often.
