@@ -6,7 +6,8 @@ export const NODE_NAMESPACE = {
   ids: 'ids',
   members: 'members',
   /**
-   * The signed coordinator list with its term. `deposits` holds changes that this node stores for an absent standby.
+   * Store namespace of the signed coordinator list and its election term. The `deposits` namespace holds coordinator
+   * changes that this node stores while the standby is unreachable.
    */
   roster: 'roster',
   deposits: 'deposits',
@@ -18,7 +19,8 @@ export const NODE_NAMESPACE = {
   /** Progress of copying the standalone node's log into the institution's log. */
   institution: 'institution',
   /**
-   * Hosted users of other institutions whom this node has disabled, each with the session cutoff written at that time.
+   * Store namespace of other institutions' users whom this node has disabled, each with the time up to which the user's
+   * sessions were then revoked.
    */
   disabledGuests: 'disabled-guests',
   audit: 'audit',

@@ -293,7 +293,7 @@ export const NODE_OPTIONS = {
   'tools.sheds': defineLiveOption(
     z.array(shedUrlSchema).max(100),
     [],
-    'Tool Sheds from which administrators may install through the API, as Ephemeris does. Their tools run on this machine. Empty: none.\nThe first also replaces the main Tool Shed as the default of `galaxy-node tool install`.',
+    'Tool Sheds from which administrators may install through the API, as Ephemeris does. Their tools run on this machine. Empty: the API installs nothing.\nThe first also replaces the main Tool Shed as the default of `galaxy-node tool install`.',
   ),
   'tools.dataTables': defineLiveOption(
     z.array(absolutePath).max(100),

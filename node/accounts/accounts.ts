@@ -299,7 +299,8 @@ export class Accounts implements LifecycleService {
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
     const passwordHash = await this.logins.hash(password);
     await this.deps.directory.update(account, { passwordHash });
-    // The real owner of an unverified address may be reclaiming the account, so revoke the registrant's credentials.
+    // A password reset may mean that the real owner of an unverified e-mail address is reclaiming the account, so
+    // revoke the credentials of the person who registered it.
     const record = (await this.deps.accountLog.view(account)).get('account', account);
     if (change.current === undefined && record && isEmailUnverified(record)) {
       await this.identities.unlink(account);

@@ -133,7 +133,8 @@ export class AnonymousUsers implements LifecycleService {
     const { account } = session;
     if (!this.deps.mayStay() || this.deps.leases.current(account) === undefined) return undefined;
     const goesTo = this.rows.get(account)?.goesTo;
-    // Another node may already have copied the data and its response was lost, so new data would be left behind.
+    // The target account's home node may already have copied the anonymous data, with only its response lost. Data
+    // added now would then never be moved.
     if (goesTo !== undefined && this.deps.leases.current(goesTo) === undefined) return undefined;
     const view = await this.deps.accountLog.view(account);
     const record = view.get('account', account);

@@ -66,7 +66,7 @@ const TRIM_BATCH = 5000;
 const NS = NODE_NAMESPACE.audit;
 
 export class AuditLog implements LifecycleService {
-  /** The position of the newest event of each type. */
+  /** The index of the newest stored audit event of each type, counted separately per type. */
   private readonly positions = new Map<AuditType, number>();
   private readonly suppressedUntil = new LruCache<string, number>(DEDUP_KEYS_MAX);
   private readonly scope = new AsyncLocalStorage<{ actor: AuditActor | undefined }>();
@@ -126,7 +126,7 @@ export class AuditLog implements LifecycleService {
     const scope: { actor: AuditActor | undefined } = { actor };
     this.openScopes += 1;
     return this.scope.run(scope, work, () => {
-      // Background work that inherited the scope does not act for the caller.
+      // Clear the actor, so that background work that inherited this async context is not attributed to the caller.
       scope.actor = undefined;
       this.openScopes -= 1;
       if (this.openScopes === 0) this.scope.disable();

@@ -5,7 +5,10 @@ import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 export interface UserOriginInfo {
   /** This node's name and number in its network. Undefined on a standalone node. */
   self: { name: string; nodeNumber: number } | undefined;
-  /** Whether this node created the account before it joined. Such an id carries a randomly drawn number. */
+  /**
+   * Whether this node created the account before joining the network. The node number in such an account id is random,
+   * so it does not identify this node.
+   */
   isFromBeforeJoining: boolean;
   /** PeerId of the node that registered the account, if a lease of the coordinator has named it. */
   origin: string | undefined;

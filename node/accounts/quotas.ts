@@ -107,7 +107,7 @@ export class Quotas {
   async change(id: string, change: Partial<Omit<Quota, 'id'>>): Promise<Quota> {
     const before = this.get(id);
     if (before === undefined) throw accountErrors('no-quota', { id });
-    // Reassigning an imported quota makes it apply across the whole institution.
+    // A quota imported from one node's local settings applies across the whole institution once it is reassigned.
     const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
     const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
     await this.rights.update((own) => {

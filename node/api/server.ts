@@ -117,7 +117,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     discardBodyAfterResponse(request.raw, reply.raw, clock);
     // The Range header applies only to GET; HEAD describes the whole resource.
     if (request.method !== 'GET') delete request.headers.range;
-    // Wait for startup, or a member would respond as a standalone node. The coordinator's URL probe must not wait.
+    // Hold requests until startup completes, or a member would respond as a standalone node. Public routes are exempt,
+    // because the coordinator probes this node's URL during startup.
     if (!request.routeOptions.config?.public) await options.opening;
   });
   const shedding = createLoadSheddingHooks();

@@ -51,7 +51,7 @@ const POLL_MS = 500;
 
 export interface ErasureReport {
   id: string;
-  /** Whether every holder has confirmed. Backups and `upgrade/` copies do not count. */
+  /** Whether every holder has confirmed the erasure. Copies in backups and `upgrade/` folders are not covered. */
   complete: boolean;
   holders: HolderErasureStatus[];
   /** Number of data libraries that this run of the command transferred to a new owner. */

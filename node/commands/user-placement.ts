@@ -24,7 +24,10 @@ export interface PlacementReport {
   explanation: string;
   /** Number of other serving nodes of this institution that may hold the user's data. */
   siblings: number;
-  /** The holders that may have had copies when the account became local-only. Null if another node keeps that list. */
+  /**
+   * Erasure status of the holders outside the institution that may have had copies when the account became local-only.
+   * Null if another node tracks them.
+   */
   outside: OutsideHolderErasureStatus[] | null;
 }
 

@@ -100,7 +100,8 @@ function restrictions(state: JsonObject): JsonObject {
       : state.restrictOnConnections
         ? 'onConnections'
         : 'none';
-  // Both cases show the same list, so it is retained when the user switches between restrictions and suggestions.
+  // The form's "restrictions" and "suggestions" options show the same list of values, so it survives switching between
+  // them.
   const list = formatInputChoices(state.restrictions ?? state.suggestions);
   const help = 'Separate values with commas. Write "value:label" to show a different label for a value.';
   return conditional('restrictions', choice('how', 'Allowed values', how, RESTRICTIONS), [

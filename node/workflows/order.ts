@@ -28,7 +28,7 @@ export function sortStepsTopologically(
   const known = new Map(given.map((one, place) => [one.key, { ...one, place }]));
   const moved = new Map<number, number | 'visiting'>();
   const steps: WorkflowStep[] = [];
-  // The recursion is as deep as the longest chain of steps, which `STEPS_MAX` limits.
+  // The recursion is as deep as the longest chain of steps, which `WORKFLOW_STEPS_MAX` limits.
   const add = (key: number, place: number, step: WorkflowStep) => {
     moved.set(key, 'visiting');
     for (const { input, from } of step.connections) {

@@ -14,7 +14,7 @@ export interface UserHomeClient {
   isOwnUser(account: string): Promise<boolean>;
   /** Whether the user belongs to another institution that still has a node. */
   isAdministeredElsewhere(account: string): Promise<boolean>;
-  /** Updates the local copy of a log. False if no holder has confirmed it. */
+  /** Updates the local copy of an account log. Returns false if no holder has confirmed that the copy is current. */
   fetch(account: string): Promise<boolean>;
   /** Updates the log copies of all the institution's remote users, and returns a predicate that identifies them. */
   fetchAll(): Promise<(account: string) => boolean>;

@@ -38,8 +38,9 @@ export class SignInThrottle {
   }
 
   /**
-   * Clears the failures of this login only, so that signing in cannot erase guesses at other accounts. The refund to
-   * the address is capped, because one name can belong to two accounts (current-directory.ts).
+   * Records a successful sign-in. Clears the failures of this login only, so that guesses at other accounts still
+   * count. The reduction of the IP address's failure count is capped, because one name can belong to two accounts
+   * (current-directory.ts).
    */
   succeeded(login: string, address: string): void {
     const { ofLogin, ofAddress } = keysOf(login, address);

@@ -39,7 +39,7 @@ export class LinkedIdentities {
       const found = await withTakeoverRetry(this.deps.directory, () =>
         this.deps.directory.byKeyHash(hashOf(identity, link)),
       );
-      // An identity's next hash is in use only if this one was revoked.
+      // Relinking an identity registers the next hash in a sequence, so search further only if this hash was revoked.
       if (found !== 'revoked') return found?.account;
     }
     return undefined;

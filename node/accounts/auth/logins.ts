@@ -12,7 +12,8 @@ import { SignInThrottle } from './attempts.js';
 import { type PasswordHasher, type PasswordOptions, Passwords } from './passwords.js';
 
 /**
- * Maximum concurrent password checks, and also new hashes. The sum fits the queues of `Passwords` and the directory.
+ * Maximum number of concurrent password checks, and separately of concurrent hashings of new passwords. Both together
+ * fit the queues of `Passwords` and the user directory.
  */
 const CONCURRENT_MAX = 16;
 const WAITING_MAX = 1024;

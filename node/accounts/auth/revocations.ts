@@ -33,7 +33,8 @@ export async function applyMissedRevocations(
     if (record === undefined) return [];
     const gone = listActiveApiKeys(view).filter(({ hash }) => revoked.includes(hash));
     const drafts = gone.map(({ id }) => createDraftEntry('key.revoked', { id }));
-    // Allow for clock skew between the two cutoffs, so that sessions issued after a password change stay valid.
+    // Allow for clock skew between the session revocation times in the directory and in the account log, so that
+    // sessions issued after a password change stay valid.
     const known = record.sessionsNotBefore;
     const isLater = sessionsNotBefore > (known === undefined ? 0 : known + CLOCK_SKEW_MAX_MS);
     return isLater ? [...drafts, createDraftEntry('account.updated', { id: account, sessionsNotBefore })] : drafts;

@@ -9,9 +9,15 @@ import type { AffiliationsDeps } from './affiliations.js';
 
 export class InstitutionLease implements LeaseSource {
   readonly standaloneId: string;
-  /** Set once the standalone log has been copied into the institution's. */
+  /**
+   * Whether the institution log that this node wrote while standalone has been copied into the log of the institution
+   * it joined.
+   */
   isStandaloneRetired = false;
-  /** Whether a drain has frozen writes, so that its inventory stays complete. Set by the composition root. */
+  /**
+   * Whether writes to the institution's log are blocked because the node is draining and has listed the data to hand
+   * over. Set by the composition root.
+   */
   isFrozen: () => boolean = () => false;
   private lease: WriteLease | undefined;
   private named: { name: string; id: string } | undefined;

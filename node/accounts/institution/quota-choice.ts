@@ -21,9 +21,9 @@ export function defaultQuota(active: readonly Quota[], kind: UserKind, node: str
 }
 
 /**
- * Selects which assigned quotas apply on node `self` to a user who signed up at `origin`. Imported quotas count from
- * only one node, on top of that node's default. Another node's grant applies only there, unless that node's default
- * also applies to the user.
+ * Selects which assigned quotas apply on node `self` to a user who signed up at node `origin`. Of the quotas imported
+ * from nodes' local settings, only one node's count, on top of that node's default. A quota imported from another node
+ * applies only on that node, unless that node's default also applies to the user.
  */
 export function applicableQuotas(
   { active, given }: { active: readonly Quota[]; given: readonly Quota[] },

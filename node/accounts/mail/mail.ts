@@ -132,7 +132,7 @@ export class Mail implements LifecycleService {
   erase(address: string): Promise<void> {
     const matches = ({ to, replyTo }: Partial<MailMessage> = {}) =>
       [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
-    // Verification mail waits only in memory.
+    // Search the in-memory queue too, because address verification e-mails are never written to disk.
     for (const [id, item] of this.waiting) if (matches(item.letter)) this.waiting.delete(id);
     return deleteRows(this.deps.store, NODE_NAMESPACE.mail, {}, (_id, value) =>
       matches(letter.safeParse(JSON.parse(value)).data),

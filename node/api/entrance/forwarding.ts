@@ -45,7 +45,7 @@ export async function forwardToHomeNode(
   const { clock } = context;
   const guide = detour.routes ?? detour.guide;
   const end = clock.monotonic() + ACCOUNT_ARRIVAL_WAIT_MS;
-  // A large body can be sent only once, so it must not go to a former home.
+  // A large body is not buffered and cannot be resent, so refresh the cached route to avoid a former home node.
   if (mayBeLarge(request)) detour.routes?.refresh(user);
   for (let attempt = 0; ; attempt++) {
     const route = await chooseRoute(detour, {

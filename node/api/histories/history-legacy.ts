@@ -46,7 +46,8 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
       ...historyWithoutStateIds(view, now, histories.stats(view, now)),
       owner: getHistoryOwnerFlag(request, view),
     };
-    // Galaxy's client ignores a response that is not later than the time it knows, until the page is reloaded.
+    // Adjust `update_time` if the client's is ahead: until reloaded, Galaxy's client ignores a history that is not
+    // newer than its copy.
     return isAhead ? { ...shown, update_time: formatGalaxyTime(known + 1) } : shown;
   });
 

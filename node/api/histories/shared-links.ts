@@ -47,7 +47,7 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
     });
   }
 
-  // The page "Export" shows this address, for "Import" at another Galaxy.
+  // Serves a shared workflow as JSON. The client's "Export" page shows this URL for importing into another Galaxy.
   app.get('/u/:user/w/:slug/json', async (request) => {
     const { user, slug } = parse(link, request.params);
     const found = await deps.workflows.shown.byLink(request.caller, user, slug);

@@ -87,7 +87,8 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
       const address = getRequestClientAddress(this, proxies.ranges);
       const peer = getTunnelPeer(this.raw);
       if (peer === undefined || peer === (options.coordinator?.() ?? peer)) return address;
-      // Throttle addresses reported by a member separately, so that a member cannot exhaust another client's allowance.
+      // Throttle client IP addresses per proxying member, so that a member cannot lock a client out by reporting its
+      // address.
       return `${getClientNetworkKey(address)} via ${peer}`;
     },
   });

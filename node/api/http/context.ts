@@ -56,7 +56,7 @@ export interface ApiDeps {
   log: Logger;
   /** Returns the configured base URL for external links, such as in e-mail. Never derived from a request. */
   siteUrl: () => string;
-  /** Returns a hosted account to its own node if only that node has the needed tools; see seek-tools.ts. */
+  /** Moves a hosted account back to the user's own node if only that node has the needed tools; see seek-tools.ts. */
   seekTools?: (account: string, needs: readonly RunRequirement[]) => Promise<void>;
   /** Returns the names of the other online nodes that have all the tools and data in `needs`. */
   namesOfNodesWith?: (needs: readonly RunRequirement[], signal: AbortSignal) => Promise<string[]>;

@@ -28,7 +28,7 @@ export interface DatasetEditForms {
   message: string | null;
   status: string;
   attribute_inputs: Input[];
-  /** Hides the "Datatypes" tab and "Auto-detect", which need the dataset's content. */
+  /** Whether to hide the "Datatypes" tab and the "Auto-detect" button, which need the dataset's content. */
   metadata_disable: boolean;
   datatype_inputs: Input[];
   datatype_disable: boolean;

@@ -8,7 +8,7 @@ import type { HistoryStats } from '../../data/histories/stats.js';
 import { historySummary, historyWithoutStateIds } from './history.js';
 import { type ResponseFieldSelection, selectResponseFields } from './keys.js';
 
-/** Whether the requested fields include `state_ids`. `defaultView` is the default view. */
+/** Whether the requested history fields include `state_ids`. `defaultView` applies if the request selects no fields. */
 export function includesStateIds({ view, keys }: ResponseFieldSelection, defaultView: 'summary' | 'detailed'): boolean {
   const named = view ?? (keys === undefined ? defaultView : 'summary');
   return named !== 'summary' || (keys?.includes('state_ids') ?? false);

@@ -89,7 +89,8 @@ async function route(exchange: ProxyRequestContext): Promise<boolean> {
   }
   const { routes, guide } = detour;
   if (peer !== undefined && routes !== undefined && peer !== routes.coordinator) {
-    // After this rejection the proxying node tries the coordinator, which has the newest member list.
+    // Reject a proxying peer that this node does not accept. That peer then retries through the coordinator, which has
+    // the newest member list.
     if (!(await routes.accepts(peer, getRequestUserRef(request, context)))) throw accountHomeErrors('moved');
   }
   if (request.routeOptions.config?.public) return false;

@@ -94,7 +94,7 @@ export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (a
       }
       const submission = { history: history.id, tool: '__DATA_FETCH__', items, collections } as const;
       const response = await submitUpload(deps, caller, submission, files);
-      // Galaxy lists a fetched collection under both keys.
+      // Galaxy lists a fetched collection under both `outputs` and `output_collections`.
       return { ...response, outputs: [...response.outputs, ...response.output_collections] };
     } catch (error) {
       await releaseUploadedFiles(files.values());

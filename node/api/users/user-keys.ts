@@ -23,7 +23,8 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     await getAdministeredUserView(accounts, account);
     const authorize = () => recheckCredentials(request, deps);
     if (await accounts.remote.has(account)) {
-      // Only the home node can ensure that a key being revoked does not create its own successor.
+      // Users create their own API keys only on their home node: no other node can stop a key that is being revoked
+      // from creating a new one.
       if (account === request.caller.account) throw accountHomeErrors('moved');
       await authorize();
       return (await sendUserActionToHome(accounts.remote, account, { type: 'create-key', replaces })).key;

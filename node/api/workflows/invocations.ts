@@ -197,7 +197,10 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
   );
 };
 
-/** The steps, including those of subworkflows, that wait for something other than their inputs and a slot. */
+/**
+ * Returns the steps, including those of subworkflows, that are blocked by something other than unfinished inputs or a
+ * lack of free job slots.
+ */
 function waitingSteps({ scheduler, jobs }: Pick<ApiDeps, 'scheduler' | 'jobs'>, invocation: Invocation) {
   return flattenInvocations(invocation).flatMap((one) =>
     one.definition.steps.flatMap((_, index) => {

@@ -169,7 +169,8 @@ async function fetchLinkedWorkflow(
   url: string,
   signal: AbortSignal,
 ): Promise<string> {
-  // A registry serves the files themselves below `PLAIN_GALAXY`, and further ones below `descriptor/`.
+  // Treat the URL as a TRS workflow version unless it points to a file, which registries serve under `PLAIN_GALAXY` or
+  // `descriptor/`.
   const isVersion = parseTrsUrl(url) !== undefined && !/\/PLAIN[_-]GALAXY\/|\/descriptor\/./i.test(url);
   return isVersion
     ? (await fetchFromRegistry(deps, { trs_url: url }, signal)).text

@@ -204,7 +204,7 @@ export function formatWorkflowReadiness(readiness: WorkflowReadiness, isExact: b
     : 'The workflow can run, but the exact program versions could not be installed. Use --no-programs to accept the existing ones.';
   return [
     ...(fromPath.length > 0
-      ? [`These packages come from PATH, where their versions may differ: ${fromPath.join(', ')}.`]
+      ? [`These required packages come from PATH, which may have other versions: ${fromPath.join(', ')}.`]
       : []),
     ...(problems.length > 0 ? problems : [summary]),
   ];

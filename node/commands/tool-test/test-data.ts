@@ -29,7 +29,10 @@ export class TestDataLocator {
     return undefined;
   }
 
-  /** Lists the files under a folder as sorted relative paths, without following symbolic links. */
+  /**
+   * Lists the files under a folder as sorted relative paths, without following symbolic links. Returns only the first
+   * 10,000.
+   */
   filesBelow(folder: string): string[] {
     const found = readdirSync(folder, { recursive: true, withFileTypes: true });
     return found

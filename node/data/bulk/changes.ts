@@ -195,7 +195,10 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
     }
   }
 
-  /** Commits the rows in batches, except the last batch, which is returned to be written with the first slice. */
+  /**
+   * Commits the store rows in batches. The last batch is returned instead, to be committed with the bulk change's first
+   * log entries.
+   */
   private async storeMost(rows: readonly (StoreOp & { value: string })[]): Promise<StoreOp[]> {
     let some: StoreOp[] = [];
     let chars = 0;
@@ -319,7 +322,10 @@ function nextHid(view: AccountView, { numbersIn }: BulkPlan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);
 }
 
-/** Takes as many steps as fit in one slice and one event-loop turn. `isAll` is true if no steps remain. */
+/**
+ * Takes as many steps of a bulk change as fit in one slice (a batch of log entries) and one event-loop turn. `isAll` is
+ * true if no steps remain.
+ */
 function takeFirstSlice(steps: Iterator<BulkStep | undefined>): { taken: BulkStep[]; isAll: boolean } {
   const taken: BulkStep[] = [];
   for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_YIELD && weight <= BULK_SLICE_WEIGHT_MAX; looked++) {

@@ -37,7 +37,7 @@ export const storedChangeHeaderSchema = z.object({
   shift: z.number(),
 });
 
-/** Schema of a stored slice that has not yet been written to the account log. */
+/** Schema of a stored slice: a batch of a bulk change's entries that has not yet been written to the account log. */
 export const storedSliceSchema = z.array(
   z.object({
     type: z.string(),
@@ -47,8 +47,8 @@ export const storedSliceSchema = z.array(
 );
 
 /**
- * Maximum weight of a slice, in small entries. Writing this many takes about 5 to 10 ms, and another user's request
- * needs several event-loop turns.
+ * Maximum weight of one slice (batch) of a bulk change, where a small log entry weighs 1. Writing this much takes about
+ * 5 to 10 ms, which delays other users' requests on each event-loop turn.
  */
 export const BULK_SLICE_WEIGHT_MAX = 64;
 /** Number of bytes in an entry that cost as much to write as one additional entry. */

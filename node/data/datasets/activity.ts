@@ -38,8 +38,8 @@ export class LocalJobActivity implements JobActivity {
 
   touchedAt(job: string): number {
     const at = this.touched.get(job) ?? 0;
-    // Ignore a timestamp above the log's time ceiling: it came from a clock that was wrong and has since been
-    // corrected.
+    // Ignore a timestamp later than the latest time that the account log considers plausible: it came from a wrong
+    // clock that has since been corrected.
     return at > 0 && at > (this.deps.times?.ceiling ?? at) ? 0 : at;
   }
 

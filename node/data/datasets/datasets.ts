@@ -82,7 +82,7 @@ export interface OpenDataset {
 export interface ArchiveMember {
   view: AccountView;
   dataset?: string;
-  /** The path of an extra file. */
+  /** Path of the dataset's extra file to read instead of its primary file. */
   file?: string | undefined;
 }
 

@@ -91,7 +91,10 @@ export function hasMatchingUnchangedInputs(
   return digestOf(view, state) === recorded;
 }
 
-/** Fills in what a search omits from the job's own input. An element is compared by identifier instead of by name. */
+/**
+ * Completes a searched-for input with the properties that it omits, taken from the job's actual input. A collection
+ * element is compared by identifier instead of by name.
+ */
 function fillFromActual({ dataset, identifier, record, context }: Leaf, actual: Leaf): Leaf {
   return {
     dataset,

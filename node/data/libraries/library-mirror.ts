@@ -95,7 +95,8 @@ export class LibraryMirror implements LifecycleService {
         await appendInBatches(log, part.account, this.purges(view, part), signal);
       }
     }
-    // A second copy on a standalone node would protect nothing, and older members would not keep the copy's files.
+    // Skip mirroring libraries on a standalone node, where it adds no redundancy, and while some members run an older
+    // version that would not retain the mirror's files.
     if (this.deps.isStandalone() || !host.isUpgraded()) return;
     if (view.institution === own && !host.isLocalOnly?.(view.account)) {
       await appendInBatches(log, own, this.copies(view, await log.view(own)), signal);

@@ -22,8 +22,9 @@ export function getRequiredRoles(
 }
 
 /**
- * Whether the owner chose the dataset's roles, so that they let a reader in by themselves. Roles that the dataset inherited
- * from an input or an original, or received when its history was shared, only restrict it.
+ * Whether the owner explicitly chose the dataset's access roles, so that having them is enough to read it. Roles that
+ * were inherited from an input or an original, or added when the history was shared, restrict access but never grant
+ * it.
  */
 export function isExplicitAccessGrant(view: AccountView, { access, grants, history: id }: DatasetRecord): boolean {
   if (access === undefined) return false;

@@ -182,7 +182,8 @@ export class ShareableItems<K extends ShareableItemKind> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = now.get(this.kind, id) as (ShareableWithId & { title?: string; name?: string }) | undefined;
       if (record === undefined) throw this.errors.notFound(id);
-      // Galaxy reports a conflict here, but a bad request when a taken slug comes with a new or edited item.
+      // Report a slug that is in use as a conflict, as Galaxy does when sharing settings change. When an item is
+      // created or edited, Galaxy reports it as a bad request.
       if (change.slug && getOtherItemSlugs(now, this.kind, id).has(change.slug)) {
         throw historyErrors('slug-conflict', { slug: change.slug, kind: this.kind });
       }

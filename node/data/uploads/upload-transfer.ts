@@ -71,7 +71,8 @@ export class UploadTransfer {
     try {
       return (await blobs.adopt(path, signal)).blob;
     } catch (error) {
-      // The upload is still a file. Remove the marker, or it could be found again as a blob after being used.
+      // If the upload is still a file, remove the marker file that says it became a blob. Otherwise the upload could be
+      // found again after it has been used.
       if (await exists(path)) await rm(`${path}${MARKER_SUFFIX}`, { force: true });
       throw error;
     }

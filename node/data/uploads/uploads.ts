@@ -1,9 +1,9 @@
 /**
  * This folder receives uploaded files. This file is the upload service. Resumable uploads use TUS 1.0 (tus.io) through
- * @tus/server; multipart form files are streamed to the same folder. A file can be claimed only when complete, only by
- * its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
- * their account to a new home node (`UploadHandover`).
- * Sniffing, conversion and hashing are done later, by a job (`JobService.submitFetch`).
+ * `@tus/server`; multipart form files are streamed to the same folder. A file can be claimed only when complete, only
+ * by its owner, and only once: it is first moved into `claimed/`, so two requests cannot both get it. Uploads move with
+ * their account to a new home node (`UploadHandover`). Sniffing, conversion and hashing are done later, by a job
+ * (`JobService.submitFetch`).
  */
 
 import { createWriteStream } from 'node:fs';

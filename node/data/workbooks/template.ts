@@ -16,7 +16,7 @@ export interface TemplateColumn {
 export type CellValidationRule =
   | { type: 'whole' | 'decimal' | 'uri' | 'truth' }
   | { type: 'list'; values: readonly string[] }
-  /** Rule for prefilled element identifiers, which the user should not change. */
+  /** Cell validation rule for prefilled element identifiers, which the user should not change. */
   | { type: 'kept'; rows: number };
 
 export interface WorkbookTemplate {

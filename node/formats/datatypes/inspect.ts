@@ -122,7 +122,7 @@ function binaryPeek({ extension }: DatatypeLineage): string {
 }
 
 function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts): string {
-  // Galaxy's blurb says "sequences" even for one.
+  // Galaxy's blurb says "sequences" and "comments" even for one.
   if (is('fasta')) return `${groupDigits(counts.headers)} sequences`;
   if (is('fastq')) return `${groupDigits(Math.floor((counts.lines - counts.blanks) / 4))} sequences`;
   if (base === 'html') return 'HTML file';
@@ -130,11 +130,11 @@ function blurbOf(base: string, is: (type: string) => boolean, counts: LineCounts
   if (base === 'xml') return 'XML data';
   if (base === 'bed' || base === 'interval') {
     const regions = formatCount(counts.lines - counts.comments - counts.blanks, 'region');
-    return counts.comments > 0 ? `${regions}, ${formatCount(counts.comments, 'comment')}` : regions;
+    return counts.comments > 0 ? `${regions}, ${groupDigits(counts.comments)} comments` : regions;
   }
   // Blank lines are not counted in tables.
   const unit = formatCount(is('tabular') || is('csv') ? counts.lines - counts.blanks : counts.lines, 'line');
-  return is('tabular') && counts.comments > 0 ? `${unit}, ${formatCount(counts.comments, 'comment')}` : unit;
+  return is('tabular') && counts.comments > 0 ? `${unit}, ${groupDigits(counts.comments)} comments` : unit;
 }
 
 function groupDigits(count: number): string {

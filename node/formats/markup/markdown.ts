@@ -5,7 +5,7 @@ import { getSafeLinkUrl } from './html.js';
 
 const markdown = new MarkdownIt('default', { html: false, linkify: true, typographer: false });
 
-// Applies to both explicit links and automatically detected URLs.
+// Allow only safe URL schemes, both in explicit links and in automatically detected URLs.
 markdown.validateLink = (address) => getSafeLinkUrl(address) !== undefined;
 // Render images as text: a wrapper's image folder is not served, and a remote image would reveal the reader to another
 // site.

@@ -101,7 +101,9 @@
 
   const counted = (count) => (count === 1 ? '1 change' : `${count} changes`);
 
-  /** Reports missing changes until they arrive or the banner is closed. */
+  /**
+   * Warns the user about changes that have not reached the new home node, until they arrive or the banner is closed.
+   */
   async function warn(lost) {
     if (warning) return;
     warning = true;

@@ -8,8 +8,8 @@ import { resolveStepTool, type StepModelDeps } from '../step-model.js';
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
 
 /**
- * Adds each step's `inputs` and `outputs` lists for export. Imported lists are preserved, so the workflow is exported
- * unchanged.
+ * Adds each step's `inputs` and `outputs` lists for export. Non-empty imported lists are preserved; empty or missing
+ * ones are computed from the step and its tool.
  */
 export function prepareWorkflowForExport(definition: WorkflowDefinition, deps: Deps): WorkflowDefinition {
   const steps = definition.steps.map((step): WorkflowStep => {

@@ -88,7 +88,7 @@ export class StepRefactorer {
 
   subworkflowUpgraded(step: JsonObject, definition: WorkflowDefinition): void {
     const inputs = getSubworkflowInputs(definition);
-    // The inputs may have moved, so they are found again by name.
+    // The subworkflow's input steps may have been renumbered, so match connections to them by name again.
     for (const [, sources] of connectionsOf(step)) for (const one of sources) delete one.input_subworkflow_step_id;
     this.dropLost(
       step,

@@ -35,8 +35,8 @@ export interface PlannedStep {
 }
 
 /**
- * Chooses the id from which a step's job ids are derived: the invocation's id, or a hash of the plan if the step is
- * forked.
+ * Chooses the id from which a step's job ids are derived: normally the invocation's id, or a hash of the step's plan if
+ * an earlier home node may have planned different jobs.
  */
 export function chooseJobIdBase(
   invocation: Invocation,
@@ -53,7 +53,8 @@ export function chooseJobIdBase(
   // Complete a partly submitted step with the same ids, unless the data that it was planned with may have changed.
   if (isBegun && contestedJobs(invocation).length === 0 && !forked.some((one) => hasReplacedStep(view, one)))
     return record.id;
-  // After a fork, later steps have different input ids than on the first home node, so they are forked too.
+  // Once a step is forked (given job ids distinct from the first home node's), later steps have different input ids, so
+  // fork them too.
   if (forked.length > 0) return fork();
   if (!isBegun && !hasMoved) return record.id;
   const hasCondition = definition.steps[step]?.when !== undefined;
@@ -74,7 +75,10 @@ function relatedRecords(invocation: Invocation): InvocationRecord[] {
   return records;
 }
 
-/** Whether a forked step was also planned under its original ids. This never happens after an orderly handover. */
+/**
+ * Whether a step has both its original jobs and forked ones, which a later home node planned under different ids. This
+ * never happens after an orderly handover.
+ */
 function hasReplacedStep(view: AccountView, { id, steps, forks = {} }: InvocationRecord): boolean {
   return Object.keys(forks)
     .map(Number)
@@ -102,7 +106,10 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
   });
 }
 
-/** Returns the forked steps that were partly submitted when another home node, unaware of them, finished scheduling. */
+/**
+ * Returns the forked steps (replanned under new job ids after a change of home node) that were only partly submitted
+ * when another home node, unaware of them, finished scheduling.
+ */
 export function findUnfinishedForkedSteps({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
   if (record.ended?.state !== 'scheduled') return [];
   return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>

@@ -22,11 +22,14 @@ export interface MappedJobSlice {
 
 export interface StepMapping {
   slices: MappedJobSlice[];
-  /** Shape of the mapped outputs. Undefined if the step is not mapped, in which case it has a single slice. */
+  /** Shape of the output collections. Undefined if the step is not mapped over a collection, and so runs only once. */
   mapOver?: MapOver;
   /** The collection whose outer levels give the outputs their shape. */
   source?: { collection: string; levels: number };
-  /** Number of the mapped collection levels that separate the runs of the enclosing subworkflow. */
+  /**
+   * Number of outer collection levels that the enclosing subworkflow is mapped over, with one subworkflow run per
+   * element.
+   */
   runLevels: number;
 }
 

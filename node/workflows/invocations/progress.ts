@@ -49,7 +49,8 @@ export function getStepProgress(record: InvocationRecord, step: number): StepPro
 }
 
 /**
- * Returns the id from which a step's job ids are derived: the invocation's id, unless the step is forked (forks.ts).
+ * Returns the id from which a step's job ids are derived: the invocation's id, unless a later home node planned the
+ * step under different ids (forks.ts).
  */
 function baseOf({ id, forks }: Pick<InvocationRecord, 'id' | 'forks'>, step: number): string {
   return forks?.[step]?.base ?? id;
@@ -230,8 +231,8 @@ export function getAllInvocationJobs(invocation: Invocation): string[] {
 }
 
 /**
- * Returns the ids of an invocation's unfinished, uncancelled jobs. For a forked step, this includes the first home
- * node's jobs.
+ * Returns the ids of an invocation's unfinished, uncancelled jobs. If two home nodes planned different jobs for a step,
+ * both sets are included.
  */
 export function getUnfinishedInvocationJobs(invocation: Invocation): string[] {
   const { forks, ...unforked } = invocation.record;

@@ -80,7 +80,8 @@ export class WorkflowRequirements implements PinnedRequirements {
           ...new Set(resolveJobDatasets({ state: {}, inputs: { data } }, context).map(getEffectiveGenomeBuild)),
         ];
         references = this.linesOf(tool, stateFor(tool), builds, context);
-        // A mapper assigns its genome's build to its output, and later steps look up table entries by that build.
+        // A read-mapping tool assigns its reference genome's build to its output, and later steps look up data table
+        // entries by that build.
         builds = [...new Set([...builds, ...getRowGenomeBuilds(this.deps.tables, references)])];
       }
       const toolCode = this.deps.capabilities.codeOf(tool);
@@ -101,8 +102,8 @@ export class WorkflowRequirements implements PinnedRequirements {
   }
 
   /**
-   * Records the pins that were unknown at request time: digests of large files, or all pins if this node accepted the
-   * invocation under an earlier release.
+   * Completes an invocation's pinned tool versions and reference data: adds the digests of large files that were
+   * unknown at request time, or all pins if this node accepted the invocation under an earlier release.
    */
   async complete({ view, record, definition }: Invocation, signal: AbortSignal): Promise<void> {
     const { log, ids, capabilities } = this.deps;
@@ -141,7 +142,8 @@ export class WorkflowRequirements implements PinnedRequirements {
       id: named.id,
       version: named.version || (parseShedToolId(named.id)?.version ?? ''),
     };
-    // Without a pin, the version that the accepting node would have used is unknown, unless the tool is bundled.
+    // If the invocation pinned no tool version, the version on the node that accepted it is unknown, unless the tool is
+    // bundled.
     const isUncertain = hasMoved && change !== undefined && !tool?.bundled;
     return { tool: isUncertain ? undefined : tool, need, references, hasMoved };
   }

@@ -1,4 +1,7 @@
-/** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
+/**
+ * Plans the jobs of a tool step: one for each collection element that the step is mapped over, each with its own
+ * parameter values and `when` result.
+ */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
@@ -155,12 +158,12 @@ export class StepPlanner {
         inputs: 'A batch of values must be given with the request, not stored in a step.',
       });
     if (job === undefined) throw this.invalidParameters(errors);
-    // A connection is in use if any element selects its case, so consider only the cases that the workflow itself
-    // selects.
+    // Each mapped element may select a different case of a conditional, so rule out a connection only by the cases that
+    // the workflow itself fixes.
     const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));
     for (const path of inputs.keys()) {
-      // Inputs that a condition does not read are rejected at request time. A run that 0.2.0 accepted must not fail
-      // because of one.
+      // Tolerate an extra input on a step with a `when` condition. New requests are rejected if the condition does not
+      // read it, but runs accepted by 0.2.0 must not fail.
       if (step.when !== undefined && !path.includes('|')) continue;
       if (finder(path).length === 0 && !isControlInput(step, path)) errors[path] = 'The tool has no such parameter.';
     }

@@ -67,7 +67,10 @@ export interface StepRunnerDeps {
    */
   needs?: PinnedRequirements;
   capabilities?: ToolCapabilities;
-  /** Whether all member nodes support forked steps. If absent, steps are never forked. */
+  /**
+   * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
+   * are never forked.
+   */
   isUpgraded?: () => boolean;
   /** JavaScript sandbox for evaluating `when` conditions. */
   isolate: Isolate;
@@ -161,8 +164,8 @@ export class StepRunner {
     };
     const drafts: DraftEntry[] =
       isPlain && base === record.id ? [] : [buildStepProgressDraft(record.id, step, base, isPlain ? {} : progress)];
-    // The drafts are normally written with the first job. If another home node already submitted it, write them now, or
-    // the step may show a different fork.
+    // The step's progress entries are normally written with its first job. If another home node already submitted that
+    // job, write them now, or the step may show the jobs of a different plan.
     if (base !== record.id && view.get('job', jobs[0] ?? '')) await this.deps.log.append(view.account, () => drafts);
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));

@@ -205,8 +205,8 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const open: ConnectedInputs = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = createParameterFinder(tool.inputs, buildStateWithoutData(step.state, requested, open, tool.inputs));
   const wanted = step.tool?.version || parseShedToolId(step.tool?.id ?? '')?.version || tool.version;
-  // Like Galaxy, ignore values left by earlier tool versions. With another version or wrapper, they could be real
-  // settings.
+  // Like Galaxy, ignore unmatched values as leftovers of earlier tool versions, but only if the requested tool is
+  // installed. With a substitute version or wrapper, they could be real settings.
   const ignoresLeftovers = (wanted === tool.version && !isBundledProgramWrapper(tool)) || check.isCorrected;
   const stored = createParameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = getPostJobActions(step, requested);
