@@ -109,7 +109,7 @@ export interface Coordinator {
   revoke(who: string, reason: string): Promise<{ peerId: string; name: string }>;
   /**
    * Grants or withdraws a node's approval as an entrance.
-   * @throws `coordinator/no-entrance`, and the errors of `revokeNode`
+   * @throws `coordinator/no-entrance`, and the errors of `revoke`
    */
   setEntrance(who: string, isApproved: boolean): Promise<EntranceRow>;
   entrances(): EntranceRow[];

@@ -22,7 +22,10 @@ export const COORDINATOR_STORE_NAMESPACES = {
   demands: 'demands',
   /** Ids of accounts whose home may lack entries that the repository has; see forwarding.ts. */
   forwarding: 'forwarding',
-  /** Ids of lost files that caused the repository's store id to change, until they are recovered; see losses.ts. */
+  /**
+   * Ids of files that the repository has lost and not yet recovered, stored so that each loss is announced only once;
+   * see losses.ts.
+   */
   lost: 'lost',
   /** Ids of single-use tokens that have been used, retained until they expire. */
   spent: 'spent',

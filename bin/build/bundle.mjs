@@ -52,7 +52,7 @@ const { output } = await bundle.write({
   strict: true,
   entryFileNames: '[name]-[hash].js',
   chunkFileNames: '[name]-[hash].js',
-  // Module side effects, such as polyfills, must run before the modules that depend on them.
+  // Preserve the module order: side effects, such as polyfills, must run before the modules that depend on them.
   strictExecutionOrder: true,
 });
 await bundle.close();

@@ -1,4 +1,5 @@
-// One build at a time: `npm run dev` and a test run may both find dist/ stale, and each build starts by deleting it.
+// A lock file that allows one build at a time. `npm run dev` and a test run may both find dist/ stale, and each build
+// starts by deleting it.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -30,7 +31,7 @@ function tryLock(file) {
   try {
     process.kill(Number(readFileSync(file, 'utf8')), 0);
   } catch (error) {
-    // An interrupted build leaves its lock behind.
+    // Remove the lock if its process no longer exists, as after an interrupted build.
     if (error.code === 'ESRCH') rmSync(file, { force: true });
   }
   return false;

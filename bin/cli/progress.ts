@@ -40,11 +40,11 @@ export class ProgressFormatter {
     const rate = this.pace.perSecond();
     const parts =
       unit === 'bytes'
-        ? [`${formatBytes(done)} of ${total > 0 ? formatBytes(total) : '?'}`]
+        ? [total > 0 ? `${formatBytes(done)} of ${formatBytes(total)}` : formatBytes(done)]
         : [total > 0 && done >= total ? 'done' : `step ${done + 1} of ${total > 0 ? total : '?'}`];
     if (unit === 'bytes' && rate !== undefined) parts.push(`${formatBytes(rate)}/s`);
     if (unit === 'steps' && at - this.startedAt >= SHOW_ELAPSED_AFTER_MS)
-      parts.push(`${formatDuration(at - this.startedAt)} so far`);
+      parts.push(`${formatDuration(at - this.startedAt)} elapsed`);
     if (rate !== undefined && total > done) parts.push(`about ${formatDuration(((total - done) * 1000) / rate)} left`);
     return parts.join(', ');
   }

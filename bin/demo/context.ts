@@ -30,7 +30,7 @@ const FOLLOW_MS = 60_000;
 
 export class DemoContext {
   readonly visitor = new SimulatedUser('http://127.0.0.1', { from: STOCKHOLM_CLIENT_NETWORK.address });
-  /** The simulated user's account id. It must survive every chapter, as must `history` and the dataset `hashes`. */
+  /** The simulated user's account id. No demo chapter may change it, or lose `history` or the datasets in `hashes`. */
   account = '';
   history = '';
   readonly hashes = new Map<string, string>();
@@ -67,12 +67,12 @@ export class DemoContext {
     return found;
   }
 
-  /** Returns the node that currently serves the user. */
+  /** Returns the node that currently serves the demo's simulated user, with its id. */
   home(): [id: string, node: RunningNode] {
     return this.network.nodeAt(this.visitor.base);
   }
 
-  /** Returns whichever of Freiburg and Melbourne is not serving the user. */
+  /** Returns whichever of the demo nodes Freiburg and Melbourne is not serving the simulated user. */
   other(): RunningNode {
     return this.network.node(this.home()[0] === 'freiburg' ? 'melbourne' : 'freiburg');
   }

@@ -1,9 +1,8 @@
 /**
  * Snapshots of data folders, used to check that an action stored nothing. Small files are compared by hash, and large
  * files by inode, size and times. The store's write-ahead log is append-only, so its new rows are listed.
- *
- * Background changes are ignored: LevelDB's diagnostic log (`store/LOG`) and housekeeping rows such as the id horizon
- * (protocol/wire/ids.ts) and lineage marks (protocol/runtime/store/lineage.ts).
+ * Background changes are ignored: LevelDB's diagnostic log (`store/LOG`) and housekeeping rows, such as reserved id
+ * ranges (protocol/wire/ids.ts) and the write counter that detects a restore (protocol/runtime/store/lineage.ts).
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
@@ -21,8 +20,9 @@ const LEVELDB_INFO_LOG = /\/store\/LOG(\.old)?$/;
 const USAGE_TABLES = /^usage\//;
 const WRITE_AHEAD = /\/store\/\d+\.log$/;
 /**
- * Keys of store rows that a process writes in the background: the id horizon, batch id, lineage and usage progress, and
- * the ledger.
+ * Patterns for the keys of database rows that a server updates in the background, which snapshot comparisons ignore:
+ * reserved id ranges, the last write batch's id, counters that detect a restore from backup, the progress of usage
+ * statistics, and the ledger of confirmed copies.
  */
 const HOUSEKEEPING = [
   /^ids\0horizon$/,
@@ -37,8 +37,8 @@ const HOUSEKEEPING = [
  */
 const INLINE_BLOB_PREFIX = `${BLOB_CONTENT_NAMESPACE}\0`;
 /**
- * Time for background writes to settle: a process writes a lineage mark after its last write, and the coordinator
- * stores that mark on the next heartbeat.
+ * Time for background writes to finish. After its last write, a process saves the write counter that detects a restore
+ * from backup, and the coordinator stores that counter at the next heartbeat.
  */
 const QUIET_MS = LINEAGE_MARK_INTERVAL_MS + 1200;
 const LARGE_BYTES = 2 ** 20;

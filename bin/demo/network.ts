@@ -24,7 +24,7 @@ export const DEMO_INSTITUTIONS = {
   melbourne: { name: 'University of Melbourne', at: '-37.81,144.96', address: '127.0.1.13' },
 } as const satisfies Record<string, DemoInstitution>;
 
-/** A fourth institution, which is a member for one chapter only. */
+/** A fourth institution, which is a member of the demo network for one chapter only. */
 export const BASEL_INSTITUTION: DemoInstitution = {
   name: 'University of Basel',
   at: '47.56,7.58',
@@ -255,7 +255,7 @@ export class DemoNetwork {
   }
 
   /**
-   * Gracefully stops the nodes, then the coordinator. Processes that miss the deadline are left to `endAllPrograms`.
+   * Gracefully stops the nodes, then the coordinator. Processes that miss the deadline are left to `killAllPrograms`.
    */
   async stop(withinMs: number): Promise<void> {
     const programs = [...this.nodes.values()].map(({ program }) => program);

@@ -28,7 +28,10 @@ export class NonMemberPeer {
     return this.host.connect(peer, addresses, createTimeoutSignal(WAIT_MS));
   }
 
-  /** Sends an invitation secret to the coordinator's lobby, bypassing the checks that a joining node runs locally. */
+  /**
+   * Sends an invitation secret to the coordinator's join addresses (`lobby`), bypassing the checks that a joining node
+   * runs locally.
+   */
   async present(coordinator: string, lobby: readonly string[], network: string, secret: string): Promise<unknown> {
     await this.host.connect(coordinator, lobby, createTimeoutSignal(WAIT_MS));
     try {

@@ -12,7 +12,7 @@ import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 
 export interface DoctorFinding {
   check: string;
-  /** Severity: `failedResult` means broken, `warningResult` means degraded or about to fail, and `unknownResult` means not checked. */
+  /** Severity: `failed` means broken, `warning` means degraded or about to fail, and `unknown` means not checked. */
   level: 'ok' | 'unknown' | 'warning' | 'failed';
   /** What the check observed. */
   found: string;

@@ -30,7 +30,8 @@ export interface FolderSelectionInput {
  * command that already had one.
  */
 export function shouldUseServiceFolder({ command, hasOwn, awaitsInit }: FolderSelectionInput): boolean {
-  // Only systemd starts the service. `npm start` in a clone creates and runs a separate node.
+  // `start` never defaults to the service's folder: only systemd starts the service, and `npm start` in a clone runs a
+  // separate node.
   if (hasOwn || command === 'start') return false;
   return command !== 'init' || awaitsInit;
 }

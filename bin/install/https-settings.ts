@@ -56,7 +56,10 @@ function caddyPorts(names: SiteDomains): number[] {
   return [80, ...listSiteDomains(names).map((domain) => Number(domain.split(':')[1] ?? 443))];
 }
 
-/** The options that HTTPS needs. Ports, proxies and announced addresses that the administrator chose in `own` are kept. */
+/**
+ * Returns the options needed to serve HTTPS behind Caddy. Preserves the ports, proxies and announced addresses in
+ * `own`, the administrator's current options.
+ */
 export function deriveHttpsOptions(kind: FolderKind, names: SiteDomains, own: OptionValueMap): OptionValueMap {
   const { host, port } = splitHostPort(String(own.listen));
   const loopback = host.startsWith('127.') && isLoopbackHost(host) ? host : '127.0.0.1';

@@ -71,7 +71,7 @@ export async function installHttps(
     if (hasSystemd) await (before.wasRunning ? ensureServiceRunning(service, before.options) : stopService(service));
   };
   try {
-    // The record is written first, so that `uninstall` can undo an interrupted installation.
+    // Record the planned changes before making them, so that `uninstall` can undo an interrupted installation.
     wrapServiceFileErrors(() => replaceFile(recordFile, `${JSON.stringify(plan.record, null, 2)}\n`));
     await writeOptions(source, configFile, plan.options);
     if (hasSystemd) await ensureServiceRunning(service, plan.options);

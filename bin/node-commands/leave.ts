@@ -46,7 +46,8 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<No
             cancel: flags.cancel ?? false,
           },
           (progress) => {
-            // A drain reports `begin` whenever no step is active, including after the last one.
+            // A drain reports the step name `begin` whenever no step is active, so that name can also mean that all
+            // steps are done.
             const isAfterLast = progress.step === 'begin' && step !== '';
             if (progress.step !== step && !isAfterLast && !flags.json)
               process.stderr.write(`${String(progress.say ?? progress.step)}\n`);

@@ -83,7 +83,7 @@ async function testOn(
     username: 'tests',
     password: 'only for this one run',
   });
-  // Only an administrator may run a data manager.
+  // Make the test account an administrator, because only administrators may run data manager tools.
   await accounts.grantAdmin(account);
   const history = await histories.create(account, { name: 'Tool tests' });
   const rootOf = (file: string) => paths.find((path) => !isOutsideFolder(path, file));

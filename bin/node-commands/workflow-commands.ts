@@ -97,7 +97,7 @@ Example:
     .description("Install a workflow's exact tool versions and their programs, and list any missing reference data.")
     .argument('<file>', 'a workflow (.ga, or YAML of format 2), or its http or https address')
     .option('--yes', 'install without asking')
-    .option('--shed <url>', "install from this Tool Shed, unless a tool's own Tool Shed is in tools.sheds")
+    .option('--shed <url>', 'use this Tool Shed instead of those the workflow names (except any in tools.sheds)')
     .option('--no-programs', 'do not create conda environments')
     .addHelpText(
       'after',

@@ -1,5 +1,5 @@
 /**
- * The `backup` and `restoreBackup` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
+ * The `backup` and `restore` commands of both programs. The implementation in protocol/ops/backup is loaded on demand.
  */
 import type { Command } from 'commander';
 import type { Bucket } from '../../protocol/blobs/bucket-storage.js';

@@ -184,7 +184,7 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
   return { ...statusSource, http: httpServer, registrations, page };
 }
 
-/** Registers the RPC handlers for members and for nodes that join through the lobby. */
+/** Registers the RPC handlers for members, and for non-members that ask to join. */
 async function serveCalls(
   core: CoordinatorCore,
   networkUrl: () => string,

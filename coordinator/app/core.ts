@@ -100,7 +100,7 @@ export interface CoordinatorCore
   repository: Repository;
   /** The usage tables, and the named reports on them. */
   usage: Usage;
-  /** Recovers directory entries after a restore. */
+  /** Recovers the account directory's entries from members after the coordinator was restored from a backup. */
   reminders: DirectoryRecovery;
   rebuild: RepositoryRebuilder;
   reports: MemberLogDeliveryReports;
@@ -120,7 +120,7 @@ export interface CoordinatorCore
   seat: CoordinatorMachine;
   feeds: StandbyFeeds;
   authority: CoordinatorQuorum;
-  /** Replicates directory changes to the standby, or else to the members. */
+  /** Replicates directory changes to the standby or, while it is down, to the members. */
   secondMachine: DirectoryChangeReplicator;
 }
 

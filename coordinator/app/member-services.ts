@@ -122,7 +122,8 @@ export function createHomeServices(
     }),
   );
   const catalogs = new MemberToolCatalogs({ registry });
-  // Nodes repeat their requirement reports, so these writes are excluded from restore detection.
+  // Nodes resend these requirements, so losing them is harmless, and their writes do not advance the counter that
+  // detects a restore from backup.
   const demands = new AccountRequirementsStore({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
   const homes = new Homes(
     {
@@ -196,7 +197,10 @@ export function createAccessServices(
   return { sessions, signIn, invitations, terms };
 }
 
-/** Creates two libp2p hosts: one for members, and the lobby for joining nodes. adapters.ts starts both. */
+/**
+ * Creates two libp2p hosts: one for members, and one (`lobby`) for non-members that ask to join. adapters.ts starts
+ * both.
+ */
 export async function createCoordinatorHosts(base: CoordinatorBase, { members }: RegistryServices) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };

@@ -62,7 +62,7 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   const { options, clock, random, log, registry, invitations } = core;
   const isOn = options['dashboard.enabled'];
   const listen = isOn ? options['dashboard.listen'] : null;
-  // No node depends on dashboard data, so its writes are excluded from restore detection.
+  // No node depends on dashboard data, so its writes do not advance the counter that detects a restore from backup.
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
   const events = new EventLog({ store, clock, log });
   const sessions = new OperatorSessions({ store, clock, random });

@@ -25,15 +25,18 @@ import { formatStandbyName } from '../standby/status.js';
 import type { CoordinatorBase } from './base.js';
 import type { AccessServices, CoordinatorHosts, HomeServices, RegistryServices } from './member-services.js';
 
-/** How long to wait for the standby to confirm an eviction. The institution retries after a timeout. */
+/**
+ * How long to wait for the standby to confirm that it erased its copy of an account that became local-only. The
+ * institution retries after a timeout.
+ */
 const STANDBY_EVICTION_MS = 10_000;
 
 type MemberServices = RegistryServices & HomeServices & AccessServices & CoordinatorHosts;
 type Storage = ReturnType<typeof createRepositoryStorage>;
 
 /**
- * Creates the repository and entry forwarding. `later.sources` depends on the repository, so it must not be called
- * during construction.
+ * Creates the repository, and the service that forwards its log entries to home nodes. `later.sources` depends on the
+ * repository, so it must not be called during construction.
  */
 export function createRepositoryStorage(
   base: CoordinatorBase,

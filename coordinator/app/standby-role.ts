@@ -154,13 +154,15 @@ function createCleaners(base: CoordinatorBase, host: Host, repository: Repositor
   const isNeeded = async (blob: string) => (await repository.accounts.needs.of(blob)).neededBy.size > 0;
   const holder: ErasureHooks = {
     personalKeys: [COORDINATOR_STORE_NAMESPACES.emails, COORDINATOR_STORE_NAMESPACES.usernames],
-    // Directory replication deletes the rows. Wait for that, because the store must be compacted afterwards.
+    // The erased account's rows are deleted when the standby replicates the directory. Fail until then, because the
+    // store must be compacted after that deletion.
     forget: async (account) => {
       if (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account))
         throw new Error('the account has not been removed from the directory yet');
     },
     unsharedFiles: async (account, after, signal) => {
-      // A former coordinator's log may reference files that are unknown to the active repository.
+      // Report the account's files to the active coordinator first. If this standby was once active, its log may
+      // reference files that the other machine does not know.
       for await (const blobs of after === undefined ? files.pages(account) : []) {
         await callPeer(host, coordinator, erasureCalls.addFiles, { account, blobs }, signal);
       }
@@ -185,7 +187,10 @@ function createCleaners(base: CoordinatorBase, host: Host, repository: Repositor
   };
 }
 
-/** Predicts the lobby addresses that this standby will have after promotion, from its options and host addresses. */
+/**
+ * Predicts the addresses on which this standby will accept joining nodes after promotion, from its options and host
+ * addresses.
+ */
 function predictLobbyAddresses(options: CoordinatorOptions, hostAddresses: readonly string[]): string[] {
   if (options['lobby.announce'].length > 0) return options['lobby.announce'];
   return options['lobby.listen'].flatMap((address) => {

@@ -10,8 +10,8 @@ import { pollCoordinatorLists } from '../standby/survey.js';
 import type { CoordinatorCore } from './core.js';
 
 /**
- * Creates the service that feeds changes to the standby. It starts before the adapters, so that a promoted coordinator
- * collects the changes deposited with members before it serves requests.
+ * Creates the service that sends changes to the standby. It starts before the adapters, so that a promoted coordinator
+ * serves requests only after fetching the directory changes that members stored while it was offline.
  */
 export function createStandbySyncService(core: CoordinatorCore): LifecycleService {
   const { seat, feeds, repository, store, members, counters, authority, secondMachine } = core;
@@ -39,7 +39,10 @@ export function createStandbySyncService(core: CoordinatorCore): LifecycleServic
   };
 }
 
-/** Creates the registration hooks that compare coordinator terms and collect the changes deposited with the member. */
+/**
+ * Creates the hooks that run when a member registers. They check that no newer coordinator has taken over, and fetch
+ * any account directory changes that the member stored while the standby was offline.
+ */
 export function createCoordinatorListHooks({
   seat,
   terms,
@@ -94,14 +97,15 @@ export async function addStandby(
 ): Promise<string> {
   counters.assertHeard();
   requireUpgradedMembers(authority.voters().map(({ record }) => record));
-  // Persist the counters: a coordinator that has issued no number yet has none for the standby to copy.
+  // Save the counters for epochs and node numbers now. If none was issued yet, there is no stored row for the standby
+  // to copy.
   await store.commit([counters.sameTerm()]);
   await seat.addStandby(institution);
   return seat.token;
 }
 
 export async function removeStandby({ seat, authority, feeds, host }: CoordinatorCore): Promise<void> {
-  // Require authority, or the two sides of a network partition could remove each other.
+  // Require a quorum, or two coordinator machines on either side of a network partition could remove each other.
   await authority.require();
   const standby = seat.partner?.peerId;
   await seat.removeStandby();

@@ -25,7 +25,7 @@ export interface DashboardFeedDeps {
 interface FeedClient {
   line: Writable;
   isAllowed: () => boolean;
-  /** Number of updates skipped because the client had not yet read an earlier one. */
+  /** Number of dashboard updates skipped because the browser had not yet read an earlier one. */
   missed: number;
 }
 

@@ -16,7 +16,8 @@ export const directoryAccountSchema = z.object({
   home: z.string(),
   epoch: z.number().int().nonnegative(),
   /**
-   * PeerId of the node that registered the account. Entries that this node wrote earlier, under epoch 0, need no lease.
+   * PeerId of the node that registered the account. Log entries that it wrote before joining the network (epoch 0) need
+   * no lease.
    */
   origin: z.string().optional(),
   /** PeerId of the home node chosen by the user or an operator. Defaults to `origin`. */

@@ -24,7 +24,10 @@ type Numbers = z.output<typeof countersSchema>;
 
 const KEY = 'counters';
 
-/** How many numbers to skip after a restore, since more may have been issued than members have reported. */
+/**
+ * How far to advance a counter after a restore from backup, since the coordinator may have issued more numbers than
+ * members have reported.
+ */
 const SKIPPED = 1000;
 
 export interface AllocatedNumber {
@@ -86,13 +89,16 @@ export class CoordinatorCounters {
     else this.needsRecovery = this.options.isFromKey ?? false;
   }
 
-  /** Whether the coordinator was recreated from its key and does not yet know which numbers it issued before. */
+  /**
+   * Whether the coordinator was recreated from its private key alone, and no member has told it yet which epochs and
+   * node numbers it had issued.
+   */
   get isUnheard(): boolean {
     return this.needsRecovery;
   }
 
   /**
-   * Checks that the counters are known.
+   * Throws if the coordinator was recreated from its private key and has not yet recovered its counters from a member.
    * @throws `coordinator/unheard`
    */
   assertHeard(): void {

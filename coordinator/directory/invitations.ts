@@ -105,7 +105,8 @@ export class Invitations implements LifecycleService {
     lifeMs: number;
     lobby: readonly string[];
   }): Promise<{ line: string; expiresAt: number }> {
-    // An invitation created before the counters are recovered would be withdrawn when the first member registers.
+    // A coordinator recreated from its key withdraws all invitations when the first member registers, so create none
+    // before then.
     this.deps.counters.assertHeard();
     await this.deps.requireAuthority?.();
     if (normaliseLoginName(invitation.name) === normaliseLoginName(REPOSITORY_FAILURE_DOMAIN)) {

@@ -7,8 +7,8 @@ const IV_BYTES = 12;
 const TAG_BYTES = 16;
 
 /**
- * Encrypts data with a key derived from the signer's. Deterministic, so that an unchanged progress token stays
- * identical.
+ * Encrypts data with a key derived from the signer's. Deterministic, so that a token containing the result changes only
+ * when its content does.
  */
 export function encryptForCoordinator(signer: Signer, purpose: string, plain: Uint8Array): string {
   const secret = deriveSecret(signer, purpose);

@@ -1,8 +1,8 @@
 /**
- * This machine's seat (its entry in the signed coordinator list), its role, and the newest list that it knows
+ * Tracks this machine's role, its entry (`seat`) in the signed coordinator list, and the newest list that it knows
  * (docs/design/decisions/081-standby.md).
- * active → standby: when it sees a higher term, or starts from a backup
- * standby → active: only through `promote`
+ * - active → standby: when it sees a higher term, or starts from a backup
+ * - standby → active: only through `promote`
  * A coordinator that never had a standby is always active; a higher term means that it was restored (terms.ts).
  */
 import { createHash } from 'node:crypto';
@@ -136,7 +136,7 @@ export class CoordinatorMachine {
   }
 
   /**
-   * Returns the signed coordinator list as proof of this machine's term, but never a successor's list.
+   * Returns the signed coordinator list that proves this machine's term. Throws if another machine has taken over.
    * @throws `standby/superseded`
    */
   activeToken(): string {

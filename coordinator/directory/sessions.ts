@@ -31,8 +31,8 @@ const session = z.object({
   issuedAt: z.number(),
   expiresAt: z.number(),
   /**
-   * The account's `sessionsAfter` at sign-in, which orders the session against a revocation without relying on the
-   * clock.
+   * The account's session revocation time (`sessionsAfter`) as of sign-in. Comparing the two detects a later revocation
+   * without relying on the clock.
    */
   cutoff: z.number().optional(),
   /** Whether the user signed in with a password. Copied to tickets, because the home node may not accept passwords. */

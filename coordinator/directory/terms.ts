@@ -40,15 +40,19 @@ import type { CoordinatorMachine } from './seat.js';
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
 /**
- * Store key for the storeId of the restored folder for which a term was started. Each restore generates a new storeId.
+ * Key of the row that records for which restore from backup a new term was already started. Its value is the store id,
+ * which each restore changes.
  */
 const BEGUN_FOR = 'termBegunFor';
-/** Origin of clock-derived terms, which count hours. This assumes less than one restore per hour on average. */
+/**
+ * After a restore, the new coordinator term is the number of hours since this date. This assumes less than one restore
+ * per hour on average.
+ */
 const TERMS_BEGAN_MS = Date.UTC(2024, 0, 1);
 const HOUR_MS = 3600 * 1000;
 /**
- * Interval between progress tokens, which every member writes to disk. The shorter interval applies after a number was
- * issued.
+ * Interval at which members are sent the coordinator's signed progress record, which they save so that it can detect
+ * its own restore from backup. A shorter interval applies after it issues a number, such as an epoch.
  */
 const WITNESS_EVERY_MS = 60_000;
 const WITNESS_SOON_MS = 5000;
@@ -83,10 +87,14 @@ export class CoordinatorTerms {
   private restored: CoordinatorRestoreRecord | undefined;
   private renewed = 0;
   /**
-   * Whether a member has presented a coordinator list with a standby. New terms must then avoid those machines' terms.
+   * Whether a member has presented a coordinator list with a standby. New terms must then avoid the term numbers
+   * reserved for the listed machines.
    */
   private knowsOfSeats = false;
-  /** The progress mark last sent to the connected members. Undefined until this start has been announced. */
+  /**
+   * The value of the store's write counter last sent to members, and when. Undefined until they have been notified of
+   * this process start.
+   */
   private lastSent: { mark: number; atMs: number } | undefined;
   private last: { of: string; token: string } | undefined;
   /** Serialises term changes, so that concurrent reports from two members start only one term. */
@@ -109,7 +117,8 @@ export class CoordinatorTerms {
   private async beginAfterRestore(): Promise<void> {
     const { store, counters } = this.deps;
     const { storeId } = this.options;
-    // A coordinator recreated from its key begins its term only when it receives the first progress token.
+    // A coordinator recreated from its key starts its term later, when the first member reports the coordinator's
+    // earlier progress.
     if (counters.isUnheard || readJson(await store.get(COORDINATOR_STORE_NAMESPACES.meta, BEGUN_FOR)) === storeId)
       return;
     await this.begin(Math.max(this.term + 1, this.termByClock), counters.nodeNumber, 'its data folder');
@@ -154,7 +163,7 @@ export class CoordinatorTerms {
     this.lastSent ??= { mark: lineage.now.mark, atMs: clock.monotonic() - WITNESS_SOON_MS };
   }
 
-  /** Returns a new progress token if one is due to be sent to the connected members. */
+  /** Returns a new signed record of the coordinator's progress, if one is due to be sent to the connected members. */
   news(): string | undefined {
     const { lineage, clock } = this.deps;
     const { mark } = lineage.now;
@@ -182,8 +191,8 @@ export class CoordinatorTerms {
   }
 
   /**
-   * Checks a member's progress token, and durably starts a new term if it reveals lost state. Call it before acting on
-   * the member's registration.
+   * Compares the coordinator's signed progress record, as saved by a member, with the store. Durably starts a new term
+   * if the store is behind. Call it before acting on the member's registration.
    */
   async hear(token: string, from: string, roster?: SignedCoordinatorList): Promise<void> {
     const { signer, lineage, counters, log } = this.deps;
@@ -216,8 +225,8 @@ export class CoordinatorTerms {
   }
 
   /**
-   * Starts a new term if a member holds a lease with an epoch above the last one issued. This covers leases that
-   * predate progress tokens.
+   * Starts a new term if a member holds a lease with an epoch above the last one issued, which reveals a restore from
+   * backup even without a signed progress record.
    */
   async hearEpoch(epoch: number, from: string): Promise<void> {
     await this.mutex.run(async () => {
@@ -280,7 +289,10 @@ export class CoordinatorTerms {
   }
 }
 
-/** Whether a progress token records progress that this coordinator has lost. Tokens from earlier terms are ignored. */
+/**
+ * Whether the coordinator's signed progress record, returned by a member, is ahead of its store, as after a restore
+ * from backup. Records from earlier terms are ignored.
+ */
 export function hasLostCoordinatorState(
   reported: CoordinatorProgressToken,
   own: { term: number; starts: readonly { nonce: string; mark: number }[] },

@@ -42,7 +42,7 @@ export interface HolderCheckResult {
   /** The holders whose confirmations were counted. */
   holders: Holder[];
   sampled: number;
-  /** Holders that failed a spot check, each with the chunk that failed. */
+  /** Holders that failed to return a randomly sampled chunk correctly, each with that chunk. */
   wrong: Map<string, BlobChunkRef>;
 }
 

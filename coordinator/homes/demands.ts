@@ -15,9 +15,14 @@ import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 export interface AccountRequirements {
   open: RequirementFingerprint[];
-  /** Requirements of the work that would run next; see `AccountRequirementsReport`. */
+  /**
+   * The tools and reference data needed by the account's next runnable job or step; see `AccountRequirementsReport`.
+   */
   next: RequirementFingerprint[];
-  /** Requirements of the user's recent work and requests, excluding those in `open`. */
+  /**
+   * The tools and reference data of the user's recent jobs and requests, excluding those that unfinished work needs
+   * (`open`).
+   */
   recent: RequirementFingerprint[];
   isPinned: boolean;
   readsReferences: boolean;
@@ -29,7 +34,7 @@ const RECENT_DAYS = 30;
 const storedDemand = z.object({
   open: z.array(z.string()),
   next: z.array(z.string()),
-  /** Each requirement with the day of its last use, oldest first. */
+  /** Each tool or reference data requirement with the day of its last use, oldest first. */
   used: z.array(z.tuple([z.string(), z.number()])),
   isPinned: z.boolean(),
   readsReferences: z.boolean().default(false),

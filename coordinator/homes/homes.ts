@@ -48,7 +48,7 @@ const MOVE_RETRY_MS = 2000;
 const UNCHECKED_REFERENCES_REASON =
   'the account has unfinished work that reads reference data, and a node older than version 0.3.0 could use different data (upgrade a node, wait for that work to finish, or cancel it)';
 
-/** An account's requirements, and how many of them each node lacks. */
+/** The tools and reference data that an account needs, and how many of them each node lacks. */
 interface Fit {
   gapOf(peer: string): UnmetRequirementCounts;
   demand: AccountRequirements;
@@ -73,7 +73,10 @@ export class Homes {
       missing: (account: Account) => Promise<number | undefined>;
       /** Returns the number of entries in the repository's copy of the account log. */
       logEntries: (account: string) => Promise<number>;
-      /** Compares the account's requirements with each node. If omitted, all nodes are equally suitable. */
+      /**
+       * Compares the tools and reference data that the account needs with those of each node. If omitted, all nodes are
+       * equally suitable.
+       */
       fit?: (account: string) => Promise<Fit>;
       clock: Clock;
       log: Logger;

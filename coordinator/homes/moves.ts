@@ -33,13 +33,20 @@ export interface AccountMoverDeps {
   clock: Clock;
 }
 
-/** How long a node must have served before an urgent move to it. */
+/**
+ * How long a node must have been serving before it receives an account whose home lacks a needed tool or reference
+ * data.
+ */
 const URGENT_HEALTHY_MS = 3000;
 /**
- * A second move within this time waits the full `wellMs`, so that accounts do not follow a node that keeps crashing.
+ * An account that moved within this time moves again only to a node that has been healthy for the full `wellMs`, so
+ * that it does not follow a node that keeps crashing.
  */
 const REPEAT_MS = 10 * 60_000;
-/** Blocked work waits this long for a preferred node that is down, so that a restart causes no extra move. */
+/**
+ * How long an account whose jobs cannot run waits for its offline preferred node before moving elsewhere, so that a
+ * restart causes no extra move.
+ */
 const RESTART_MS = 30_000;
 const REMEMBERED_MAX = 100_000;
 const NO_BETTER_NODE: AccountMoveDecision = {
@@ -82,7 +89,10 @@ export class AccountMover {
     return { go: false, reason: "the user's preferred node cannot run the unfinished work", isUrgent: false };
   }
 
-  /** Whether a change at another node could make a move urgent, so that the home should ask again. */
+  /**
+   * Whether a change at another node could justify moving the account immediately for its tools or reference data, so
+   * that its home should query again.
+   */
   async mayBecomeUrgent(account: Account): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
     const gap = createRequirementGapCounter(await demands.of(account.account), catalogs)(account.home);
@@ -140,7 +150,8 @@ export class AccountMover {
   ): Promise<AccountMoveDecision> {
     const { homes, registry, catalogs, clock } = this.deps;
     const lacked = CapabilityCatalog.lacking(open)(catalogs.of(account.home));
-    // Return early if no node has any missing requirement: the home may poll for weeks, so avoid ranking the nodes.
+    // Return early if no other node has any tool or reference data that the home lacks. The home may poll for weeks, so
+    // avoid ranking the nodes.
     if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
     const lacking = CapabilityCatalog.lacking(next);
     const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;

@@ -24,7 +24,8 @@ export async function findPlacementDowngradeBlockers(store: Store): Promise<stri
       readJson(await store.get(COORDINATOR_STORE_NAMESPACES.peers, peer)),
     );
     if (node === undefined || !isAtLeastVersion030(node.version)) continue;
-    // For a node that has left, only `maySendTo` still matters, because it protects that node's users.
+    // For a node that has left, only `maySendTo` still matters, because it limits which institutions may hold its
+    // users' data.
     if (maySendTo ?? (['drained', 'revoked'].includes(node.state) ? null : (mayHoldFrom ?? hosts))) {
       obstacles.push(
         `the older version would ignore the placement rules of ${node.name} (undo that node's upgrade first, and start it)`,

@@ -1,6 +1,6 @@
 /**
- * Identifies the account of a gateway request. An API key takes precedence over a cookie. An unverified login name is
- * enough for routing, because the home node checks the password.
+ * Identifies the account of a gateway request. An API key takes precedence over a cookie. A login name is used for
+ * routing without checking its password, because the home node checks that.
  */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';

@@ -1,6 +1,6 @@
 /**
  * Limits concurrent gateway requests per client address. Excess requests are queued, because a class behind one address
- * can send hundreds in a second. `Places` is not used because its limit cannot change at runtime.
+ * can send hundreds in a second. `KeyedSemaphore` is not used because its limit cannot change at runtime.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { gatewayErrors } from '../errors.js';

@@ -20,7 +20,7 @@ import { ReplayableRequestBody, ReplayBufferBudget } from '../../protocol/wire/r
 import { gatewayErrors } from '../errors.js';
 import type { Peer } from '../members/peer.js';
 
-/** How long a request waits for its home to be decided or to come back. */
+/** How long the gateway holds a request while its account's home node is being chosen or is offline. */
 export const HOME_WAIT_MS = 10_000;
 export const HOME_POLL_MS = 250;
 const ATTEMPTS_MAX = 3;
@@ -33,7 +33,8 @@ export interface RequestForwardingOptions {
   /** Resolves the account's home again, returning undefined if no node serves it. Absent for anonymous requests. */
   homeAnew?: () => Promise<Peer | undefined>;
   /**
-   * Whether the node's `moved` response is passed to the client when the wait expires. The web client can handle it.
+   * Whether the client can handle a node's "account moved" response, as the web client can. If so, it gets that
+   * response when the wait for the new home expires.
    */
   takesWord: boolean;
   forwarded: ForwardedFor;

@@ -83,7 +83,10 @@ interface RequestContext extends GatewayCallerIdentity {
   facts: GatewayRequestInfo;
   client: string;
   location: LatLon | undefined;
-  /** Whether the user has only a node's session cookie. No ticket can then be issued, so page loads are proxied too. */
+  /**
+   * Whether the user has a node's session cookie but no network cookie. The gateway then cannot sign the browser in at
+   * a node, so it proxies page loads instead of redirecting.
+   */
   hasOnlySession?: boolean;
   timings: NodeLatencies;
   /** Aborts when the client disconnects. */
@@ -268,7 +271,8 @@ export class Gateway {
       this.deps.ways?.add(visit.client, visit.location, node.record.peerId);
       return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
     }
-    // A browser that refuses cookies keeps the timings in its URL, because the plain URL would have it measure again, endlessly.
+    // Leave the latency measurements in the URL if the browser refuses cookies. Otherwise it would be sent to the
+    // measurement page endlessly.
     const canDropTimings = reported !== undefined && request.cookies[NODE_LATENCY_COOKIE] !== undefined;
     if (to !== url || canDropTimings) return redirect(reply, to);
     request.raw.url = url;

@@ -28,7 +28,10 @@ export interface LastRegisteredBoot {
   boot: number;
   bootNonce: string;
   storeId: string;
-  /** The last write progress mark that the node reported for this start. Older versions omit it. */
+  /**
+   * The last value of the store's write counter that the node reported in this run, used to detect a restore from
+   * backup. Older versions omit it.
+   */
   mark?: number | undefined;
 }
 
@@ -115,7 +118,8 @@ export function decideNodeAdmission(
     const { bootNonce: nonce, mark, storeId } = last;
     const hasHistory = request.starts !== undefined && mark !== undefined;
     if (hasHistory && storeId === request.storeId && !continuesFromStart({ nonce, mark }, request.starts ?? [])) {
-      // Name the expected start: a hello holds only some starts, so a node that has this one can retry with it.
+      // Include the nonce of the process start on record. A node sends only part of its start history, so it can retry
+      // with that start if it has it.
       return reject(
         'restored',
         { start: nonce },

@@ -17,8 +17,8 @@ export interface LatencyProbeCandidate {
  */
 const RELAYED_MAX = 6;
 /**
- * Number of candidates chosen by location. The remaining slots go first to nodes without a location, which no estimate
- * favours.
+ * Number of nodes chosen by proximity for a browser's latency test. The remaining slots go first to nodes without a
+ * location, which would otherwise never be chosen.
  */
 const BY_LOCATION = 5;
 

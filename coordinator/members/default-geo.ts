@@ -1,10 +1,9 @@
 /**
- * The location database that is used when the operator names none. It costs nothing until a public address is looked up: only then
- * is it fetched, if the installation lacks it, and only then is the file of that address family read.
- *
- *   absent → fetching → ready
- *                     → failed → fetching, after a pause
- *   ready → damaged, if a file cannot be read
+ * The IP location database used when the operator configures none. It is downloaded, if missing, at the first lookup of
+ * a public address, and each address family's file is read at first use. States:
+ * - absent → fetching → ready or failed
+ * - failed → fetching, after a pause
+ * - ready → damaged, if a file cannot be read
  */
 import { readFileSync } from 'node:fs';
 import { isPublicAddress, parseAddress } from '../../protocol/runtime/addresses.js';

@@ -12,7 +12,7 @@ export class PendingUserArrivals {
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** The total weight of the expected users. */
+  /** The total load of the users routed to this node who have not arrived yet, as a number of queued jobs. */
   get size(): number {
     return this.weights;
   }

@@ -74,8 +74,8 @@ export class Registry {
     private readonly deps: {
       store: Store;
       /**
-       * Store for nodes' progress marks, whose writes are excluded from restore detection; see
-       * protocol/runtime/store/lineage.ts.
+       * Saves the write counters that nodes report without advancing the coordinator's own, which detects a restore
+       * from backup; see protocol/runtime/store/lineage.ts.
        */
       uncounted?: Pick<Store, 'commit'>;
       clock: Clock;

@@ -76,7 +76,9 @@ export interface NodeRoutingRequest {
   institution?: string | undefined;
   /** PeerIds of nodes that must not be chosen. */
   exclude?: readonly string[];
-  /** The length of the account's log, which a node that does not follow it has to fetch first. */
+  /**
+   * Number of entries in the account's log. A node without a replica must fetch them before it can serve the account.
+   */
   logEntries?: number;
 }
 

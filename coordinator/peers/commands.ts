@@ -24,7 +24,7 @@ export interface FailedCommand {
 export interface NodeCommandTrackerDeps {
   /** Sends a command. Returns false if the node is not connected. */
   send: (peer: string, id: number, command: CoordinatorAccountCommand) => boolean;
-  /** Whether the command still matches the directory. */
+  /** Whether the command is still consistent with the account's current home in the directory. */
   isMeant: (peer: string, command: CoordinatorAccountCommand) => boolean;
   clock: Clock;
   log: Logger;
@@ -42,7 +42,10 @@ interface PendingCommand {
 const RETRY = { firstMs: 1000, mostMs: 60_000 };
 /** How long a command is retried, counted from its first failure. */
 const GIVE_UP_MS = 10 * 60_000;
-/** Command timeout. It is long because `seal` waits for log partners and `adopt` for holders. */
+/**
+ * Timeout of a command sent to a node. It is long because releasing an account (`seal`) and taking one over (`adopt`)
+ * both wait for log transfers.
+ */
 const RESPONSE_TIMEOUT_MS = 3 * 60_000;
 /**
  * Maximum pending commands per node. Beyond it the oldest is dropped; the node catches up when it fetches its leases.

@@ -20,7 +20,8 @@ export async function serveDeletion(deps: {
 }): Promise<void> {
   const mayDelete = defineRpcHandler(mayDeleteCall, async ({ blobs, graceMs, busySince }) => {
     const verdicts = await deps.judges.judgeFor(blobs, { graceMs, busySince });
-    // Each decision lists a prefix of the same list of late nodes, so send the list once and a count per decision.
+    // Deletion may be blocked by nodes whose reports are overdue. Each decision lists a prefix of the same list of
+    // them, so send the list once and a count per decision.
     const late = verdicts.reduce<string[]>((longest, verdict) => {
       const names = lateOf(verdict);
       return names.length > longest.length ? names : longest;

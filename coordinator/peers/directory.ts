@@ -117,8 +117,8 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
       await requireHome(key.account, peer);
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
-      // Replicate known keys too, unless this is a reminder: an earlier request may have failed before a second machine
-      // confirmed it.
+      // Replicate the API key even if it is already stored, because an earlier request may have failed before
+      // replicating it. Skip that only if the home is resending an acknowledged key (`isReminder`).
       if (!isKnown || !isReminder) await secure(COORDINATOR_STORE_NAMESPACES.keys, key.hash);
       return {};
     }),

@@ -84,7 +84,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     })),
     defineRpcHandler(handoverCalls.compare, async ({ root, round }, { peer }) => drains.compare(peer, root, round)),
     defineRpcHandler(handoverCalls.receipt, async ({ root }, { peer }) => {
-      // Skip the authority check on a retry: the drained node no longer counts towards the majority, but must still get
+      // Skip the quorum check on a retry: the drained node no longer counts towards the majority, but must still get
       // its receipt.
       if (registry.get(peer)?.record.state !== 'drained') await deps.authority?.require();
       const receipt = await drains.receipt(peer, root);

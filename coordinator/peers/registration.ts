@@ -49,7 +49,7 @@ interface Session {
   channel: Channel;
   bootNonce: string;
   boot: number;
-  /** Whether the welcome has been sent. No other message may precede it. */
+  /** Whether the response that accepts the node's registration has been sent. No other message may precede it. */
   isWelcome: boolean;
   /** The coordinator list last sent to this node. */
   roster?: string | undefined;
@@ -64,7 +64,10 @@ export interface RegistrationsDeps {
   terms: Pick<CoordinatorTerms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters?: {
     current(): string | undefined;
-    /** Checks the terms in a node's hello, in place of `terms.hear`. Rejects if another coordinator has taken over. */
+    /**
+     * Checks the coordinator terms in a node's registration request, in place of `terms.hear`. Rejects if another
+     * coordinator has taken over.
+     */
     hear(peer: string, name: string, hello: HelloMessage, signal: AbortSignal): Promise<void>;
   };
   registry: Registry;
@@ -181,9 +184,7 @@ export class Registrations {
     return this.sessions.has(peer);
   }
 
-  /**
-   * Closes all registration streams, so that nodes reconnect and learn the repository's new store id from the welcome.
-   */
+  /** Closes all registration streams, so that nodes register again and learn the repository's new store id. */
   welcomeAgain(): void {
     for (const session of this.welcomed()) session.channel.abort(new Error("the repository's store id has changed"));
   }

@@ -57,8 +57,8 @@ export class MemberDataClient implements RepositoryRebuildSources, LifecycleServ
       try {
         return await exchange.pull(peer, account, limit);
       } catch (error) {
-        // Pull again: the origin node's epoch 0 entries are accepted only after a lease that names that node has been
-        // stored.
+        // Pull again: entries written before their node joined (epoch 0) are accepted only once a lease naming that
+        // node as the account's creator is stored.
         if (!isDomainError(error, 'log/untrusted')) throw error;
         return 1 + (await exchange.pull(peer, account, limit));
       }

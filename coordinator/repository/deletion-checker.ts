@@ -35,7 +35,8 @@ export class RepositoryDeletionChecker implements BlobDeletionPolicy {
     holder: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
   ): Promise<BlobDeletionDecision[]> {
     const { accounts, reports, clock } = this.deps;
-    // Take the reports before reading the index, so that the index includes everything that they cover.
+    // Read the members' log delivery reports before the blob reference index, so that the index includes every entry
+    // that they cover.
     const context = { ...holder, now: clock.now(), reports: reports.list() };
     const decisions: BlobDeletionDecision[] = [];
     for (const { blob, keptAt } of blobs) {

@@ -1,4 +1,7 @@
-/** Pure decisions about an erasure: who may order it, and how a member is listed. */
+/**
+ * Pure decisions about an account's erasure: which institution may order it, and which erasure state is shown for each
+ * member.
+ */
 import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { PeerState } from '../members/peer.js';

@@ -22,7 +22,10 @@ const RETRY = { firstMs: 1000, mostMs: 60_000 };
 /** Timeout of one attempt. The next attempt resumes after the entries already delivered. */
 const OFFER_MS = 60_000;
 const HOME_CONCURRENCY = 16;
-/** Key of a `meta` row that is absent if the store was written without forwarding marks. */
+/**
+ * Key of a `meta` row whose presence shows that this store records which accounts have log entries to forward to their
+ * homes.
+ */
 const KEEPS_MARKS = 'forwarding';
 /** Store operation that makes the next start mark every account for forwarding. */
 export const FORWARD_ALL_ACCOUNTS_OP: StoreOp = {

@@ -22,7 +22,7 @@ export interface LostFileTrackerDeps {
 const WRITE_BATCH_SIZE = 4096;
 
 export class LostFileTracker {
-  /** Ids of the lost files for which the store id has already been changed. */
+  /** Ids of the lost files whose loss was already announced to members by changing the repository's store id. */
   private readonly known = new Set<string>();
   private seen = 0;
 

@@ -77,8 +77,8 @@ const stored = z.object({
   storeId: z.string(),
   since: z.number(),
   /**
-   * Members that have supplied their logs. A rebuild needs at least one, so `isOver` with none means that nothing was
-   * ever lost.
+   * Members that have supplied their logs for the repository's rebuild. If this is empty and `isOver` is set, no
+   * rebuild was ever needed.
    */
   asked: z.array(z.string()),
   /** Number of files that were missing or corrupt at startup. Used by older versions; see losses.ts. */

@@ -113,7 +113,7 @@ export class Repository implements LifecycleService {
     await accounts.start?.();
     this.opened = { blobs, accounts };
     const { options } = this;
-    // A getter, so that each response carries the current store id.
+    // Use a getter, so that each response carries the current store id.
     const named = {
       get storeId(): string {
         return options.storeId();
@@ -157,8 +157,8 @@ export class Repository implements LifecycleService {
   }
 
   /**
-   * Returns why epoch 0 entries written by `node` and relayed by another member must be rejected. If the directory
-   * lacks the account, its origin is read from the log's leases.
+   * Returns the reason, if any, to reject entries that `node` wrote before joining (epoch 0) and another member
+   * relayed. If the directory lacks the account, its creator is read from the log's leases.
    */
   async whyNotStored({ account, node }: { account: string; node: string }): Promise<string | undefined> {
     const known = (await this.deps.directory.byId(account)) ?? (await this.newestLease(account));

@@ -42,8 +42,8 @@ export class CoordinatorQuorum {
   }
 
   /**
-   * Whether this kind of change is allowed now. For a new name the etcd lease is not enough, because a successor must
-   * also learn of the name.
+   * Whether the coordinator has the quorum for this kind of change. To register an e-mail address or public name, the
+   * etcd lease is not enough, because a successor must also learn of it.
    */
   allows(what: 'decision' | 'name'): boolean {
     const { seat } = this.deps;
@@ -63,7 +63,7 @@ export class CoordinatorQuorum {
   }
 
   /**
-   * Waits briefly until this kind of change is allowed.
+   * Waits briefly until the coordinator has the quorum for this kind of change.
    * @throws `standby/no-authority`, `standby/superseded`
    */
   async require(what: 'decision' | 'name' = 'decision'): Promise<void> {

@@ -82,7 +82,8 @@ export class StandbyDirectoryReplica {
         if (this.heard) this.heard.atMs = clock.monotonic();
         const last: string | undefined = rows.at(-1)?.key;
         for (const row of await this.compare(ns, { gt: after, lte: last }, rows, signal)) pending.push(row);
-        // An initial copy cannot be promoted until it is complete, so it can be saved page by page.
+        // The first copy of the directory need not be saved atomically, because the standby cannot be promoted until it
+        // is complete.
         if (!seat.hasCopy) await this.save(pending.splice(0));
         after = last;
       }

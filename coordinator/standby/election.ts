@@ -42,7 +42,10 @@ export interface ElectionDeps {
 const ROUND_MS = 1000;
 /** How much earlier the lease expires locally than in etcd, whose clock may run faster. */
 const MARGIN_MS = 1000;
-/** A coordinator that the members have not accepted in this time lets the key expire, so the other machine can try. */
+/**
+ * A coordinator that the members have not accepted within this time lets its leader key expire, so that the other
+ * machine can take over.
+ */
 const ACCEPTANCE_MS = 30_000;
 
 const leaderValue = z.object({ seat: z.number(), roster: z.string() });
@@ -100,7 +103,7 @@ export class Election implements LifecycleService {
       // Take over in the background, so that the lease is still renewed if startup is slow.
       return this.background.run('take over', () => this.deps.takeOver());
     }
-    // A coordinator that was promoted by hand takes the key from its predecessor.
+    // A manually promoted coordinator may overwrite its predecessor's leader key.
     const mayHold = leader === undefined || leader.seat === seat.number || seat.check(leader.roster).term < seat.term;
     const isRejected = clock.monotonic() - (this.unacceptedSinceMs ?? Number.POSITIVE_INFINITY) > ACCEPTANCE_MS;
     if (!mayHold || isRejected || !(await this.hold(seen, signal))) this.lease.untilMs = 0;

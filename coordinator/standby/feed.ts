@@ -132,7 +132,7 @@ export class StandbyFeeds {
         this.directory.add(toDirectoryRow(ns, key, 'value' in op ? op.value : undefined));
       if (ns === EVICTED_NAMESPACE) this.repository.add({ kind: 'log', id: key });
       if (ns !== RULES_NAMESPACE) continue;
-      // A node-level rule can affect any account, so it forces a full comparison.
+      // A placement rule for a whole node can affect any account, so the standby must compare all accounts again.
       const [, account] = key.split('/');
       if (account) this.repository.add({ kind: 'log', id: account });
       else this.repository.reset();

@@ -28,7 +28,7 @@ import { exchangeCoordinatorLists, pollCoordinatorLists, readVotingMembers } fro
 const RETRY = { firstMs: 250, mostMs: 5000 };
 const REPOSITORY_RETRY = { firstMs: 500, mostMs: 60_000 };
 const ATTACH_MS = 10_000;
-/** The standby asks the members for the coordinator's address after every this many consecutive failures. */
+/** Number of consecutive connection failures between the standby's queries to members for the coordinator's address. */
 const SURVEY_EVERY = 4;
 
 export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
@@ -37,7 +37,7 @@ export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
   directory: StandbyDirectoryReplica;
   repository: StandbyRepositoryReplica;
   tombstones: Tombstones;
-  /** Returns the lobby addresses that this machine would have after promotion. */
+  /** Returns the addresses on which this machine would accept joining nodes after promotion. */
   lobby(): string[];
   untouched(): UnerasedBackups;
 }

@@ -1,6 +1,6 @@
 /**
  * Replicates a directory change to a second machine before it is acknowledged. That is the standby or, while it is
- * down, the members, which store the change as an encrypted deposit until the standby has it.
+ * down, the members, which store an encrypted copy (a deposit) until the standby has the change.
  */
 
 import type { EncryptedDirectoryChange } from '../../protocol/calls/standby.js';
@@ -26,7 +26,10 @@ import type { StandbyFeeds } from './feed.js';
 import type { RowMergeDeps, StoreRowKey } from './rows.js';
 import { mergeDirectoryRows, toDirectoryRow } from './rows.js';
 
-/** How long to wait for the standby. Together with `DEPOSIT_MS`, this must fit within a directory call's deadline. */
+/**
+ * How long to wait for the standby to confirm a change. Together with the fallback of storing it on members
+ * (`DEPOSIT_MS`), this must fit within a directory call's deadline.
+ */
 const STANDBY_MS = 1500;
 const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
@@ -43,11 +46,17 @@ export interface DirectoryChangeReplicatorDeps extends RowMergeDeps {
 }
 
 export class DirectoryChangeReplicator implements LifecycleService {
-  /** Members that have stored this term, and whose deposited changes have been merged. */
+  /**
+   * Members that have saved the current term, and have returned all directory changes that they stored for an offline
+   * standby.
+   */
   private readonly collected = new Set<string>();
-  /** Member → number of the latest deposited change that it holds. All changes up to it are merged. */
+  /**
+   * Member → number of the latest directory change that it stores for the offline standby. All changes up to that
+   * number are merged.
+   */
   private readonly holders = new Map<string, number>();
-  /** Numbers of the deposited changes already merged, since most members hold the same ones. */
+  /** Numbers of the directory changes already fetched from members and merged. Most members store the same ones. */
   private readonly merged = new Set<number>();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -84,7 +93,8 @@ export class DirectoryChangeReplicator implements LifecycleService {
     const waitMs = STANDBY_MS - (feeds.directory.lag?.ms ?? STANDBY_MS);
     if (waitMs > 0 && (await feeds.directory.isConfirmedWithin(waitMs, this.background.signal))) return;
     seat.requireActive();
-    // Skip older members: they cannot store deposited changes, and promotion is blocked while any exist.
+    // Skip members with an older version: they cannot store changes for the standby, and promotion is blocked while any
+    // exist.
     const voters = authority.voters().filter(({ record }) => isMemberReadyForVersion030(record));
     const majority = Math.max(1, getMajoritySize(voters.length));
     const peers = voters.filter(({ presence }) => presence === 'alive').map(({ record }) => record.peerId);
@@ -92,7 +102,10 @@ export class DirectoryChangeReplicator implements LifecycleService {
     if (holding < (kind === 'exclusive' ? majority : 1)) throw standbyErrors('no-second-machine');
   }
 
-  /** Sends the current term to a member and merges the changes deposited with it. Resumes after an interruption. */
+  /**
+   * Sends the current term to a member, and merges the directory changes that it stored while the standby was offline.
+   * Resumes after an interruption.
+   */
   async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
     const { seat } = this.deps;
     for (let after = this.holders.get(peer) ?? 0; ; ) {
@@ -113,7 +126,10 @@ export class DirectoryChangeReplicator implements LifecycleService {
     await this.checkAcceptance();
   }
 
-  /** Replicates each new voter. A successor unaware of it would miscalculate the majority and not dial it. */
+  /**
+   * Replicates the record of each new voting member to a second machine. A successor unaware of that member would
+   * miscalculate the majority and not dial it.
+   */
   private watchVoters(): Cancel {
     const { registry, authority, seat } = this.deps;
     const voters = new Set(authority.voters().map(({ record }) => record.peerId));
@@ -152,7 +168,7 @@ export class DirectoryChangeReplicator implements LifecycleService {
   private async seal(names: readonly StoreRowKey[]): Promise<EncryptedDirectoryChange> {
     const { store, counters, key: signer } = this.deps;
     const rows = await Promise.all(names.map(async ({ ns, key }) => toDirectoryRow(ns, key, await store.get(ns, key))));
-    // Number the deposit with an epoch, because epochs increase across restarts and takeovers.
+    // Number the change from the epoch counter, because epochs increase across restarts and takeovers.
     const { number, op } = counters.nextEpoch();
     await store.commit([op]);
     return { number, sealed: encryptForCoordinator(signer, purposeOf(number), Buffer.from(JSON.stringify(rows))) };
@@ -171,7 +187,10 @@ export class DirectoryChangeReplicator implements LifecycleService {
     this.merged.add(number);
   }
 
-  /** Sends a deposit to the peers. Returns how many stored it, as soon as `enough` have or all calls have finished. */
+  /**
+   * Sends an encrypted directory change to the peers. Returns how many stored it, as soon as `enough` have or all calls
+   * have finished.
+   */
   private deposit(deposit: EncryptedDirectoryChange, peers: readonly string[], enough: number): Promise<number> {
     const { host, seat, clock, log } = this.deps;
     const request = { ...deposit, roster: seat.activeToken() };

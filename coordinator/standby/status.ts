@@ -13,7 +13,10 @@ export interface StandbyStatus {
   /** Age of the oldest directory change that the standby lacks. Null until the full comparison has finished. */
   directoryLagMs: number | null;
   repositoryLagMs: number | null;
-  /** Whether the active coordinator may decide on new names, invitations, receipts and deletions. */
+  /**
+   * Whether the active coordinator has the quorum to register user names, issue invitations and receipts, and allow
+   * deletions.
+   */
   hasAuthority: boolean;
   /** The leader election status, or null if etcd is not configured. */
   etcd: ElectionStatus | null;

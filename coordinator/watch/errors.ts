@@ -62,7 +62,11 @@ export const dashboardErrors = defineErrors('dashboard', {
     say: 'The name that you typed is not the name of this node.',
     mend: 'Type "{name}" to revoke it.',
   },
-  'no-such-receipt': { kind: 'not-found', say: 'There is no receipt {number}.', mend: 'See the list of receipts.' },
+  'no-such-receipt': {
+    kind: 'not-found',
+    say: 'There is no receipt {number}.',
+    mend: 'Choose one from the Receipts page of the dashboard.',
+  },
   'no-such-report': { kind: 'not-found', say: 'There is no report "{name}".', mend: 'See the list of reports.' },
   'too-many-pages': {
     kind: 'too-many',

@@ -24,7 +24,7 @@ const POLL_INTERVAL_MS = 200;
 /** Range of the interval between holder checks, which grows as the game day goes on. */
 const AUDIT_PAUSE_MS = { least: 500, most: 15_000 };
 const AUDIT_MS = 20_000;
-/** How long to wait for a killed node to be restarted, after the last check's deadline. */
+/** How long a failure drill waits for the killed node to be restarted, after the last check's deadline. */
 const OVERTIME_MS = 30 * 60_000;
 
 export interface GameDayDeps extends GameDayDataAuditDeps {
@@ -51,7 +51,7 @@ interface Game {
   faultAtMs: number;
   seen: GameDayObservations;
   audit: GameDayDataAudit;
-  /** The time limits at the start, so that later option changes do not affect the grades. */
+  /** The time limits at the start of the failure drill, so that later option changes do not affect its results. */
   limits: GameDayTimeLimits;
 }
 
@@ -72,7 +72,7 @@ export class GameDay implements LifecycleService {
     await this.background.stop();
   }
 
-  /** Returns the running game day, or else the last one. */
+  /** Returns the running game day (failure drill), or else the last one. */
   view(): GameDayView | null {
     if (this.game === undefined) return null;
     const { about, seen, limits } = this.game;

@@ -18,7 +18,7 @@ export interface GameDayObservations {
   isOver: boolean;
   /** Duration of the disconnection. Undefined for a killed node, which must be restarted manually. */
   cutMs: number | undefined;
-  /** Number of sampled accounts. */
+  /** Number of the failed node's accounts that the failure drill checks. */
   accounts: number;
   files: number;
   noticedMs?: number;

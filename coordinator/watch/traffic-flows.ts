@@ -36,7 +36,10 @@ export class TrafficFlowCounter {
     if (this.flows.size < FLOWS_MAX) this.flows.set(key, flow);
   }
 
-  /** Returns the busiest traffic flows. */
+  /**
+   * Returns the estimated number of recent visitors routed from each map cell to each node, largest first and limited
+   * to `SHOWN_MAX` pairs.
+   */
   list(): TrafficFlow[] {
     this.rotate();
     return [...this.flows.values()]

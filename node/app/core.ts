@@ -117,7 +117,10 @@ export interface NodeCore {
   log: AccountLog;
   blobs: BlobStore;
   leases: HeldLeases;
-  /** `leases`, plus the leases of accounts for which this node is a temporary home. */
+  /**
+   * All leases under which this node may write: those of its own accounts, and of accounts for which it is a temporary
+   * home.
+   */
   guests: FailoverAwareLeases;
   unmerged: UnmergedEntryStore;
   origins: AccountOriginCache;
@@ -253,7 +256,8 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
   const ids = lifecycle.add(
     'ids',
     new IdSource(
-      // Id reservations advance with the clock even on an idle node, so they must not advance the lineage.
+      // Id ranges are reserved periodically even on an idle node, so these writes must not advance the counter that
+      // detects a restore from backup.
       { clock: new JumpResistantClock(clock), random, store: lineage.uncounted, log: logger },
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
@@ -362,7 +366,8 @@ function createAccounts(
       takesDetours: neighbours.now.takesDetours,
     };
   };
-  // Audit events are never sent to peers, so they do not advance the data folder's lineage.
+  // Audit events are never sent to peers, so their writes do not advance the counter that detects a restore from
+  // backup.
   const auditStore = { iterate: store.iterate, commit: lineage.uncounted.commit };
   const audit = lifecycle.add(
     'audit log',

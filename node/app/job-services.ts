@@ -93,7 +93,10 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
 interface JobServicesDeps {
   jobs: JobManager;
   bringBlob: FetchAccountBlob;
-  /** Returns the job notice service, which is built later because it must start after the mail service. */
+  /**
+   * Returns the service that e-mails users about their jobs. It is built later because it must start after the mail
+   * service.
+   */
   notices(): JobEmailNotifier;
 }
 

@@ -11,7 +11,7 @@ export function createOrphanedEntryForwarder(
 ): OrphanedEntryForwarder {
   const { members, peers, lanes } = parts.network;
   const { holders } = parts;
-  // `HolderAbsenceMonitor` does not report a node that died during its drain as lost.
+  // Also count nodes that died during their drain, which `HolderAbsenceMonitor` does not report as lost.
   const isLost = (peer: string) =>
     holders.isLost(peer) || (peers.liveness(peer) === 'dead' && peers.status(peer)?.state === 'draining');
   return new OrphanedEntryForwarder({

@@ -101,7 +101,7 @@ export function createNodePeerNetwork(
       sizeOf: async (blob) => (await deps.ledger.blob(blob))?.size || undefined,
       acceptTunnel: deps.acceptTunnel,
       onRegistered: (welcome) => self().onWelcome(welcome),
-      // Any member may proxy for some users, so the API checks each request.
+      // Accept HTTP tunnels from all members. Each may proxy for some users, and the API checks that per request.
       takesDetours: () => true,
       onErasures: (news) => self().onErasures?.(news),
       onAway: () => self().onAway(),

@@ -38,8 +38,8 @@ export function createRemoteSharingServices(
     search: searchMembers,
     whereabouts: queryLocation,
     followersOf: (home, account) => {
-      // Followers receive no entries of accounts that they may not hold, and other institutions never see a local-only
-      // account.
+      // Count only the log partners that placement rules allow to hold the account, since the others receive none of
+      // its entries. A local-only account has none in other institutions.
       const announced = followersOf(home) ?? (placement.isLocalOnly(account) ? [] : undefined);
       return announced?.filter((peer) => placement.mayPlace(account, peer));
     },

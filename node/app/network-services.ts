@@ -132,7 +132,7 @@ export async function startMemberNetworkClient(
   services.secondHolder.use(member.logReplicator);
   membership.members = member.network.members;
   member.network.registration.onChange(() => drain.wake());
-  // A resumed drain must close its gate before peers can connect.
+  // Resume an unfinished drain before peers can connect, so that the node rejects their new data from the start.
   await drain.start();
   await member.start();
 }

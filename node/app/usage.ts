@@ -26,7 +26,8 @@ export function createUsageTables({
       random: runtime.random,
       logger: runtime.logger,
       self: key.peerId,
-      // The log read position is never sent to peers, so saving it must not advance the lineage.
+      // The log read position is never sent to peers, so saving it must not advance the counter that detects a restore
+      // from backup.
       store: { ...lineage.uncounted, iterate: store.iterate },
       log: () => log,
       key: () => keyRing.keyFor(PSEUDONYM_KEY_LABEL),

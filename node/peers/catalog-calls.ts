@@ -71,7 +71,10 @@ export class CatalogCalls implements ToolCoverageQueries, LifecycleService {
     return nodes;
   }
 
-  /** Queries the node with this tag for a newer digest of each need. Returns an empty list if it does not respond. */
+  /**
+   * Queries a node, given by its short PeerId hash, for a newer digest of each tool or reference data requirement.
+   * Returns an empty list if it does not respond.
+   */
   async newerDigests(node: string, needs: RunRequirement[], signal: AbortSignal): Promise<(string | null)[]> {
     const { host, peers, log } = this.deps;
     const peer = peers.list().find((one) => isHolderReachable(one) && getShortNodeHash(one.peer) === node)?.peer;

@@ -19,14 +19,14 @@ const DIAL_MS = 8000;
 const CONCURRENT_DIALS_MAX = 8;
 /** Delay before the first redial after a connection is lost. */
 export const REDIAL_MS = 250;
-/** Backoff for dialling an unreachable member that is not a contact. */
+/** Backoff for dialling an unreachable member to which this node keeps no permanent connection. */
 const DIAL_BACKOFF = { firstMs: 1000, mostMs: 600_000 };
-/** Number of consecutive failed dials after which a contact is replaced by another member. */
+/** Number of consecutive failed dials after which another member is chosen for a permanent connection instead. */
 const FAILURES_MAX = 3;
 const IDLE_MS = 300_000;
 /**
- * How long a connection that the peer reopened is exempt from idle closing. Limited, because the peer's contacts
- * change.
+ * How long a connection that the peer reopened is exempt from idle closing. Limited, because the peer may later stop
+ * needing it.
  */
 const WANTED_MS = 6 * 3_600_000;
 const IDLE_CHECK_MS = 60_000;
@@ -64,7 +64,7 @@ interface ConnectionState {
   endedAt: number;
 }
 
-/** A contact whose connection was lost and could not be re-established. */
+/** A member whose permanent connection was lost and could not be re-established. */
 export interface LostContact {
   peer: string;
   /** Whether the connection was refused, which means that the machine is up but the process is not. */
@@ -75,7 +75,7 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly connections = new Map<string, ConnectionState>();
   /** The dials in progress. Callers share a dial, so that it counts as a single failure. */
   private readonly dials = new Map<string, Promise<void>>();
-  /** The backoff timers of non-contact members whose last dial failed. */
+  /** The backoff timers of members that are dialled on demand and whose last dial failed. */
   private readonly backoffTimers = new Map<string, Cancel>();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -113,8 +113,8 @@ export class PeerConnectionManager implements LifecycleService {
   }
 
   /**
-   * Chooses the contacts again after a member change. Clears the backoff of `moved` peers and of those that returned or
-   * changed address.
+   * Chooses again which members to stay connected to, after a member change. Clears the backoff of `moved` peers and of
+   * those that returned or changed address.
    */
   choose(moved: readonly string[] = []): void {
     const { host, domain } = this.deps;
@@ -157,7 +157,8 @@ export class PeerConnectionManager implements LifecycleService {
   }
 
   /**
-   * Whether data can be sent to the peer now. A member that is not a contact is assumed reachable until a dial fails.
+   * Whether data can be sent to the peer now. A member that is dialled on demand is assumed reachable until a dial
+   * fails.
    */
   canReach(peer: string): boolean {
     if (this.deps.host.isConnected(peer)) return true;
@@ -166,7 +167,10 @@ export class PeerConnectionManager implements LifecycleService {
     return (this.connections.get(peer)?.nextDialAt ?? 0) <= this.deps.clock.monotonic();
   }
 
-  /** Dials a peer on demand before a stream is opened. Skips contacts, which are redialled in the background. */
+  /**
+   * Dials a peer on demand before a stream is opened. Skips permanent connections, which are redialled in the
+   * background.
+   */
   async reach(peer: string, signal: AbortSignal): Promise<void> {
     const { host } = this.deps;
     const member = this.members.get(peer);
@@ -192,7 +196,10 @@ export class PeerConnectionManager implements LifecycleService {
     return this.losses.add(listener);
   }
 
-  /** Subscribes to the list of contacts. The listener is called immediately and after each change. */
+  /**
+   * Subscribes to the list of members that this node stays connected to. The listener is called immediately and after
+   * each change.
+   */
   onChosen(listener: (contacts: readonly string[]) => void): Cancel {
     listener([...this.chosen]);
     return this.choices.add(listener);
@@ -227,7 +234,7 @@ export class PeerConnectionManager implements LifecycleService {
   private onDisconnected(peer: string): void {
     const line = this.connection(peer);
     line.uses.clear();
-    // Non-contact connections close when idle, which must not make a log partner count as unreachable.
+    // On-demand connections close when idle, which must not make a log partner count as unreachable.
     if (!this.chosen.has(peer)) return;
     line.isLost = true;
     line.nextDialAt = this.deps.clock.monotonic() + REDIAL_MS;

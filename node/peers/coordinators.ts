@@ -47,8 +47,8 @@ export interface CoordinatorListTrackerDeps {
 export class CoordinatorListTracker implements LifecycleService {
   roster: SignedCoordinatorList | undefined;
   /**
-   * Serialises coordinator list updates and deposits, so that no deposit of an old term is stored after a new term has
-   * collected them.
+   * Serialises updating the coordinator list and storing directory changes for the standby, so that a replaced
+   * coordinator cannot add a change after its successor has fetched them.
    */
   private readonly mutex = new Semaphore(1);
   private readonly deposits: StandbyChangeStore;
@@ -108,7 +108,7 @@ export class CoordinatorListTracker implements LifecycleService {
   }
 
   /**
-   * Validates the term in a coordinator's welcome or heartbeat, and stores its coordinator list.
+   * Validates the term in a coordinator's registration response or heartbeat, and stores its coordinator list.
    * @throws `standby/superseded`
    */
   accept({ roster, term }: { roster?: string | undefined; term?: number | undefined }): Promise<void> {

@@ -53,7 +53,7 @@ export class GameDayFaultInjector implements LifecycleService {
         .disconnect(peer)
         .catch((error: unknown) => log.warn({ peer, err: error }, 'failed to disconnect from a peer'));
     this.isCut = true;
-    // Also close connections that passed the gate just before the partition and open afterwards.
+    // Also close connections that were admitted just before the simulated partition and finish opening afterwards.
     const release = host.onPeer(({ peer, connected }) => connected && disconnect(peer));
     for (const peer of host.connectedPeers()) disconnect(peer);
     const cancelEnd = clock.after(seconds * 1000, () => {

@@ -1,7 +1,7 @@
 /**
- * Joins a network. The node presents the invitation's secret at the coordinator's lobby, over a connection to exactly
- * the PeerId that the invitation names, and receives its credential and registration details. Safe to repeat if the
- * response is lost.
+ * Joins a network. The node presents the invitation's secret at the coordinator's address for non-members, over a
+ * connection to exactly the PeerId that the invitation names, and receives its credential and registration details.
+ * Safe to repeat if the response is lost.
  */
 
 import { joinCall, type Reachability, revocationStatusCall } from '../../protocol/calls/join.js';
@@ -161,8 +161,8 @@ export async function joinNetwork(
 }
 
 /**
- * Asks the coordinator's lobby, from a temporary host, whether this node has been revoked, and adds any revocation to
- * the member list. Returns false if the query failed.
+ * Asks the coordinator, at its address for non-members and from a temporary host, whether this node has been revoked.
+ * Adds any revocation to the member list. Returns false if the query failed.
  */
 export async function checkOwnRevocation(
   deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: P2pHostFactory },

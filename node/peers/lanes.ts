@@ -83,7 +83,8 @@ export class ReplicationTransport
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSource[];
       /**
-       * Returns the reason to reject an epoch 0 segment that `node` wrote, or undefined to accept it (origin-check.ts).
+       * Returns the reason to reject a segment that `node` wrote without a coordinator's lease (epoch 0), or undefined
+       * to accept it (origin-check.ts).
        */
       mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>;
       /** Whether the blob is large enough to have its own provider record in the DHT. */

@@ -114,7 +114,7 @@ export interface NodePeerNetworkDeps {
   onErasures?: (news: ErasureSyncState) => void;
   onCommand: (command: CoordinatorAccountCommand) => Promise<void>;
   onClone: (refusal: DomainError) => void;
-  /** Kills the process immediately. Present only if the node allows game days. */
+  /** Kills the process immediately. Present only if the node allows game days (failure drills). */
   die?: (() => void) | undefined;
   /** Saves the network record after a change, such as a renewed credential or new coordinator addresses. */
   saveRecord: (record: NetworkRecord) => Promise<void>;
@@ -131,7 +131,8 @@ export interface NodePeerNetworkOptions extends PeerAccessPolicyOptions {
 
 const LIKELY_HOLDERS_MAX = 16;
 /**
- * Key of the lineage note that stores the coordinator's latest progress token, with which it detects its own restore.
+ * Storage key for the coordinator's latest signed progress record. The node returns it when registering, so that the
+ * coordinator can detect its own restore from backup.
  */
 const WITNESS = 'witness';
 

@@ -19,7 +19,8 @@ export class AccountOriginValidator {
   ) {}
 
   /**
-   * Returns the reason to reject epoch 0 entries that `node` wrote for the account, or undefined to accept them.
+   * Returns the reason to reject entries that `node` wrote for the account without a coordinator's lease (epoch 0), or
+   * undefined to accept them.
    * @throws `directory/away`
    */
   async whyNot(pusher: string, { account, node }: { account: string; node: string }): Promise<string | undefined> {

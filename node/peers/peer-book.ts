@@ -139,11 +139,12 @@ export class PeerBook implements HolderList, LifecycleService {
     if (detected !== undefined && (gossip?.counts() || (detected.liveness === 'left' && !isFromEarlierBoot)))
       return detected.liveness;
     if (known === undefined) return undefined;
-    // The peer died before any running member knew it, so none reports it, and the coordinator's last status is stale.
+    // Treat an unreachable peer that no member reports on as dead: it died before they knew it, and the coordinator's
+    // last status is stale.
     if (known.routable && gossip?.counts() && this.contacts.isOutOfReach(peer) && this.isInformed) return 'dead';
     if (known.routable) return 'alive';
     if (known.state === 'drained') return 'left';
-    // An unroutable peer may recover, so it is dead only if the members cannot reach it either.
+    // A peer that the coordinator cannot reach may recover, so it is dead only if the members cannot reach it either.
     return detected?.liveness === 'alive' || detected?.liveness === 'suspect' ? 'suspect' : 'dead';
   }
 

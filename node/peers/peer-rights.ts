@@ -71,7 +71,7 @@ export class PeerAccessPolicy {
         const leaving = gate.refusal('replicas') ?? gate.refusal('entries');
         const reason = leaving ?? this.mayPush(peer);
         if (leaving !== undefined || reason === undefined || placement === undefined) return toDecision(reason);
-        // Check the drain gate again, because a drain may have started during the query to the repository.
+        // Check again that this node accepts data, because a drain may have started during the query to the repository.
         return this.hasAllowedOwner(placement.blobRules, ref.blob).then((isAllowed) =>
           toDecision(isAllowed ? gate.refusal('replicas') : reason),
         );
@@ -80,8 +80,8 @@ export class PeerAccessPolicy {
   }
 
   /**
-   * Whether this node accepts data of the owner's institution. Used when the sender's is not allowed, since a node also
-   * sends its hosted users' data.
+   * Whether this node accepts data of the owner's institution. Checked when the sender's institution is not allowed,
+   * since a node also sends data of other institutions' users.
    */
   private holdsDataOf(owner: AccountOrBlobOwner): boolean {
     const policy = this.deps.placement?.policy;

@@ -1,5 +1,5 @@
 /**
- * Maintains the registration stream to the coordinator. The node sends a hello, then a heartbeat (`registerHeartbeatSchema`) every
+ * Maintains the registration stream to the coordinator. The node sends a hello, then a heartbeat (`digest`) every
  * second and after writes; the coordinator sends updates and commands. A broken stream is reopened with backoff, and no
  * essential state depends on it alone.
  * A rejection is stored for display and retried slowly, because most (wrong clock, version too old) need an operator's
@@ -73,12 +73,12 @@ export interface CoordinatorRegistrationDeps {
   /** Returns the coordinator's addresses. Called for each connection attempt. */
   addresses: () => readonly string[];
   /**
-   * Builds the hello message. `requestedStart` is an earlier start of this data folder that the coordinator wants
-   * included.
+   * Builds the registration request. `requestedStart` identifies an earlier process start that the coordinator wants
+   * listed, to check that the data folder is not a copy.
    */
   hello: (requestedStart?: string) => RegistrationHello | Promise<RegistrationHello>;
   digest: () => HeartbeatFields;
-  /** Throws if a welcome or heartbeat comes from a coordinator that has been replaced. */
+  /** Throws if a registration response or heartbeat comes from a coordinator that has been replaced. */
   checkTerm?: (from: Pick<RegistrationWelcome, 'term' | 'roster'>) => Promise<void>;
   onWelcome: (welcome: RegistrationWelcome) => Promise<void>;
   /**
@@ -89,8 +89,8 @@ export interface CoordinatorRegistrationDeps {
   onErasures?: ((news: ErasureSyncState) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
   /**
-   * Called with the coordinator's progress token, which the next hello returns so that the coordinator can detect its
-   * own restore.
+   * Called with the coordinator's signed progress record. The node returns it at its next registration, so that the
+   * coordinator can detect its own restore from backup.
    */
   onWitness?: (witness: string) => void;
   /** Called with the result of the coordinator's check of this node's public URL. */
@@ -98,8 +98,8 @@ export interface CoordinatorRegistrationDeps {
   /** Called when the coordinator rejects this data folder as a copy. Two processes must not run with the same key. */
   onClone: (refusal: DomainError) => void;
   /**
-   * Asks the coordinator's lobby whether this node has been revoked, and updates `members`. Returns false if there was
-   * no response.
+   * Asks the coordinator, at its address for non-members, whether this node has been revoked, and updates `members`.
+   * Returns false if there was no response.
    */
   askStanding?: (signal: AbortSignal) => Promise<boolean>;
   /** Executes a coordinator command. It is acknowledged afterwards, with the error code if this throws. */
@@ -128,8 +128,8 @@ const REFUSED_PAUSE_MS = 10_000;
 const REVOCATION_CHECK_EVERY = 30;
 
 /**
- * Returns the earlier node start that a rejection asks for. A restored coordinator may know none of the starts that fit
- * in a hello.
+ * Returns the earlier process start that a rejection asks this node to list. A registration lists only some starts, and
+ * a restored coordinator may know none of them.
  */
 function getRequestedStart(message: CoordinatorToNodeMessage | undefined): string | undefined {
   if (message?.kind !== 'refused' || message.code !== 'register/restored') return undefined;

@@ -19,7 +19,7 @@ const ABOUT_CHARACTERS_MAX = 70;
 
 interface CompletionTable {
   program: string;
-  /** The name of the shell function. */
+  /** The name of the generated shell completion function. */
   own: string;
   /** Completion candidates by position. Positions with identical candidates share a row. */
   rows: { places: string[]; offer: CompletionCandidates }[];

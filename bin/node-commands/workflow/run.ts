@@ -29,7 +29,7 @@ export interface WorkflowRunRequest {
   inputs: readonly PlannedInput[];
   user: string | undefined;
   history: string | undefined;
-  /** Where outputs are written. */
+  /** The folder in which the workflow's outputs are saved, if any. */
   output: string | undefined;
 }
 

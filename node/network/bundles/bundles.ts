@@ -202,7 +202,8 @@ export class BundleService {
 
   private async sources(names: readonly string[] | 'all'): Promise<BundleSource[]> {
     const all = await listBundleSources(this.deps.local);
-    // Signing another institution's bundle vouches for it, so `--all` skips installed bundles.
+    // Publishing signs a bundle and so vouches for it. `--all` therefore skips bundles installed from other
+    // institutions.
     const installed = new Set(this.deps.held.all().flatMap((one) => (one.installed ? one.name : [])));
     const own = all.filter(({ name }) => !installed.has(name));
     if (names === 'all') return own;

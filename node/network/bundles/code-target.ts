@@ -62,7 +62,8 @@ export async function stageCodeBundle(
     local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);
   for (const tool of tools) {
     const existing = findExisting(tool);
-    // Revisions of one repository often share a tool version. That is shadowing, which the administrator may allow.
+    // Revisions of one repository often share a tool version. One then overrides the other, which the administrator may
+    // allow, so it is not a conflict.
     if (
       existing &&
       existing.repository?.revision === tool.repository?.revision &&

@@ -93,7 +93,7 @@ export function hasDataTableLines(
   { table, lines }: DataTableLines,
 ): boolean {
   const rows = tables.table(table)?.rows ?? [];
-  // The table's definition may fill in an empty field.
+  // An empty field matches any value, because the table's definition may fill it with a default.
   const isEqual = (field: string, found = '') =>
     field === '' || field.replace(HERE, () => tablesPlace.folder) === found;
   return lines.every((line) => rows.some((row) => line.every((field, index) => isEqual(field, row[index]))));

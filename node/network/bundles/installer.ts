@@ -196,7 +196,8 @@ export class BundleInstaller implements LifecycleService {
     await this.commit(fetched, files, { from: getRevisionFilesFolder(fetched.staged), to, data }, () =>
       commitDataTableLines(local, manifest, data),
     );
-    // Deleting a hard link changes a file's times, which would make the node hash it twice.
+    // Delete the staged hard links before computing the digest. Deleting them later would change the files' times and
+    // force a second hashing.
     await this.discard(bundle);
     const { table, key } = manifest;
     const digest = await raceWithAbortSignal(local.capabilities.references.digestOf({ table, key }), signal);
@@ -248,8 +249,8 @@ export class BundleInstaller implements LifecycleService {
   }
 
   /**
-   * Whether `tools` has another version of `old`, and `old` came from the same institution. Such shadowing is always
-   * allowed.
+   * Whether `tools` has another version of `old`, and `old` came from the same institution. Such an update may always
+   * override `old`.
    */
   private isUpdateOf(old: Tool, tools: readonly Tool[], institution: string): boolean {
     const providesOldTool = ({ installed, signatures }: LocalBundle) =>

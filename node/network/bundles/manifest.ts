@@ -83,7 +83,7 @@ export type CodeBundleManifest = Exclude<BundleManifest, DataBundleManifest>;
 export function summarizeBundleManifest(manifest: BundleManifest): Pick<BundleSummary, 'name' | 'bytes' | 'isCode'> {
   const total = (counted: Iterable<{ size: number }>) => [...counted].reduce((sum, { size }) => sum + size, 0);
   if (manifest.kind === 'data') {
-    // Equal data files are hard links to one copy.
+    // Count identical data files once, because they are installed as hard links to one copy.
     const bytes = total(new Map(manifest.files.map((one) => [one.blob, one])).values());
     return { name: bundleNames.data(manifest.table, manifest.key), bytes, isCode: hasExecutableContent(manifest) };
   }

@@ -59,7 +59,7 @@ export async function listBundleSources(local: LocalToolboxAccess): Promise<Bund
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
   return [
     ...repositories.map((repository) => repositorySource(repository, tools)),
-    // Every node has the built-in tools, and a tool that was added by the API has no files.
+    // Skip built-in tools, which every node has, and tools added through the API, which have no files.
     ...tools
       .filter((tool) => !tool.bundled && !tool.repository && isAbsolute(tool.file))
       .map((tool) => toolSource(local, tool)),

@@ -45,7 +45,7 @@ export class NodeBlobDeletionPolicy implements BlobDeletionPolicy {
    * Start time of the last completed pass that released unneeded blobs from the ledger. Undefined until the first one.
    */
   releasedAt: number | undefined;
-  /** Blobs that `prepare` found to be needed, cached so that `decideBlobDeletion` need not look them up in the same pass. */
+  /** Blobs that `prepare` found to be needed, cached so that `judge` need not look them up in the same pass. */
   private readonly needed = new Set<string>();
 
   constructor(

@@ -62,7 +62,10 @@ export class LogWatermarkTracker implements LifecycleService {
     return this.reached !== undefined && this.reached.until >= time ? this.reached.storeId : undefined;
   }
 
-  /** Advances the watermark if the repository has confirmed the awaited journal positions. */
+  /**
+   * Advances the time up to which this node's log counts as replicated, if the repository has confirmed the awaited
+   * journal positions.
+   */
   async look(): Promise<void> {
     const { log, ledger, clock, hasForeign } = this.deps;
     const at = clock.now();

@@ -108,7 +108,8 @@ export class AccountsDrainStep implements NodeDrainStep {
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<void> {
     const { handover, logger } = this.deps;
-    // Check before sealing the segment, so that the user is not locked out for a call that cannot succeed.
+    // Check the coordinator connection before blocking the account's writes, so that the user is not locked out for a
+    // call that cannot succeed.
     if (!handover.reachable()) throw drainErrors('away');
     try {
       const rehome = (id: string, limit: AbortSignal) => handover.rehome(id, limit);

@@ -89,9 +89,9 @@ export class DataDrainStep implements NodeDrainStep {
   private readonly suspects = new Map<string, UnsafeInventoryItem>();
   /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
   private restriction: string | undefined;
-  /** Whether the coordinator found more unsafe items than it listed, so that all blobs must be rechecked. */
+  /** Whether the coordinator's list of under-replicated items was truncated, so that all blobs must be rechecked. */
   private suspectsAll = false;
-  /** Whether the current drain was started with `--now`. */
+  /** Whether the current drain ignores bandwidth limits and replication hours (`--now`). */
   isUrgent = false;
   private wanted: number;
   private pausedBefore: boolean | undefined;
@@ -119,8 +119,8 @@ export class DataDrainStep implements NodeDrainStep {
   }
 
   /**
-   * Marks the items that the coordinator found unsafe for a recheck, overriding the ledger. Marks all blobs if the list
-   * is truncated.
+   * Schedules a recheck of the items for which the coordinator found too few copies, whatever the ledger records. If
+   * its list is truncated, all blobs are rechecked.
    */
   distrust({ objects, first }: Pick<UnsafeDataSummary, 'objects' | 'first'>): void {
     for (const item of first) this.suspects.set(`${item.kind} ${item.id}`, item);
@@ -151,7 +151,7 @@ export class DataDrainStep implements NodeDrainStep {
         if (change.holder !== undefined) markAllDirty();
         this.wakeup.wake();
       }),
-      // When holders change, the replicator clears its rejections and different copies may count.
+      // Check again when the holders change: rejected blobs are then retried, and different copies may count.
       holders.onChange(() => this.wakeup.wake()),
     ];
     try {

@@ -43,8 +43,8 @@ export interface DrainRequest {
 export type DrainOutcome =
   | { is: 'drained'; receipt: string }
   /**
-   * The deadline has passed. `unsafe` is the coordinator's list of unsafe data, or undefined if it has verified nothing
-   * yet.
+   * The drain's deadline has passed. `unsafe` lists the data with too few copies, or is undefined if the coordinator
+   * has verified nothing yet.
    */
   | {
       is: 'unsafe';
@@ -359,7 +359,10 @@ export class Drain implements LifecycleService {
     if (!signal.aborted) this.finish({ safe: true });
   }
 
-  /** Resumes the wait for open pages after a request halted a drain whose receipt was already issued. */
+  /**
+   * Resumes waiting for browser pages to stop polling before the process exits. Used when a request interrupted a drain
+   * whose receipt was already issued.
+   */
   private lingerAgain(): void {
     const controller = new AbortController();
     const ended = this.linger(this.record.receipt ?? '', controller.signal);
@@ -370,7 +373,7 @@ export class Drain implements LifecycleService {
     try {
       await within(this.deps.clock, CANCEL_MS, undefined, (limit) => leaving.cancel(limit));
     } catch (error) {
-      // The next heartbeat reports that this node is serving, which has the same effect.
+      // Only log the failure: the coordinator also learns of the cancellation from the next heartbeat.
       this.deps.logger.warn(
         { reason: describeError(error) },
         'failed to notify the coordinator that the drain was cancelled',

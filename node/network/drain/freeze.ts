@@ -40,7 +40,7 @@ export class FreezeDrainStep implements NodeDrainStep {
 
   private async close(context: DrainStepContext): Promise<DrainStepResult> {
     const { accounts, homes, jobs, writable } = this.deps;
-    // Seals are not persisted, so the accounts must be sealed again after a restart.
+    // The block on an account's writes (`seal`) is not persisted, so it must be applied again after a restart.
     for (const account of accounts.local()) await homes.seal(account, context.signal);
     await accounts.handOver(context);
     if (countRemainingJobWork(jobs).objects > 0) return { backTo: 'jobs' };

@@ -14,7 +14,7 @@ export interface UnsafeInventoryItem {
 export interface UnsafeDataSummary {
   objects: number;
   bytes: number;
-  /** The first unsafe items. The list may be shorter than `objects`. */
+  /** The first items that have too few copies. The list may be shorter than the total in `objects`. */
   first: UnsafeInventoryItem[];
 }
 

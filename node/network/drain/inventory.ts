@@ -130,7 +130,7 @@ export class InventoryDrainStep implements NodeDrainStep {
    */
   async run({ signal, report }: DrainStepContext): Promise<DrainStepResult> {
     const { root, objects } = await this.computeRoot(signal);
-    // The coordinator retains an inventory until a new one is sent.
+    // Skip an unchanged inventory, because the coordinator retains the last one sent.
     if (this.sent === root) return undefined;
     this.sent = undefined;
     report({ objects });

@@ -42,7 +42,7 @@ export interface DrainPlan {
    */
   unknown: BlobCountAndSize;
   jobs: { running: number; queued: number };
-  /** The linked files, which are never copied to other nodes. */
+  /** The files that datasets link to in place on this machine, which are never copied to other nodes. */
   staying: LinkedFilesSummary;
   /** The tools, genomes and users that no other node can serve. Null if the coordinator could not be queried. */
   unserved?: DrainCoverageGaps | null | undefined;
@@ -166,7 +166,7 @@ export function formatDrainPlan(plan: DrainPlan): string[] {
   const amount = ({ blobs, bytes }: BlobCountAndSize) => `${pluralise(blobs, 'object')}, ${formatBytes(bytes)}`;
   const { accounts, total, unique, lacking, unknown, jobs, copies, domains, bytesPerSecond, estimateMs } = plan;
   const lines = [
-    `Accounts hosted on this node: ${accounts.home} (plus the ${accounts.held === 1 ? 'log' : 'logs'} of ${pluralise(accounts.held, 'other')})`,
+    `Accounts hosted on this node: ${accounts.home} (and copies of ${pluralise(accounts.held, 'other account')})`,
     `Data: ${amount(total)}`,
     `  only on this node: ${amount(unique)}`,
     `  to copy: ${amount(lacking)}`,

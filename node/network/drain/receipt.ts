@@ -132,7 +132,7 @@ export class ReceiptDrainStep implements NodeDrainStep {
     for (let polls = 0; ; polls++) {
       const response = await this.deps.handover.compare(root, this.round, signal);
       const { state, checked, total, missing } = response;
-      const lacking = missing.objects > 0 ? `, ${missing.objects} not safe so far` : '';
+      const lacking = missing.objects > 0 ? `, ${missing.objects} not yet safe` : '';
       report({
         objects: total.objects - checked.objects,
         bytes: total.bytes - checked.bytes,

@@ -41,7 +41,7 @@ export interface DrainProgress extends Record<string, unknown> {
   bytesPerSecond?: number;
 }
 
-/** Maximum number of unsafe items that the readable output lists. */
+/** Maximum number of under-replicated items that the readable output lists. */
 const LISTED_MAX = 20;
 
 export function describeRemainingDrainWork(
@@ -65,7 +65,7 @@ export function formatDrainStatus(status: Omit<DrainStatus, 'text'>, left: Remai
   if (status.state === 'drained') {
     return ['Drained: the receipt has been issued. The node only redirects requests and will exit soon.'];
   }
-  const lines = [`Draining: ${status.say ?? 'beginning'}.`];
+  const lines = [`Draining: ${status.say ?? 'starting the drain'}.`];
   const more = describeRemainingDrainWork(left, status.bytesPerSecond ?? undefined);
   if (more !== undefined) lines.push(`  ${more}.`);
   if (status.waiting !== null) lines.push(`  Waiting: ${status.waiting}`);

@@ -22,7 +22,7 @@ export interface DrainStepContext {
   /** When this step first started, in ms since the Unix epoch. Preserved across restarts. */
   readonly since: number;
   report(left: RemainingDrainWork): void;
-  /** Reports the data that the coordinator found unsafe. Undefined means that none is known. */
+  /** Reports the data for which the coordinator found too few copies. Undefined means that none is known. */
   unsafe(unsafe: UnsafeDataSummary | undefined): void;
 }
 

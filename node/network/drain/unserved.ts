@@ -63,8 +63,8 @@ export async function findDrainCoverageGaps(
 }
 
 /**
- * Deduplicates needs. Reference data is listed without a digest and with each known one; the content digest is
- * preferred.
+ * Deduplicates tool and reference data requirements. The same data may be listed with several digests or none; the
+ * entry with its content digest is preferred.
  */
 function deduplicateNeeds(needs: readonly RunRequirement[]): RunRequirement[] {
   const isHashed = (need: RunRequirement) =>
@@ -85,7 +85,7 @@ export function formatDrainCoverageGaps(unserved: DrainCoverageGaps | null): str
       'Cannot list the tools and reference data that only this node has: this requires a running coordinator of version 0.3.0 or later.',
     ];
   }
-  const tools = unserved.tools.map(({ id, version }) => `${id} ${version}`);
+  const tools = unserved.tools.map(({ id, version }) => (id.endsWith(`/${version}`) ? id : `${id} ${version}`));
   const references = unserved.references.map(({ table, key }) => `${key} (${table})`);
   const users = unserved.users.map(({ username, needs }) =>
     needs.length === 0
@@ -95,7 +95,7 @@ export function formatDrainCoverageGaps(unserved: DrainCoverageGaps | null): str
   const lines = [
     ...formatList('Tools that no other node has', tools),
     ...formatList('Reference data that no other node has with the same content', references),
-    ...formatList('Users whom no other node can fully serve', users),
+    ...formatList('Users whose work no other node can run', users),
   ];
   if (lines.length === 0) return ['Other nodes have all tools and reference data of this node.'];
   if (unserved.unknownNodes > 0) {

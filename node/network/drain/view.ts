@@ -73,7 +73,10 @@ export class DrainProgressTracker {
     this.pace.clear();
   }
 
-  /** The data that the coordinator found unsafe. Undefined before the verification, or if everything is safe. */
+  /**
+   * The data for which the coordinator found too few copies. Undefined before the verification, or if everything is
+   * safe.
+   */
   get notSafe(): UnsafeDataSummary | undefined {
     return this.unsafe;
   }
@@ -85,7 +88,7 @@ export class DrainProgressTracker {
   /** Describes the current step, for example "copying data to other nodes: 3 objects to copy, 2.0 MB". */
   doing(): string {
     const more = describeRemainingDrainWork(this.left, this.pace.perSecond());
-    return `${this.step?.say ?? 'beginning'}${more === undefined ? '' : `: ${more}`}`;
+    return `${this.step?.say ?? 'starting the drain'}${more === undefined ? '' : `: ${more}`}`;
   }
 
   private bytesPerSecond(): number | undefined {
@@ -96,7 +99,7 @@ export class DrainProgressTracker {
   progress(): DrainProgress {
     const bytesPerSecond = this.bytesPerSecond();
     const name = this.step?.name ?? 'begin';
-    const say = this.step?.say ?? 'beginning';
+    const say = this.step?.say ?? 'starting the drain';
     const { left, problem } = this;
     return {
       step: problem === undefined ? name : `${name}: ${problem}`,

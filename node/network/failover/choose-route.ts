@@ -46,8 +46,8 @@ export interface ProxyDestination {
 export interface FallbackRouteInputs {
   livenessOf(peer: string): Liveness | undefined;
   /**
-   * Whether all members support failover segments. An older one would reject them, and all later entries of their
-   * writer.
+   * Whether all members accept log segments written by a temporary home. An older version would reject them, and all
+   * later entries of their writer.
    */
   allReadGuests: boolean;
 }

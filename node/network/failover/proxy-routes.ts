@@ -140,7 +140,7 @@ export class ProxyRoutes {
     const direct = this.routeTo(located.home, located);
     if (direct.to !== 'peer' || (!query.prefersRelay && this.acceptsDirectRequests(located.home))) return direct;
     if (this.mayRelay({ account: located.account })) return { ...direct, peer: coordinator };
-    // This call replaces a dead home, as the gateway would.
+    // If the account's home is dead, this query makes the coordinator assign a new one, as a gateway request would.
     const { home } = await this.deps.directory.locate(located.account);
     if (home !== self) return this.routeTo(home, { ...located, home });
     if (await waitForAccountArrival({ homes: guide, clock: this.deps.clock }, located.account, ACCOUNT_ARRIVAL_WAIT_MS))
@@ -228,7 +228,8 @@ export class ProxyRoutes {
   private async homeOf(target: AccountIdOrLogin, client: string): Promise<LocatedAccount | undefined> {
     const { clock } = this.deps;
     const known = 'account' in target ? this.homes.get(target.account) : undefined;
-    // Only a failed attempt to proxy reveals an outdated entry, so a home that is merely reported is looked up again.
+    // Use the cached home only for accounts that this node proxies, where a failed request reveals a stale entry. For
+    // other accounts, nothing would.
     if (known !== undefined && clock.monotonic() < known.until && this.proxiesFor(known.homed)) return known.homed;
     const key = JSON.stringify(target);
     const running = this.lookups.get(key);

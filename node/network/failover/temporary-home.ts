@@ -76,7 +76,8 @@ export class TemporaryHome {
           reason: 'its home node is down, and the reachable nodes have only part of its data',
         });
       }
-      // Mark the account as adopted, because open pages request only the changes since their last poll of the old home.
+      // Mark all of the account's items as changed, because open pages request only the changes since their last poll
+      // of the old home.
       await log.adopted(account);
       if (this.deps.isLeaving())
         throw fallbackRoutingErrors('no-way', { reason: 'the node that would host it temporarily is shutting down' });
@@ -152,7 +153,7 @@ export class TemporaryHome {
     if (guests.isOpen(account)) {
       try {
         await uploads.leave(account, signal);
-        // Sealing waits for pending writes. Afterwards, the missing lease blocks new ones.
+        // Closing the log with `seal` waits for pending writes. Afterwards, the missing lease blocks new ones.
         await log.seal(account);
         guests.close(account);
       } finally {

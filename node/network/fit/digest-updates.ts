@@ -28,13 +28,18 @@ export interface JobDigestUpdaterDeps {
   capabilities: Pick<ToolCapabilities, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
   open: ReadonlyMap<string, Pick<PendingJobRequirements, 'ids' | 'changeable'>>;
-  /** Queries the node with this tag for a newer digest of each need. Returns an empty list if it does not respond. */
+  /**
+   * Queries a node, given by its short PeerId hash, for a newer digest of each tool or reference data requirement.
+   * Returns an empty list if it does not respond.
+   */
   ask(node: string, needs: RunRequirement[], signal: AbortSignal): Promise<(string | null)[]>;
   clock: Clock;
   logger: Logger;
 }
 
-/** Replacement digests, keyed by the `getRunRequirementKey` of the need that has the outdated digest. */
+/**
+ * Replacement digests for tools and reference data, keyed by the `getRunRequirementKey` of the outdated requirement.
+ */
 type NewDigests = ReadonlyMap<string, string>;
 
 const ROUND_MS = 2000;

@@ -16,15 +16,16 @@ export interface LocalRunCapabilities {
   has(need: RunRequirement): boolean;
   runsElsewhere(job: string): boolean;
   /**
-   * Returns the needs that are not in the log: those of an invocation's waiting step, and the reference data of a job
-   * from before 0.3.0.
+   * Returns the requirements that are not in the log: the tools and data of an invocation's waiting step, and the
+   * reference data of a job from before 0.3.0.
    */
   unrecorded(view: AccountView, id: string): RunRequirement[];
 }
 
 /**
- * Returns the needs of one job or step whose inputs are ready, preferring one that can run on this node. Otherwise
- * `turn` rotates through the blocked work, so that work which no node can run does not hide work which some node can.
+ * Returns the tools and reference data needed by one job or step whose inputs are ready, preferring one that can run on
+ * this node. Otherwise `turn` rotates through the blocked work, so that work which no node can run does not hide work
+ * which some node can.
  */
 export function* findNextJobRequirements(
   view: AccountView,

@@ -16,14 +16,14 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { ACCOUNT_REQUIREMENTS_MAX, type AccountRequirementsReport } from '../../../protocol/calls/catalog.js';
 
 /**
- * Adds a variant without a digest to a reference data need. Large data is hashed only at first use, so a node with just
- * the key should rank above one without.
+ * Returns a reference data requirement together with a variant without its digest. Large data is hashed only at first
+ * use, so a node with just the same key should rank above one without.
  */
 function withBareKey(need: RunRequirement): RunRequirement[] {
   return need.kind === 'reference' && need.digest !== undefined ? [need, { ...need, digest: undefined }] : [need];
 }
 
-/** Whether the need has a digest that the node which accepted the job may later replace. */
+/** Whether a tool or reference data requirement has a digest that the node which accepted the job may later replace. */
 const isChangeable = (need: RunRequirement) =>
   getAcceptingNodeTag(need) !== undefined && getDigestWithoutNode(need) !== BUNDLED_TOOL_DIGEST;
 
@@ -36,7 +36,7 @@ export class PendingJobRequirements {
   /** Whether, at the last report, this node could run none of the account's ready jobs. */
   isBlocked = false;
   private readonly byWork = new Map<string, RequirementFingerprint[]>();
-  /** The number of unfinished jobs and invocations that have each need. */
+  /** The number of unfinished jobs and invocations that require each tool or item of reference data. */
   private readonly counts = new Map<RequirementFingerprint, { need: RunRequirement; count: number }>();
   private readonly pinned = new Set<string>();
   private readonly used = new Set<RequirementFingerprint>();
@@ -53,7 +53,7 @@ export class PendingJobRequirements {
     return this.distinct().filter(isChangeable);
   }
 
-  /** Re-reads the job or invocation with this id and updates the tracked needs. */
+  /** Re-reads the job or invocation with this id, and updates which tools and reference data it requires. */
   update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly RunRequirement[]): void {
     this.remove(id);
     const job = view.get('job', id);
@@ -72,8 +72,8 @@ export class PendingJobRequirements {
   }
 
   /**
-   * Builds the account's report for the coordinator. Needs are sorted, so that every home truncates a long list in the
-   * same way.
+   * Builds the report of the account's required tools and reference data for the coordinator. It is sorted, so that
+   * every home truncates a long list in the same way.
    */
   report(account: string): Omit<AccountRequirementsReport, 'next'> {
     const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_REQUIREMENTS_MAX);

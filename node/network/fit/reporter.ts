@@ -38,7 +38,7 @@ export interface CapabilityReporterDeps {
     report(reports: AccountRequirementsReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
-  /** Called after the needs of these accounts have been reported to the coordinator. */
+  /** Called after the tools and reference data that these accounts need have been reported to the coordinator. */
   onReported(accounts: string[]): void;
   clock: Clock;
   logger: Logger;
@@ -111,7 +111,10 @@ export class CapabilityReporter implements LifecycleService {
     this.needs.delete(account);
   }
 
-  /** Reports an account again, because its last report may be outdated although its log has not changed. */
+  /**
+   * Resends an account's tool and reference data requirements to the coordinator. They can change without a new log
+   * entry.
+   */
   repeat(account: string): void {
     this.unreported.add(account);
     this.wakeup.wake();
@@ -127,8 +130,8 @@ export class CapabilityReporter implements LifecycleService {
   }
 
   /**
-   * Rebuilds the catalogue and then flushes. For callers that have just installed something, before the change event
-   * fires.
+   * Rebuilds this node's catalogue of tools and reference data and sends it to the coordinator. For callers that have
+   * just installed something, before the change event fires.
    */
   flushCatalog(signal: AbortSignal): Promise<boolean> {
     this.isStale = true;
@@ -252,7 +255,7 @@ export class CapabilityReporter implements LifecycleService {
     const { log, unrecorded, runsElsewhere } = this.deps;
     const needs = this.needs.get(account) ?? new PendingJobRequirements();
     const report = needs.report(account);
-    // A list at the size limit may omit a need that this node lacks.
+    // A list at the size limit may be truncated, and so omit a requirement that this node cannot meet.
     if (report.open.length < ACCOUNT_REQUIREMENTS_MAX && report.open.every((need) => this.catalog.has(need))) {
       needs.isBlocked = false;
       return { ...report, next: [] };

@@ -28,7 +28,10 @@ export interface MissingToolAccountMoverDeps {
    * leaving.
    */
   mayMove(account: string): boolean;
-  /** Reports an account's needs again. Needed because a workflow step can start waiting without writing a log entry. */
+  /**
+   * Resends an account's tool and reference data requirements, because a workflow step can start waiting without
+   * writing a log entry.
+   */
   reportAgain(account: string): void;
   clock: Clock;
   logger: Logger;

@@ -92,7 +92,9 @@ export class AccountTakeovers {
     return this.arriving.get(account)?.ended;
   }
 
-  /** Takes over an account under `lease`, and returns the result of the first attempt. See `Homes.adopt`. */
+  /**
+   * Takes over an account under `lease`, and returns the result of the first attempt. See `AccountHomeManager.adopt`.
+   */
   adopt(account: string, from: string | undefined, lease: HomeLeaseGrant): Promise<void> {
     const { leases } = this.deps;
     const before = this.arriving.get(account);
@@ -164,7 +166,7 @@ export class AccountTakeovers {
     }
     // Mark everything as changed, because open pages request only the changes since their last poll of the former home.
     await log.adopted(account);
-    // Entries that arrive from now on are handled as merges.
+    // The takeover checks the whole account, so drop its pending merge. Only entries that arrive later need one.
     this.deps.merges.forget(account);
     const view = await log.view(account);
     await this.deps.merges.settle(account, new Set(view.historiesWithCollisions()));

@@ -22,7 +22,7 @@ import type { UploadHandoverControl } from './hand-over.js';
 import type { AccountHomeManager } from './homes.js';
 import type { AccountOriginCache } from './origins.js';
 
-/** Key of the lineage note that stores the last coordinator term in which this node reported all its accounts. */
+/** Storage key for the last coordinator term in which this node reported all its accounts. */
 const TERM = 'term';
 /**
  * Time limit for saving a moved account's unused uploads to its log. Short, because the new home already serves the

@@ -1,6 +1,6 @@
 /**
- * Resolves the conflict that applying entries cannot: two items of one history with the same hid. The client keys items
- * by hid and would hide one of them. The home node writes the entries that this module returns.
+ * Renumbers items of one history that different nodes gave the same item number (hid). The web client keys items by hid
+ * and would hide one of them. The home node writes the entries that this module returns.
  */
 
 import type { DraftEntry } from '../../../protocol/account/entry.js';

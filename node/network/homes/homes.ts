@@ -68,7 +68,7 @@ export class AccountHomeManager implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly arrivals: AccountTakeovers;
   private readonly check: LeaseConfirmationGate;
-  /** The accounts that are sealed for a handover. Their requests wait until the handover finishes. */
+  /** The accounts whose writes are blocked for a handover. Their requests wait until the handover finishes. */
   private readonly sealing = new Map<string, Deferred>();
   /** The accounts whose lease was lost but whose cleanup is unfinished. A repeated command completes it. */
   private readonly partlyReleased = new Set<string>();

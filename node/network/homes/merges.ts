@@ -113,7 +113,8 @@ export class RemoteEntryMerger implements LifecycleService {
               items: new Set([...pending.items, ...(since?.items ?? [])]),
               blobs: new Map([...pending.blobs, ...(since?.blobs ?? [])]),
             });
-            // A sealed account is merged by its next home, or on this node once it is unsealed.
+            // An account whose writes are blocked for a handover is merged by its next home, or by this node if it
+            // stays.
             if (isDomainError(error, 'log/sealed') || signal.aborted) return;
             this.deps.logger.warn(
               { account, reason: describeError(error) },

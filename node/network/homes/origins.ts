@@ -14,7 +14,10 @@ export class AccountOriginCache {
 
   constructor(private readonly deps: { leases: LeaseSource; coordinator: () => string | undefined }) {}
 
-  /** Caches the origin node from a verified lease. An origin never changes, so any lease of the account will do. */
+  /**
+   * Caches which node created the account, from a verified lease. That never changes, so any lease of the account will
+   * do.
+   */
   note({ account, origin }: Lease): void {
     if (origin === undefined) return;
     // Re-insert the account, so that it is evicted last.

@@ -11,11 +11,16 @@ import { entityIdSchema, getNodeNumberFromId } from '../../../protocol/wire/ids.
 import { accountHomeErrors } from './home-errors.js';
 import type { StrandedChangesTracker } from './stranded-changes.js';
 
-/** Matches the item types whose ids can be hashes (`derivedId`), which do not identify the node that created them. */
+/**
+ * Matches the item types whose ids can be hashes (`deriveEntityId`), which do not identify the node that created them.
+ */
 const DERIVED = /dataset|collection|job|invocation/;
 
 export class MissingItemExplainer {
-  /** The previous home of each account. The log does not name a former home none of whose entries have arrived. */
+  /**
+   * The previous home of each account. Stored separately, because the log names a former home only if some of its
+   * entries have arrived.
+   */
   private readonly cameFrom = new Map<string, string>();
 
   constructor(

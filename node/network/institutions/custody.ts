@@ -16,7 +16,10 @@ import type { HeldLeases } from '../../accounts/held-leases.js';
 import type { InstitutionLogs } from '../../accounts/institution/institutions.js';
 import type { HolderList } from '../replication/holders.js';
 
-/** Delay before a review, so that a burst of member and lease changes is handled at once. */
+/**
+ * Delay before recomputing which institution logs this node replicates, so that a burst of member and lease changes is
+ * handled at once.
+ */
 const REVIEW_DELAY_MS = 5000;
 
 export interface InstitutionLogCustodyDeps {
@@ -42,7 +45,7 @@ export interface InstitutionLogCustodyDeps {
  */
 export class InstitutionLogCustody implements LeaseSource, LifecycleService {
   private readonly inCustody = new Set<string>();
-  /** The institution logs in this node's custody that have new entries whose files the ledger does not track yet. */
+  /** The institution logs replicated by this node that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();
   /** The log ids of the institutions whose users this node has hosted since startup. */
   private readonly hosted = new Set<string>();

@@ -71,7 +71,8 @@ export class RemoteUserAdminClient implements UserHomeClient {
     const { clock, locate, recall, isServedHere } = this.deps;
     for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
       if (isServedHere(account)) return;
-      // Recall only from a serving home. An unresponsive one is replaced by the coordinator's normal failover.
+      // Request the move only if the current home is serving. An unresponsive one is replaced by the coordinator's
+      // normal failover.
       if ((await locate(account)) !== undefined) await recall(account);
     }
     throw placementErrors('not-arrived');

@@ -22,7 +22,7 @@ export interface LocalOnlyCopyReviewerDeps {
   store: Store;
   log: Pick<AccountLog, 'onApplied'>;
   ledger: Pick<Ledger, 'find' | 'lapse' | 'onChange'>;
-  /** Called with the reviewed blobs, whose allowed holders may have changed. */
+  /** Called with the blobs whose local-only status was rechecked, since their allowed holders may have changed. */
   onReviewed(blobs: string[]): void;
   clock: Clock;
   logger: Logger;

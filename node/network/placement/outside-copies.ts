@@ -102,8 +102,8 @@ export class OutsideCopyEraser implements LifecycleService {
   }
 
   /**
-   * Records the outside peers that may have copies. Called before the rule is signed, so that a crash cannot skip the
-   * erasure.
+   * Records the peers outside the institution that may have copies of the account. Called before it becomes local-only,
+   * so that a crash cannot skip their erasure.
    */
   async begin(account: string): Promise<void> {
     const { store, policy, holders, everybody } = this.deps;

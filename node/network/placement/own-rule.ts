@@ -22,8 +22,8 @@ export class NodePlacementRulePublisher implements LifecycleService {
 
   async start(): Promise<void> {
     await this.publish();
-    // After a restore, peers may have a newer rule of this node. Override it only once, or two clones would override
-    // each other forever.
+    // After a restore from backup, peers may have a newer placement rule signed by this node. Override it only once, or
+    // two clones would override each other forever.
     this.release = this.deps.rules.onChange(() => {
       if (this.hasCorrected || this.isPublished()) return;
       this.hasCorrected = true;

@@ -12,21 +12,21 @@ export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
 }
 
 export interface HolderSetToScan extends UnderReplicatedSet {
-  /** Whether any holder could accept another copy of the blobs in this holder set. */
+  /** Whether any holder could accept another copy of this group of blobs, which all have the same holders. */
   canBeTaken(): boolean;
 }
 
 interface Scan {
   sets: UnderReplicatedSet[];
-  /** The cursor at which the scan of the first holder set resumes. */
+  /** The cursor at which the scan resumes, within the current group of blobs that have the same holders. */
   after?: string;
-  /** Whether every blob scanned so far in the first holder set is stored on this node. */
+  /** Whether this node stores every blob scanned so far in the current group of blobs with the same holders. */
   isHere: boolean;
 }
 
 /** Maximum number of changed blob ids held in memory. Further ones are found by scanning the ledger. */
 const CHANGED_IDS_MAX = 10_000;
-/** Maximum number of holder sets cached as fully scanned. */
+/** Maximum number of holder sets (groups of blobs with the same holders) cached as fully scanned. */
 const SETTLED_MAX = 10_000;
 
 export class ReplicationBacklog {

@@ -70,7 +70,7 @@ const NO_SPACE_RETRY_MS = 600_000;
 const RETRY_MS = 2000;
 /** Maximum number of rejections stored per holder. A holder that reaches it is skipped until they are cleared. */
 const REFUSALS_MAX = 10_000;
-/** Minimum increase in a holder's free space that triggers a retry of the parked blobs. */
+/** Minimum increase in a holder's free space that triggers a retry of the blobs that no holder could accept. */
 const FREE_SPACE_STEP_BYTES = 2 ** 20;
 
 /** The holders and settings shared by all blobs in one placement round. */
@@ -92,7 +92,7 @@ export class BlobReplicator implements LifecycleService {
   readonly allowance: ReplicationRateLimiter;
   private readonly usual: Track;
   private readonly repairs: Track;
-  /** Whether some blob is parked because no holder can currently accept it. */
+  /** Whether some under-replicated blob is waiting because no holder can currently accept it. */
   private hasParked = false;
   private parkedUntil = Number.POSITIVE_INFINITY;
   /** The blobs that each holder rejected, with the reasons. Cleared when the holders change, or after a minute. */
@@ -282,8 +282,8 @@ export class BlobReplicator implements LifecycleService {
   }
 
   /**
-   * Handles a peer book update. These arrive every second, so only changes in holder availability or free space trigger
-   * a recheck.
+   * Handles an update of the peers' statuses. These arrive every second, so only changes in holder availability or free
+   * space trigger a recheck.
    */
   private holdersChanged(): void {
     const isSame = this.updateHolders();
@@ -422,7 +422,8 @@ export class BlobReplicator implements LifecycleService {
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = getBlobReplicationNeed(set, round);
       if (!needsMoreCopiesNow(need) || (need.is === 'repair') !== isRepair) return [];
-      // Ignore `maySendTo`: it does not apply to the owners' institutions, and a holder set's owners are unknown.
+      // Ignore the `maySendTo` allow list: the data owners' institutions are exempt from it, and the owners of this
+      // group of blobs are unknown.
       const request = { ...this.request('', need), ...(this.deps.blobRules && { maySendTo: null }) };
       const canBeTaken = () =>
         this.deps.blobRules?.policy.hasLocalOnly || chooseHolders(request, round.serving).chosen.length > 0;
@@ -454,8 +455,8 @@ export class BlobReplicator implements LifecycleService {
       const one = tracked.get(blob);
       return one && needsMoreCopiesNow(getBlobReplicationNeed(getConfirmedHolders(one), applyRule(round, rule)));
     };
-    // Outside copies of a local-only blob do not count, so apply its rule, or it would be dropped and immediately
-    // queued again.
+    // Apply placement rules, because copies of a local-only blob outside its institution do not count. Otherwise the
+    // blob would be dequeued and immediately queued again.
     const rules = await this.deps.blobRules?.of(blobs.filter((blob) => !isWanted(blob)));
     return blobs.filter((blob) => isWanted(blob, rules?.get(blob)));
   }
@@ -466,7 +467,7 @@ export class BlobReplicator implements LifecycleService {
     const all = (isLeaving ? excludeOfflineHolders(this.deps.holders) : this.deps.holders).list();
     const serving = all.filter((holder) => getHolderExclusionReason(holder, ownDomain) === undefined);
     const domains = new Map(serving.map(({ peer, domain }) => [peer, domain]));
-    // Outside the replication hours, only first copies are sent.
+    // Outside the replication hours, send only blobs that have no copy on another holder yet.
     const copies = this.isOpen ? this.copies : Math.min(1, this.copies);
     const holders = new Map(all.map((holder) => [holder.peer, holder]));
     return { holders, serving, ownDomain, copies, isLeaving, domainOf: (peer) => domains.get(peer) };

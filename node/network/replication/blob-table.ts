@@ -214,7 +214,7 @@ export class LedgerBlobTable {
 
   private async apply(group: readonly PendingChange[]): Promise<BlobId[][]> {
     if (this.needsReload) {
-      // A write reopens the store, and only then can its contents be trusted.
+      // Write before reading: after a failure, a write reopens the store, and only then do reads reflect the disk.
       await this.store.commit([{ ...COMPLETE, value: '1' }]);
       await this.load();
       this.needsReload = false;

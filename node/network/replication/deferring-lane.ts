@@ -27,8 +27,8 @@ export class LegacyPartnerLogChannel {
   ) {}
 
   /**
-   * Returns the journal position up to which users' entries were sent ahead of a deferred segment, or undefined if none
-   * is deferred.
+   * While the peer rejects an institution's log segment, users' entries are sent separately. Returns the journal
+   * position that those have reached, or undefined in normal operation.
    */
   sentAhead(peer: string, writer: string): number | undefined {
     return this.ahead.get(`${peer}/${writer}`)?.position;

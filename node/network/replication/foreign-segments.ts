@@ -38,7 +38,9 @@ export class ForeignSegmentReplicator {
   private readonly waiting = new Map<string, Set<string>>();
   /** The number of entries written by other nodes, for each account whose home is this node. */
   private readonly entries = new Map<string, number>();
-  /** The accounts whose foreign entries must be recounted, each with the sequence number of its last change. */
+  /**
+   * The accounts whose entries from other nodes must be recounted, each with the sequence number of its last change.
+   */
   private readonly uncounted = new Map<string, number>();
   private changes = 0;
   /** Whether the initial count of all accounts has finished. */
@@ -52,14 +54,14 @@ export class ForeignSegmentReplicator {
     for (const accounts of this.waiting.values()) accounts.add(account);
   }
 
-  /** Counts the foreign entries of all accounts. Called at startup. */
+  /** Counts, for every account, the log entries that other nodes wrote. Called at startup. */
   async countAll(signal: AbortSignal): Promise<void> {
     for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) this.toCount(account);
     await this.count(signal);
     this.isCounted = true;
   }
 
-  /** Recounts the foreign entries of the accounts that changed since the last count. */
+  /** Recounts the entries written by other nodes, for the accounts that changed since the last count. */
   async count(signal: AbortSignal): Promise<void> {
     for (const [account, change] of this.uncounted) {
       signal.throwIfAborted();
@@ -72,8 +74,8 @@ export class ForeignSegmentReplicator {
   }
 
   /**
-   * Whether `copies` other failure domains have all of the account's foreign entries. False until they have been
-   * counted.
+   * Whether `copies` other failure domains have all entries that other nodes wrote for the account. False until they
+   * have been counted.
    */
   isSafe(account: string, copies: number, domainOf: (peer: string) => string | undefined): boolean {
     if (!this.isCounted || this.uncounted.has(account)) return false;
@@ -88,7 +90,7 @@ export class ForeignSegmentReplicator {
     );
   }
 
-  /** Counts the foreign entries that fewer than `copies` other failure domains have. */
+  /** Counts the entries written by other nodes that are stored in fewer than `copies` other failure domains. */
   atRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
     let atRisk = 0;
     for (const [account, entries] of this.entries) {
@@ -159,7 +161,10 @@ export class ForeignSegmentReplicator {
     await ledger.confirmForeign(account, peer, summary, storeId);
   }
 
-  /** Returns this node's writer ids whose journals cover their segments completely. */
+  /**
+   * Returns the ids of this node's journals that list every entry of their segments, unlike a journal restored from a
+   * backup.
+   */
   private async ownWriters(): Promise<Set<string>> {
     const { log, ledger } = this.deps;
     return new Set((await log.writers()).map(({ writer }) => writer).filter((writer) => !ledger.isRestored?.(writer)));

@@ -49,7 +49,7 @@ export class HolderAbsenceMonitor implements HolderList, LifecycleService {
    */
   private cutOffAtMs = Number.NEGATIVE_INFINITY;
   private isCutOff = false;
-  /** Whether the peer book has changed since all members were last checked. */
+  /** Whether any peer's status has changed since all members were last checked. */
   private isStale = true;
   private release: (() => void) | undefined;
 
@@ -123,7 +123,10 @@ export class HolderAbsenceMonitor implements HolderList, LifecycleService {
       : { ...holder, absence };
   }
 
-  /** Updates the absence of holders: of all after a peer book change, and otherwise only of those already absent. */
+  /**
+   * Updates which holders are absent. Checks all of them after a peer status change, and otherwise only those already
+   * absent.
+   */
   private update(): void {
     const { peers, clock, log } = this.deps;
     const now = clock.monotonic();

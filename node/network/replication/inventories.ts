@@ -35,7 +35,7 @@ const PAUSE_MS = { least: 10, most: 1000 };
 const POLL_MS = 600_000;
 
 const progressShape = z.object({
-  /** The time after which the holder's next scheduled audit slot is due. */
+  /** The time from which the next audit of this holder's copies is scheduled. */
   since: z.number(),
   endedAt: z.number().optional(),
   /** The ledger index cursor at which the audit in progress resumes. */

@@ -15,7 +15,8 @@ const ITEMS_PER_PUSH = 2048;
 /** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
 const BYTES_PER_PUSH = PROTOCOL_LIMITS.log.messageBytesMax / 2;
 /**
- * The multiple of its proportional share of a push that is first read from each segment, because entries vary in size.
+ * How many times its proportional share of a push's bytes is first read from each segment. Above 1, because entries
+ * vary in size.
  */
 const SHARES_READ = 4;
 const READ_BYTES_MIN = 128 * 1024;
@@ -48,7 +49,8 @@ export async function buildNextJournalPush(
   let runs = await read(items, (entries) => Math.max(READ_BYTES_MIN, shareOf(entries)));
   let sent = takeFittingPrefix(items, runs, bytesMax);
   if (sent.length < items.length) {
-    // A run of entries ends with a signed head, so it must be read again to be shortened.
+    // Each range of entries is signed at its last entry, so it cannot simply be truncated. Read the shorter ranges
+    // again.
     runs = await read(sent, () => BYTES_PER_PUSH);
     sent = takeFittingPrefix(sent, runs, bytesMax);
   }

@@ -324,7 +324,9 @@ export class Ledger implements LifecycleService {
     this.listeners.tell({ blobs: [], log: true });
   }
 
-  /** Returns the digest of the account's foreign segments that the holder last confirmed, if any. */
+  /**
+   * Returns the digest of the account's segments written by other nodes, as the holder last confirmed it, if at all.
+   */
   foreignConfirmation(account: string, peer: string): string | undefined {
     return this.foreign.get(peer)?.get(account)?.digest;
   }

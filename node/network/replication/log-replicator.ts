@@ -154,8 +154,8 @@ export class LogReplicator implements LogPartners, LifecycleService {
   }
 
   /**
-   * Counts the changes outside journal replication (foreign or restricted) that fewer than `copies` other failure
-   * domains have.
+   * Counts the separately replicated changes (written by other nodes, or restricted by placement rules) that fewer than
+   * `copies` other failure domains have.
    */
   foreignAtRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
     return this.foreign.atRisk(copies, domainOf) + (this.deps.separate?.atRisk(copies, domainOf) ?? 0);
@@ -327,8 +327,8 @@ export class LogReplicator implements LogPartners, LifecycleService {
   }
 
   /**
-   * Starts a partner's two loops, for the journal and for foreign segments, so that new entries do not wait behind a
-   * large adopted account.
+   * Starts a log partner's two send loops, for this node's entries and for those that other nodes wrote, so that new
+   * entries do not wait behind a large adopted account.
    */
   private startWorker(peer: string): void {
     const { clock, lane, log, holders } = this.deps;

@@ -20,8 +20,8 @@ export class LogPartnerProgress {
   /** Whether the partner has been fully up to date at least once since its last failure. */
   hasCaughtUp = false;
   /**
-   * The partner's journal positions, by writer. Available one fsync earlier than in the ledger, so that responses wait
-   * less.
+   * The journal positions that the log partner confirmed, by writer. Updated before the ledger's fsync, so that users'
+   * responses are sent sooner.
    */
   private readonly positions = new Map<string, number>();
 
@@ -59,7 +59,8 @@ export class LogPartnerProgress {
     });
     try {
       const response = await call;
-      // A user's write need not wait for an institution's entry that the partner defers (deferring-lane.ts).
+      // Count users' entries that were sent separately, so that a user's write does not wait for an institution's entry
+      // that an older partner rejects for now (deferring-lane.ts).
       this.positions.set(writer, response.sentAhead ?? response.position);
       this.onResponse();
       return response;

@@ -17,7 +17,8 @@ import type { Ledger } from './ledger.js';
 import { type PushLimits, PushQueue } from './push-queue.js';
 
 /**
- * Maximum number of blobs per push: a full offer, because each push costs the same round trips regardless of its size.
+ * Maximum number of blobs per push: as many as one protocol message can list, because each push costs the same round
+ * trips regardless of its size.
  */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BYTES_PER_PUSH = 64 * 2 ** 20;

@@ -36,8 +36,8 @@ export class ReplicationRateLimiter {
   }
 
   /**
-   * Recreates the throttles after the limits have changed, dropping any accumulated delay. Existing pacers retain the
-   * old limits.
+   * Recreates the throttles after the limits have changed, dropping any accumulated delay. Rate limiters already
+   * returned by `pacer` retain the old limits.
    */
   renew(): void {
     const { clock, limits } = this;

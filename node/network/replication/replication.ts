@@ -122,7 +122,8 @@ export class DurabilityTracker implements LifecycleService {
       return isHomeLost ? this.deps.ledger.inherit(blobs) : this.deps.ledger.track(blobs);
     };
     for (const { blob, size } of needed) {
-      // A job log may have the same content as a file, and only files have their size in the entry.
+      // Do not overwrite a known size: the same blob may be referenced as a file, with its size, and as a job log,
+      // without.
       if (size !== undefined || !batch.has(blob)) batch.set(blob, size ?? this.sizeOf(blob));
       scanned += 1;
       if (scanned % BLOBS_PER_TURN === 0) await yieldToEventLoop();

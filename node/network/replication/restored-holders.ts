@@ -43,7 +43,8 @@ export class RestoredHolderDetector implements LifecycleService {
     try {
       while (this.isDue && !this.background.signal.aborted) {
         this.isDue = false;
-        // `lapse` returns immediately if the holder's store id is unchanged.
+        // Checking every holder is cheap: `lapse`, which invalidates confirmations, returns immediately if the store id
+        // is unchanged.
         for (const { peerId, storeId } of this.deps.holders.statuses()) {
           if (storeId !== undefined) await this.deps.ledger.lapse(peerId, storeId);
         }

@@ -122,7 +122,10 @@ export class WriteConfirmationWaiter implements LifecycleService {
     return (account === undefined ? all : this.permitted(account, all)).some(({ isResponding }) => isResponding);
   }
 
-  /** Marks the start of a request, for `wait`. */
+  /**
+   * Returns the current write serial number at the start of a request, so that `wait` can identify the writes made
+   * since.
+   */
   mark(): number {
     return this.serial;
   }

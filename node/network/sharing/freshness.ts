@@ -15,7 +15,10 @@ export interface LogFreshnessEvidence {
   silent: number;
 }
 
-/** Maximum number of unresponsive holders to tolerate. A safe change is on two holders, so one cannot hide it. */
+/**
+ * Maximum number of unresponsive holders when checking that a log copy is current. A safe change is on two holders, so
+ * at least one of them responds.
+ */
 const SILENT_MAX = 1;
 
 export function isLogCopyCurrent({ self, ours, theirs, extent, followers, silent }: LogFreshnessEvidence): boolean {
