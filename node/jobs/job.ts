@@ -53,7 +53,7 @@ export interface JobService extends JobStateSource {
 
 export interface SubmitOptions {
   /**
-   * Whether the jobs wait for missing programs instead of being rejected. Set for workflows accepted by another node.
+   * Whether the jobs wait for missing programs instead of being rejected. Set for workflows that another node accepted.
    */
   waitsForPrograms?: boolean | undefined;
   /** Id of a failed job whose outputs are replaced by those of this request's single job. */
@@ -109,7 +109,7 @@ export interface SubmittedCollection {
   label: string;
   collectionType: string;
   hidden: boolean;
-  /** Whether the collection's elements are only discovered after the job has finished. */
+  /** Whether the collection's elements are unknown until the job finishes and its output files are discovered. */
   discovered: boolean;
   /** The columns of a sample sheet. A collection operation adds the rows when it finishes. */
   sheet?: SampleSheet | undefined;

@@ -133,7 +133,7 @@ export class JobManager implements JobService, LifecycleService {
     this.spool = new PastedTextSpool(join(this.jobsFolder, 'spool'));
     this.background = new BackgroundTasks({ log: logger });
     this.queue = new JobQueue({ store }, options);
-    // This node may have become the account's home during the loan. It must then adopt the job.
+    // This node may have become the account's home while it ran the job in a lent slot. It must then adopt the job.
     const onLoanEnded = (account: string) => {
       if (leases.current(account) !== undefined) this.takeUp(account);
     };
@@ -436,7 +436,8 @@ export class JobManager implements JobService, LifecycleService {
   }
 
   private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
-    // Use epoch 0 so that a successful result from a former home node outranks this outcome (see ranked-outcome.ts).
+    // Outcomes with a higher lease epoch win. Use epoch 0, so that a former home node's successful result replaces this
+    // outcome (see ranked-outcome.ts).
     const epoch = 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };

@@ -111,7 +111,10 @@ export type RunWorkload =
       environment?: Record<string, string>;
       /** The sandbox or container to run in. If omitted, the tool uses the programs installed on the machine. */
       place?: SandboxOrContainer;
-      /** File system isolation settings. Set for a local job without a `place`, unless the node cannot isolate jobs. */
+      /**
+       * File system isolation settings. Set for a local job without a sandbox or container, unless the node cannot
+       * isolate jobs.
+       */
       isolation?: IsolationSpec;
     }
   | { kind: 'fetch'; items: UploadRunItem[]; collections?: UploadRunCollection[] };
@@ -166,7 +169,7 @@ export interface IsolationSpec {
 }
 
 export interface PathAccessRule {
-  /** An absolute path, which need not exist. */
+  /** Absolute path to which the access rule applies. It need not exist. */
   path: string;
   access: 'hidden' | 'read' | 'write';
 }
@@ -308,7 +311,7 @@ export const runResultSchema = z.object({
   endedAt: z.number().int(),
   outputs: z.array(runOutputResult),
   toolVersion: z.string().optional(),
-  /** Discovered datasets. */
+  /** Additional output datasets that were discovered among the tool's files after the run. */
   found: z.array(foundFile).optional(),
   /** Elements of discovered collections, by output. */
   elements: z.record(z.string(), z.array(z.object({ identifiers: z.array(z.string()), key: z.string() }))).optional(),
@@ -372,7 +375,7 @@ export interface ExecutorStats {
 /** Runs jobs. Implemented by the pool of handler processes, and by fakes in tests. */
 export interface JobExecutor {
   slots(): number;
-  /** Returns the number of free slots, or 0 while no handler has a valid lease. */
+  /** Returns the number of free slots, or 0 while no handler process has sent a recent heartbeat. */
   free(): number;
   /** Whether a run that needs no slot could start. If not implemented, such a run needs a free slot. */
   isReady?(): boolean;

@@ -191,7 +191,8 @@ class RemoteFile {
         return responseToDownload(remote, url, response, span, options.keepsGzip);
       }
       response.destroy();
-      // A longer pause is not shared, so that one response cannot block a host for all users for hours.
+      // Other downloads do not observe a pause above the wait limit, so that one response cannot block a host for all
+      // users for hours.
       if (pauseMs <= this.waitMaxMs) pauses.refused(url.host, pauseMs, deps.clock.monotonic());
       if (this.waitedMs + pauseMs > this.waitMaxMs || refusals >= REFUSALS_MAX) {
         throw new Error(`${describeHttpStatus(response)}; ${retryAdvice(pauseMs)}`);

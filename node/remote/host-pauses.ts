@@ -8,7 +8,7 @@ const SERIES_GAP_MS = 60_000;
 
 export interface HostRateLimitPause {
   remainingMs: number;
-  /** The time from the first refusal of the series to the end of the pause. */
+  /** Time from the host's first consecutive rate limit response to the end of the current pause. */
   totalMs: number;
 }
 

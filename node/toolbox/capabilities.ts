@@ -32,13 +32,13 @@ export interface ToolCapabilitiesDeps {
 /** A required tool or reference data that this node cannot provide. */
 export interface UnmetNeed {
   need: RunRequirement;
-  /** Description of the unmet need, as returned by `ToolCapabilities.lack`. */
+  /** Description of the missing tool or reference data, as returned by `ToolCapabilities.lack`. */
   text: string;
   /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
 }
 
-/** Interval between checks of the unmet needs that jobs are waiting for. */
+/** Interval between checks for the missing tools and reference data that jobs are waiting for. */
 const WATCH_MS = 3000;
 /** Interval between polls for edited `.loc` files and new programs. Polling runs only while there are listeners. */
 const POLL_MS = 20_000;
@@ -57,7 +57,10 @@ const UNMET_REASONS: Record<Exclude<ReferenceState, 'present'>, string> = {
 export class ToolCapabilities implements LifecycleService {
   readonly references: ReferenceData;
   private readonly listeners = new Listeners();
-  /** Watched needs with their listeners. Thousands of jobs may wait for the same need, which is checked only once. */
+  /**
+   * Unmet tool and reference data requirements, with their listeners. Each is checked once, however many jobs wait for
+   * it.
+   */
   private readonly watched = new Map<string, { lack: UnmetNeed; listeners: Listeners }>();
   private readonly watchWakeup: WakeupSignal;
   private readonly background: BackgroundTasks;
@@ -108,7 +111,10 @@ export class ToolCapabilities implements LifecycleService {
     return this.lack(need) === undefined;
   }
 
-  /** Describes an unmet need and its cause, as a phrase to follow "waits for". Undefined if the need is met. */
+  /**
+   * Describes why a tool or reference data requirement is unmet, as a phrase to follow "waits for". Undefined if it is
+   * met.
+   */
   lack(need: RunRequirement, findTool?: UnmetNeed['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
@@ -152,8 +158,8 @@ export class ToolCapabilities implements LifecycleService {
   }
 
   /**
-   * Returns the updated digest of a need that this node recorded, after the tool was edited or the reference data was
-   * hashed. Undefined if there is no update.
+   * Returns the updated digest of a job requirement that this node recorded, after the tool was edited or the reference
+   * data was hashed. Undefined if there is no update.
    */
   newerDigest(need: RunRequirement): string | undefined {
     if (getAcceptingNodeTag(need) !== this.references.node) return undefined;
@@ -182,7 +188,8 @@ export class ToolCapabilities implements LifecycleService {
   }
 
   /**
-   * Calls the listener when the need is met or the cause of its being unmet changes. Returns an unsubscribe function.
+   * Calls the listener when the requirement is met, or is unmet for a different reason. Returns an unsubscribe
+   * function.
    */
   watch(lack: UnmetNeed, listener: () => void): () => void {
     const key = getRunRequirementKey(lack.need) + lack.text;

@@ -80,7 +80,7 @@ export interface ToolOutput {
   from?: string;
   valueType?: string;
   hidden: boolean;
-  /** The input whose element identifier this output takes over when it becomes an element. */
+  /** The input that supplies this output's element identifiers when the tool is mapped over collections. */
   defaultIdentifierSource?: string;
   /** For collections: `list`, `paired`, `list:paired`, … Undefined if derived from `typeSource` or `structuredLike`. */
   collectionType?: string;
@@ -296,7 +296,7 @@ export interface MapOver {
 
 /** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
 export interface JobExpansionOptions {
-  /** The budget for patterns and expressions, shared by several calls. */
+  /** Interpreter step budget for regular expressions and Python expressions, shared by several calls. */
   effort?: StepBudget;
   /** Whether to return an invalid job along with its errors, with null for each invalid value. */
   keepsInvalid?: boolean;

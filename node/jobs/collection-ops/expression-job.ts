@@ -74,7 +74,7 @@ async function expressionResult(deps: ExpressionDeps, view: AccountView, record:
     if (valueType !== undefined || value === null) {
       const text = stringifyLikePython(value);
       const blob = await storeText(blobs, text);
-      // An absent dataset counts as skipped, so that it keeps its datatype and "Filter null" removes it.
+      // Treat an absent output dataset as skipped, so that it keeps its datatype and the "Filter null" tool removes it.
       const content = valueType === undefined ? createSkippedContent(blob) : createJsonValueContent(blob, text);
       datasets[name] = { dataset: { ...output, extension: JSON_VALUE_DATATYPE, content } };
       continue;

@@ -68,7 +68,7 @@ export class CollectionOperationRunner {
   }
 
   /**
-   * Runs the operation and commits `also` with its outcome.
+   * Runs the operation and commits the extra writes in `also` with its outcome.
    * @throws `operations/impossible`, or an account log error
    */
   async perform(account: string, id: string, attempt: number, also: readonly StoreOp[]): Promise<void> {
@@ -82,7 +82,7 @@ export class CollectionOperationRunner {
       submitted &&
       operation &&
       (await this.stepEffects(submitted, operation, new OperationInputs(before, submitted, texts)));
-    // A standalone node has epoch 0. It needs no element list, because no other home node can run its operations.
+    // The element list is stored to resolve conflicts between home nodes, so a standalone node (epoch 0) needs none.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
     const selection = isRecorded
       ? serializeOperationElements(before, finish(new OperationInputs(before, submitted, texts)))

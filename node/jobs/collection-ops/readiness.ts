@@ -45,7 +45,7 @@ export function checkOperationReadiness(
   const awaited = datasets.filter((dataset) => {
     if (!isPending(view, dataset)) return false;
     if (files.has(dataset.id)) return true;
-    // A copy can only refer to an unfinished dataset through its output name.
+    // A copy of an unfinished dataset gets its content by job and output name, so the dataset must have an output name.
     if (operation.needs === 'places') return dataset.output === undefined || isRetyped(dataset);
     const pausedBy = dataset.job !== undefined && isPaused(dataset.job);
     return !(operation.needs === 'ends-or-pause' && pausedBy);

@@ -287,7 +287,7 @@ function addRegexColumns<T>(
       `the number of groups is set to ${groups}, but the expression ${expression} has ${pattern.groupCount}`,
     );
   }
-  // Each new column has a template of texts and group numbers.
+  // Each new column is built from a template of literal strings and regular expression group numbers.
   const templates = isByGroups ? Array.from({ length: groups }, (_, at) => [at + 1]) : [template ?? [0]];
   budget.spend('operations', rows.length * (replacement?.split('\\').length ?? groups ?? 0));
   return rows.map((row) => {

@@ -57,7 +57,10 @@ export function isNullDataset(dataset: DatasetRecord, inputs: OperationInputs): 
 
 export const NULL_DATASET_BYTES_MAX = 16;
 
-/** Removes or replaces null elements. Unlike Galaxy, allows a replacement within pairs, because 0.2.0 did. */
+/**
+ * Removes or replaces null elements. Unlike Galaxy, allows a replacement within pairs, for compatibility with release
+ * 0.2.0.
+ */
 export function filterNull(inputs: OperationInputs): OperationResult {
   return createFilterOperation((dataset) => !isNullDataset(dataset, inputs), { replacesInPairs: true })(inputs);
 }

@@ -28,7 +28,7 @@ export function serializeOperationElements(view: AccountView, { collections }: O
         list.datasets.length >= DISCOVERED_DATASETS_MAX
       )
         return undefined;
-      // The ids of the operation's copies derive from the same key.
+      // Use the same key from which the ids of the operation's dataset copies are derived.
       const key = JSON.stringify([output, ...identifiers]);
       list.datasets.push({ key, name: dataset.name, extension: dataset.extension, visible: false, content });
       list.collections[output].push({ identifiers, key });

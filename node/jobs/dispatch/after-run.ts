@@ -163,8 +163,8 @@ export class RunCompletionHandler {
   }
 
   /**
-   * Returns the job to the job tracker. With `mayTry`, first backs off until that returns true, which gives a sealed
-   * account time to move or reopen.
+   * Returns the job to the job tracker. With `mayTry`, first backs off until that returns true, which gives an account
+   * that is closed to writes time to move or reopen.
    */
   private async reschedule(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
     this.events.moved(item, 'queued', reason, reason.startsWith(WAITING_FOR_SPACE_MESSAGE));

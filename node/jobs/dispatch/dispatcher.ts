@@ -165,7 +165,7 @@ export class JobDispatcher {
     Object.assign(item, { lane: spec.batch ? 'batch' : 'local', cost: spec.batch ? spec.cores : spec.slots });
     this.slots.occupy(item);
     item.takenAt = givenAt;
-    // The attempt was counted as a crash because it has no outcome, but it has survived.
+    // Recovery counted this attempt as a crash because it has no outcome. Undo that, since the run still exists.
     item.crashes = Math.max(0, item.crashes - 1);
     this.events.moved(item, spec.batch ? 'starting' : 'running', 'recovered after a restart of this node');
     this.deps.executor.follow?.(spec, this.afterRun.eventsOf(item, { spec, commandLine, inputBlobs, epoch }));

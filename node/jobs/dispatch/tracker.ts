@@ -307,7 +307,7 @@ export class JobTracker {
       lackOf: (job) => this.needs.lackOf(view, job),
       conversions: (job) => {
         const { toolbox, blobs, tables, programs, capabilities } = this.deps;
-        // A converter whose programs are missing waits like any other job.
+        // Do not reject a datatype converter whose programs are missing: its job waits for them like any other job.
         return getRequiredConversions(
           { toolbox, blobs, tables, programs: capabilities ? undefined : programs },
           view,

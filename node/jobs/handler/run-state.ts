@@ -162,7 +162,7 @@ export function saveRun({ spec, ...rest }: SavedRun): void {
   writeFileSync(runStateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
-/** Reads run.json. Returns undefined if it is missing or corrupt, or if this data folder is a copy of the run's own. */
+/** Reads run.json. Returns undefined if it is missing or corrupt, or was copied from another data folder. */
 export function readSavedRun(folder: string): SavedRun | undefined {
   const saved = tryParseJsonWithSchema(readRunStateFile(folder, 'run.json'), savedRunSchema);
   return saved?.spec.folder === folder ? saved : undefined;
@@ -178,7 +178,7 @@ export function describeRunCorruption(folder: string): string | undefined {
   return issue && `the job's run.json is invalid at ${issue.path.join('.')}: ${issue.message}`;
 }
 
-/** Returns the folders of all runs that have a state folder. */
+/** Returns the folders of all runs that have saved state on disk. */
 export function listRunFolders(jobsFolder: string): string[] {
   return namesIn(jobsFolder)
     .filter((name) => name.endsWith(SUFFIX))

@@ -224,7 +224,8 @@ export class JobHandover {
     item: TrackedJob | undefined,
   ): RemoteJobStatus | undefined {
     const { keeper } = this.deps;
-    // The outcome is in one of this node's segments and will arrive through log replication.
+    // The outcome is already in this node's copy of the account log, and will reach the querying node through
+    // replication.
     if (record?.outcome !== undefined) return 'finished';
     if (item === undefined || item.account !== account) return undefined;
     const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.loans.has(item);

@@ -169,7 +169,8 @@ export function buildInputCorrections(view: AccountView, shown: JobRecord): Draf
     const collection = kind === 'collection' ? view.get('collection', id) : undefined;
     read.set(id, collection ? collectionRead(view, collection, outcome) : datasetRead(view, id, outcome));
     if (collection === undefined || read.get(id) !== id) continue;
-    // The elements of a mapped-over collection come from many jobs, so a hidden collection holds the mix that was read.
+    // The elements of a mapped-over collection come from many jobs, so create a hidden collection with exactly the
+    // versions that the job read.
     const level = levelOf(view, collection, (dataset) => datasetRead(view, dataset, outcome));
     if (JSON.stringify(level) === JSON.stringify(levelOf(view, collection, (dataset) => dataset))) continue;
     const mix = twinOf(id, JSON.stringify(level));
@@ -207,7 +208,8 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
     const read = likeliest(versions, reader);
     if (read !== undefined && read !== source.id)
       return contentComparisonKey(contentById(view, read)) === contentComparisonKey(content) ? id : read;
-    // Stop at a copy that has its own matching content. It can only differ if both nodes created the copy.
+    // Stop following the chain of dataset copies at one that has the blob as its own content. Such a copy has a second
+    // version only if both nodes created it.
     if (source.content !== undefined && hasBlob(source.id)) break;
     source = view.get('dataset', source.copiedFrom ?? '');
   }
@@ -246,7 +248,10 @@ interface Version {
   epoch: number;
 }
 
-/** The item and its counterparts from other runs, best rank first. Empty if its job has one result. */
+/**
+ * Returns each run's version of an output of a job that ran more than once, highest-ranked first. Empty if the job has
+ * one result.
+ */
 function versionsOf(
   view: AccountView,
   kind: 'dataset' | 'collection',

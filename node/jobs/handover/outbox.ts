@@ -174,8 +174,8 @@ export class JobOutcomeOutbox implements LifecycleService {
   }
 
   /**
-   * Returns which of the jobs have an outcome in the outbox. Resends delivered ones, as their recipient must have been
-   * lost.
+   * Returns which of the jobs have an outcome in the outbox. Resends delivered ones: a query about them means that the
+   * home node which received them was lost.
    */
   brings(account: string, jobs: Iterable<string>): ReadonlySet<string> {
     const lacking = new Set(jobs);
@@ -402,7 +402,10 @@ export function buildOutcomeEntries(
   return [...made, createDraftEntry('job.outcome', outcome)];
 }
 
-/** Whether the outcome would have no effect, because it is a duplicate, outranked or fenced off. */
+/**
+ * Whether the outcome would have no effect: it is a duplicate, ranks below the recorded one, or is from a superseded
+ * attempt in a lent slot.
+ */
 export function isOutcomeObsolete(outcome: JobOutcome, job: JobRecord | undefined): boolean {
   return assignOutcomeRank(outcome, job) === undefined || isOutcomeFenced(job, outcome);
 }

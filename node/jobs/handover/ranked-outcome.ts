@@ -30,7 +30,8 @@ export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefine
   if (known?.state === 'deleted' && !job?.outcomeRivals?.some((one) => isSameRun(one, outcome))) return undefined;
   if (outcome.state !== 'ok') {
     if (isFailedOutcome(outcome) && known?.state === 'ok') return undefined;
-    // Give failures epoch 0, below every lease in a network, so that a success on a disconnected node wins later.
+    // The outcome with the highest epoch is shown. Give failures epoch 0, so that a success reported later by a
+    // disconnected node replaces them.
     const ranked = isFailedOutcome(outcome) ? { ...outcome, epoch: 0 } : outcome;
     return isOutcomeOutranked(ranked, known) ? undefined : ranked;
   }

@@ -30,7 +30,7 @@ export interface RemoteJob {
   startedAt?: number | undefined;
   /** Whether the remote node was already unreachable when this node became the home. */
   wasSilent?: boolean | undefined;
-  /** Whether the job runs in a lent slot, under a lease that only the lender's responses renew. */
+  /** Whether the job runs in a lent slot. It is then reclaimed if the lender stops responding to this node. */
   isLent?: boolean;
 }
 
@@ -162,7 +162,8 @@ export class RemoteJobMonitor implements LifecycleService {
     await this.reclaim(outOfReach, OUT_OF_REACH);
     for (const peer of this.polls.keys()) if (!there.has(peer)) this.polls.delete(peer);
     for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
-    // An upload whose run was reclaimed now waits for its files, with a separate grace period.
+    // An upload whose run was just reclaimed still needs the remote node's files and gets a new grace period, so check
+    // again soon.
     const waits = [next, lost.length > 0 ? RETRY_MS : undefined];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {
@@ -208,7 +209,8 @@ export class RemoteJobMonitor implements LifecycleService {
         const silence = this.silences.get(peer) ?? { since: now, unexpectedSince: now };
         if (isExpected) silence.unexpectedSince = now;
         this.silences.set(peer, silence);
-        // An announced absence does not count for uploads, because their files return with the node.
+        // An upload's grace period does not run during a node's announced downtime, because its files return with the
+        // node.
         const since = isUpload ? silence.unexpectedSince : silence.since;
         const silentAt = this.deps.clock.now() - (now - since);
         const left = since + getReclaimGraceMs(item, silentAt, this.options.graceMs, isExpected) - now;

@@ -123,7 +123,8 @@ export class ResultConflictResolver {
       const job = view.get('job', run.id);
       if (job?.outcome === undefined || !getUnsavedConflictingResults(job).some(({ result }) => result === run.result))
         return [];
-      // Home nodes on earlier releases write failures at full rank, so a failure may be hiding this successful run.
+      // Earlier releases do not rank failures below successes, so the visible outcome may be a failure that hides this
+      // successful run.
       if (isFailedOutcome(job.outcome)) return buildOutcomeEntries(view, run, found);
       const drafts = buildDuplicateRunEntries(view, job, run, found);
       const notifications = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];

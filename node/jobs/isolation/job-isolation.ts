@@ -24,14 +24,16 @@ type PathsByAccess = Record<PathAccessRule['access'], readonly string[]>;
 export interface JobIsolationOptions {
   mode: 'auto' | 'required' | 'off';
   dataFolder: string;
-  /** The reference data that data managers may write. */
+  /** Folder of reference data to which data managers may write. */
   managedFolder: string;
   /** Folders of file sources. They are hidden unless a job needs the same folder for another purpose. */
   fileSources: readonly string[];
   /** The folders from which programs on the PATH probably load their libraries and data. */
   libraryFolders: readonly string[];
   defaults: PathsByAccess;
-  /** The administrator's paths, which override the defaults. */
+  /**
+   * Paths that the administrator has configured as readable, writable or hidden for jobs. They override the defaults.
+   */
   added: PathsByAccess;
 }
 
@@ -113,7 +115,8 @@ export class JobIsolation implements LifecycleService {
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
     // If several rules have the same path, the last one wins.
     const rules = [
-      // These paths are guessed from names, so they must not reveal a whole file source.
+      // Index files and library folders are only guessed from names, so their access rules must not reveal a whole file
+      // source.
       rulesFor('read', indexFiles, libraryFolders),
       rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),

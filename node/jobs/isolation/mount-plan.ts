@@ -10,7 +10,7 @@ export interface ResolvedPath {
   /** The path without symbolic links. */
   real: string;
   isFolder: boolean;
-  /** The symbolic links on the way, each with its own location and its resolved target. */
+  /** The symbolic links followed while resolving the path, each with its own location and its resolved target. */
   links: readonly { at: string; target: string }[];
 }
 

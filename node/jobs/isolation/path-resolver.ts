@@ -14,7 +14,7 @@ export function createPathResolver(): (path: string) => ResolvedPath | undefined
 
   function resolve(path: string): ResolvedPath | undefined {
     if (!known.has(path)) {
-      // A cycle of links ends at this placeholder.
+      // Cache the path as missing while it is being resolved, so that a cycle of symbolic links terminates.
       known.set(path, undefined);
       const parent = resolve(dirname(path));
       known.set(path, parent && resolveIn(parent, basename(path)));

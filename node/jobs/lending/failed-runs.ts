@@ -28,7 +28,10 @@ export function listPastLenders({ attempts }: Pick<JobRecord, 'attempts'>): stri
 }
 
 export class LenderCooldowns {
-  /** Cooldowns by job and lender. They start at the failure, as the retry may take hours. `until` is monotonic. */
+  /**
+   * Periods in which a lender is avoided after failing a job, by job and lender. They start at the failure, as the
+   * retry may take hours. `until` is monotonic.
+   */
   private readonly cooldowns = new Map<string, { job: string; peer: string; tool: string; until: number }>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}

@@ -29,7 +29,7 @@ export function isAttemptObsolete(job: Attempts | undefined, attempt: number): b
 export function isOutcomeFenced(job: Attempts | undefined, outcome: { attempt: number; executor: string }): boolean {
   const started = job?.attempts[outcome.attempt];
   if (job === undefined || started?.lender === undefined || started.executor !== outcome.executor) return false;
-  // Cancellation alone does not fence the outcome, because a cancelled job still needs one.
+  // Accept the lender's outcome of a cancelled job, because the job still needs an outcome to finish.
   return job.outcome !== undefined || lastNumber(job) > outcome.attempt;
 }
 

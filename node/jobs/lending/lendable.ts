@@ -173,7 +173,10 @@ export async function buildLoanRecords(
   }
 }
 
-/** Builds the records to send with a job that this node cannot run, and so cannot verify by rendering. */
+/**
+ * Builds the records to send to a lender with a job that this node cannot run. Skips the usual check that they render
+ * the same command.
+ */
 export function buildUnverifiedLoanRecords(
   deps: OffloadCheckDeps,
   view: AccountView,
@@ -189,7 +192,10 @@ export function buildUnverifiedLoanRecords(
   return hasOwnBuild ? { why: 'an input uses a custom genome build' } : packRecords(deps, view, job);
 }
 
-/** Returns why a lender cannot trust unverified records to reproduce the submitted job's command, if so. */
+/**
+ * Returns why the lender might render a different command from the job's records, or undefined. Used when the home node
+ * cannot run the job and so could not check that itself.
+ */
 export function checkUnverifiedLoan({ toolbox }: OffloadCheckDeps, job: LentJobRecords['job']): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool === undefined) return undefined;

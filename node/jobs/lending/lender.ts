@@ -120,7 +120,8 @@ export class Lender implements LifecycleService {
     if (refusal !== undefined) return refusal;
     this.accepting.add(incoming);
     try {
-      // Refresh inputs that are already stored, so that they are not deleted during the run (see `busySince`).
+      // Mark inputs that are already stored as recently used, so that garbage collection spares them during the run
+      // (see `busySince`).
       await blobs.keep(files.map(({ blob }) => blob));
       await store.commit([queue.record(note)]);
     } finally {

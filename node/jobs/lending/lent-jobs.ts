@@ -176,7 +176,10 @@ export class OffloadedJobs {
     }
   }
 
-  /** Sends a single recall. A lender that misses it finds out at its next renewal. */
+  /**
+   * Asks the lender, without retrying, to drop the job. A lender that misses the request finds out when it next polls
+   * the home node.
+   */
   private recall(peer: string, attempt: LentAttempt): void {
     this.deps.background.run('recalling a job', (signal) =>
       this.deps.line.recall(peer, attempt, signal).catch((error: unknown) => {

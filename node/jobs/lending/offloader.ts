@@ -194,7 +194,7 @@ export class JobOffloader implements LifecycleService {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
     }
-    // Advertisements are only hints: the members that are asked give the binding answer.
+    // The tools and data that members advertise are only a hint for whom to query. Each member's response decides.
     const advertising = await nodesWith?.(getJobRunRequirements(job), signal).catch(() => []);
     const { open, closed } = this.sortPeers(item.account, job, [], advertising);
     const query = this.buildSlotQuery(job, listLoanInputFiles(packed.records));

@@ -5,7 +5,10 @@ import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff
 
 type JobKind = Pick<LendingSlotRequest, 'tool' | 'toolVersion' | 'toolCode' | 'references'>;
 
-/** How long each kind of rejection is cached. `node` backs off up to this, as a starting node may soon respond. */
+/**
+ * How long each kind of rejection by a lender is cached. For `node`, this is the maximum of a backoff, as a starting
+ * node may soon respond.
+ */
 const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 

@@ -69,7 +69,7 @@ export class FairShareQueue<T extends QueuedJob> {
     changed(contest, line);
   }
 
-  /** Returns the next job in these lanes that is not blocked by a limit, without removing it. */
+  /** Returns the next job in these sub-queues that no concurrency limit blocks, without removing it. */
   peek(lanes: readonly string[]): T | undefined {
     const best = new Map<Pool, JobQueueEntry>();
     for (const lane of lanes) {
@@ -81,7 +81,8 @@ export class FairShareQueue<T extends QueuedJob> {
         best.set(contest, entry);
       }
     }
-    // Virtual times of different pools are not comparable, so prefer the group that has waited longest.
+    // Fair-share virtual times of independent sub-queues are not comparable, so prefer the group that has waited
+    // longest.
     const [first] = [...best.values()].sort((a, b) => a.line.member.group.stamp - b.line.member.group.stamp);
     return first && this.itemOf(first);
   }
@@ -110,8 +111,8 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /**
-   * Searches from the back of the lanes for a job that satisfies `fits`, starting with the account that will finish
-   * last. Examines at most `lookMax` jobs, skips those blocked by a limit, and removes nothing.
+   * Searches from the back of the given sub-queues for a job that satisfies `fits`, starting with the account that will
+   * finish last. Examines at most `lookMax` jobs, skips those blocked by a limit, and removes nothing.
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
@@ -142,7 +143,7 @@ export class FairShareQueue<T extends QueuedJob> {
     for (const gate of line.gates) this.release(gate.count);
     if (member.lines.size === 0) member.group.members.leave(member);
     if (member.group.members.waiting.size === 0) contest.groups.leave(member.group);
-    // Reset the virtual times once the pool is empty, since no share is then owed anything.
+    // Reset the fair-share accounting once no job in the pool is waiting, since past usage then no longer matters.
     if (contest.groups.waiting.size === 0) this.pools.delete(poolName(line.lane));
     return true;
   }
@@ -229,7 +230,7 @@ export class FairShareQueue<T extends QueuedJob> {
     if (count.users === 0) this.counts.delete(count.key);
   }
 
-  /** Returns the accounts that have queued jobs, for each pool to which these lanes belong. */
+  /** Returns the accounts that have queued jobs, for each pool of slots that these sub-queues use. */
   private membersIn(lanes: readonly string[]): AccountShare[][] {
     return [...new Set(lanes.map(poolName))].map((name) => {
       const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];

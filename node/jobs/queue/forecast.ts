@@ -59,7 +59,7 @@ export class QueuePositionForecast {
     return sum;
   }
 
-  /** Returns the jobs and cores that the other shares of a level start before `own` gets its turn number `turn`. */
+  /** Returns the jobs and cores that competing accounts or groups start before `own` starts its job number `turn`. */
   private others<S extends WeightedShare>(
     name: string,
     level: FairShareLevel<S>,
@@ -110,7 +110,7 @@ function computeBlock<S extends WeightedShare>(
     const step = meanCost / other.weight;
     const start = Math.max(other.tag, level.now);
     const turns = (ownStart - start + from * ownStep) / step;
-    // A tie goes to the share that reaches the virtual time first, which is the one that needs fewer turns to do so.
+    // In a fair-share tie, the account or group that needs fewer job starts to reach the virtual time goes first.
     const winsTie = start === ownStart ? compareVirtualTime(other, own) < 0 : start > ownStart;
     const taken = winsTie ? Math.floor(turns + ROUNDING) + 1 : Math.ceil(turns - ROUNDING);
     const rate = ownStep / step;

@@ -25,8 +25,8 @@ interface ShareEntry<S, C> extends VirtualTimeTag {
 }
 
 /**
- * Shares ordered by their next turn. Virtual times only grow, so an entry is refreshed lazily when it reaches the
- * front.
+ * Accounts or groups in fair-share order. Their virtual times only grow, so an entry is refreshed lazily when it
+ * reaches the front.
  */
 class ShareOrder<S extends WeightedShare, C> {
   private readonly order = new SortedSet<ShareEntry<S, C>>(compareVirtualTime);
@@ -70,7 +70,7 @@ interface Bucket {
   name: string;
   /** The concurrency limits that all jobs in this bucket have in common. */
   gates: readonly ConcurrencyGate[];
-  /** The first job of each line in this bucket, ordered by group and account. */
+  /** The first job of each `AccountJobLine` in this bucket, in fair-share order by group and account. */
   groups: ShareOrder<GroupShare, ShareOrder<AccountShare, SortedSet<JobQueueEntry>>>;
   wake: () => void;
 }
@@ -81,7 +81,7 @@ export class RunnableJobIndex {
   private readonly awake = new Set<Bucket>();
   private readonly places = new Map<AccountJobLine, { room: Bucket; head: JobQueueEntry }>();
 
-  /** Updates the index after a job was added to the line or removed from it. */
+  /** Updates the index after a job was added to or removed from `line`, one account's jobs with the same limits. */
   update(line: AccountJobLine): void {
     const place = this.places.get(line);
     if (place?.head !== line.entries.first()) this.move(line, place?.room ?? this.ready);

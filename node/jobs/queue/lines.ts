@@ -23,7 +23,7 @@ export interface AccountShare extends WeightedShare {
   lines: Map<string, AccountJobLine>;
 }
 
-/** One account's queued jobs with the same lane and limits, so a limit blocks all of them or none. */
+/** One account's queued jobs with the same sub-queue and concurrency limits, so a limit blocks all of them or none. */
 export interface AccountJobLine {
   name: string;
   member: AccountShare;
@@ -42,7 +42,7 @@ export interface ConcurrencyGate {
 export interface RunningJobCounter {
   key: string;
   running: number;
-  /** Reference count of the lines and running jobs that use this counter. The counter is removed at zero. */
+  /** Number of `AccountJobLine`s and running jobs that use this counter. The counter is removed at zero. */
   users: number;
   /** One-shot callbacks to run when the next job under this limit finishes. */
   onRoom: Set<() => void>;
@@ -56,7 +56,7 @@ export function compareJobPriority(a: JobQueueEntry, b: JobQueueEntry): number {
   return b.priority - a.priority || a.order - b.order || (a.job < b.job ? -1 : Number(a.job > b.job));
 }
 
-/** Merges an account's lines into one sequence of jobs in priority order (`low`) or its reverse (`high`). */
+/** Merges an account's lists of queued jobs into one sequence, in priority order (`low`) or its reverse (`high`). */
 export function* mergeJobsByPriority(
   lines: readonly AccountJobLine[],
   end: 'low' | 'high',

@@ -9,13 +9,16 @@
 
 export interface VirtualTimeTag {
   tag: number;
-  /** Sequence number of the tag's last update. Among equal tags, the lower number goes first. */
+  /** Sequence number of the last update of the virtual time. Among equal virtual times, the lower number goes first. */
   stamp: number;
 }
 
 export interface WeightedShare extends VirtualTimeTag {
   name: string;
-  /** The weight of the share's newest job. Used only for forecasts; a turn is charged at the started job's weight. */
+  /**
+   * Fair-share weight of the account's or group's newest job. Used only for forecasts; a job start is charged at that
+   * job's own weight.
+   */
   weight: number;
 }
 
@@ -24,19 +27,22 @@ export function compareVirtualTime(a: VirtualTimeTag, b: VirtualTimeTag): number
 }
 
 export class FairShareLevel<S extends WeightedShare> {
-  /** The shares that have queued jobs, by name. */
+  /** The accounts or groups that have queued jobs, by name. */
   readonly waiting = new Map<string, S>();
-  /** The virtual time at which the last turn began. */
+  /** The fair queue's current virtual time, set when a job was last started. */
   now = 0;
   private entryTag = 0;
   private smallestTurn = 1;
   /**
-   * Tags of shares that have left, retained until virtual time passes them so that leaving does not cancel a charge.
+   * Virtual times of accounts or groups that have no queued jobs left. Retained until the queue's time passes them, so
+   * that rejoining does not erase past usage.
    */
   private readonly debts = new Map<string, number>();
   private sweepAt = 0;
 
-  /** Returns the named share, creating it with `make` if it has no queued jobs yet. */
+  /**
+   * Returns the fair-share state of the named account or group, creating it with `make` if it has no queued jobs yet.
+   */
   join(name: string, make: (tag: number) => S): S {
     const known = this.waiting.get(name);
     if (known) return known;
@@ -48,7 +54,7 @@ export class FairShareLevel<S extends WeightedShare> {
   }
 
   charge(share: S, amount: number, stamp: number): void {
-    // Charge from the current virtual time, so that a blocked share does not accumulate credit.
+    // Charge from the current virtual time, so that a blocked account or group does not accumulate fair-share credit.
     this.now = Math.max(this.now, share.tag);
     this.smallestTurn = Math.min(this.smallestTurn, amount);
     share.tag = Math.max(this.now + amount, this.entryTag);

@@ -216,7 +216,7 @@ function namesIn(python: string): NameRead[] {
     if (node.kind === 'attribute' && isMapping(node.object) && node.object.kind === 'name') {
       read.push({ name: String(node.object.name), attribute: String(node.name) });
     } else if (node.kind === 'name' && 'search' in node) read.push({ name: String(node.name) });
-    // The variable of a comprehension, or a parameter of a lambda.
+    // Record a locally bound name: the variable of a comprehension, or a parameter of a lambda.
     else if (node.kind === 'name' || 'initial' in node) own.add(node.name);
     else Object.values(node).forEach(visit);
   };

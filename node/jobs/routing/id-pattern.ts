@@ -78,7 +78,7 @@ export class TpvToolPattern {
     const fits = ({ tool, named }: ShortPatterns) =>
       tool.matches(end) && (!named || (known.length === 0 && named.matches(end)));
     if (this.fromOwner && fits(this.fromOwner)) return true;
-    // The placeholder id handles keys like `.*/bowtie2/.*`.
+    // Without short patterns, match against a placeholder Tool Shed id, so that keys like `.*/bowtie2/.*` still apply.
     return this.short ? fits(this.short) : this.whole.matches(`-/repos/-/-/${end}`);
   }
 

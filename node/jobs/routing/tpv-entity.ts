@@ -211,7 +211,7 @@ function findUnknownKeys(
   for (const [key, value] of Object.entries(source.data)) {
     if (KEYS[kind].includes(key) || isIgnorableYamlKey(key)) continue;
     const [place, message] = [source.place(name, key), unknownKeyMessage(key, KEYS[kind])];
-    // A misspelt `abstract` is only a note, because inheritance works without it.
+    // A misspelt `abstract` key is only reported and blocks no jobs, because inheritance works without it.
     if (kind === 'job' && findClosestName(key, ['abstract'])) problems.add('note', place, message);
     else strays.set(key, value === null ? undefined : { ...place, level: 'error', message });
   }

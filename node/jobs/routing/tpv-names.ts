@@ -54,7 +54,8 @@ export class TpvExpressionScope {
     this.before && TPV_RESOURCES.some((resource) => resource === name) ? this.before.lookup(name) : this.lookup(name);
 
   /**
-   * Evaluates a resource field, clamped to its `min_` and `max_`. Returns null if it is unset.
+   * Evaluates a numeric field. `cores`, `mem` and `gpus` are clamped to their `min_` and `max_` fields. An unset field
+   * counts as null before clamping, except `cores`, which has a default.
    * @throws `RoutingAbort`
    */
   figure(name: string): PyValue {

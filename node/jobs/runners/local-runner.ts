@@ -106,7 +106,8 @@ export class LocalJobRunner implements JobRunner {
     this.own.delete(id);
     // Kill only supervisors that this process started. An older one's process group id may have been reused.
     if (own !== undefined && !own.shell.isFree) signalProcessGroup(pidOf(id), 'SIGKILL');
-    // The tool's process is forked before the run, so skip older ids only if a free supervisor has seen it exit.
+    // Limit the search for leftover processes to new process ids only if the supervisor saw the tool exit. The tool's
+    // process is forked in advance, so its id is older.
     const isShort = own?.shell.isFree && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
     if (needsSweep(spec)) killRunProcesses(spec.folder, [], isShort ? own.lastIdBefore : undefined);
     if (own?.shell.isFree) this.shells.giveBack(own.shell);
@@ -131,8 +132,8 @@ export class LocalJobRunner implements JobRunner {
 }
 
 /**
- * Whether to search for processes that left the run's process group and could still write to outputs. Cgroups catch
- * them.
+ * Whether to search for processes that left the run's process group and could still write to outputs. Not needed with
+ * cgroups.
  */
 function needsSweep(spec: RunSpec): boolean {
   return usesEngineCgroups(spec) || !spec.bounds?.by.startsWith('cgroup');

@@ -139,11 +139,11 @@ function keyOf(
   if (deferred) return deriveEntityId(view.account, 'fetched', JSON.stringify([origin, deferred]));
   const file = getPrimaryFile(reads.content);
   if (file === undefined) return undefined;
-  // Include user-set metadata, such as the column assignments of an interval file.
+  // Include user-set metadata in the conversion's cache key, such as the column assignments of an interval file.
   const keyParts = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
-  // Include the detected columns, which are missing if release 0.2.0 stored the same content.
+  // Include the detected columns in the cache key, because the same content stored by release 0.2.0 has none.
   keyParts.push(['detected', reads.content?.metadata?.chromCol ?? null]);
-  // A bigWig file holds the chromosome lengths of its genome build.
+  // A bigWig file contains its genome build's chromosome lengths, so the build is part of the conversion's cache key.
   const build = getEffectiveGenomeBuild(reads);
   if (to === 'bigwig') keyParts.push([build, createCustomBuildLookup(view)(build) ?? null]);
   const converter = toolbox.tool(tool);

@@ -38,7 +38,10 @@ export interface ToolRunRequest {
   replacedJob(): string | undefined;
 }
 
-/** @returns The submitted jobs, or a message for each invalid parameter, in which case nothing was submitted. */
+/**
+ * Validates, plans and submits a tool run.
+ * @returns The submitted jobs, or a message for each invalid parameter, in which case nothing was submitted.
+ */
 export async function submitToolRun(
   deps: ToolRunDeps,
   caller: { account: string; view: AccountView },

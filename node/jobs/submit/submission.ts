@@ -38,7 +38,7 @@ export const UPLOAD_ITEMS_MAX = DISCOVERED_DATASETS_MAX;
  * Maximum number of uploaded files described in the outcome entry itself. The rest are recorded as discovered outputs.
  */
 const FETCH_OUTPUTS_MAX = 100;
-/** The lower limit on files in the outcome entry for uploads that also record a URL, link or checksums. */
+/** Reduced maximum number of files in the outcome entry, for uploads that also record a URL, link or checksums. */
 const OUTPUTS_WITH_ORIGIN_MAX = 25;
 /** Maximum size of a job's parameters, leaving space in the log entry for ids and names. */
 const PARAMS_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;

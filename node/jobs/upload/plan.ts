@@ -21,7 +21,7 @@ export interface UploadPlanDeps {
 export interface UploadRequest {
   /** Throws unless the sender may read this node's file sources. */
   requireFileSourceAccess(): void;
-  /** Claims the file that the request sent, or referred to, at this index. */
+  /** Takes ownership of the uploaded file that the request sent, or referred to, at this index. */
   claimFile(index: number): Promise<Pick<UploadedFile, 'path' | 'name'>>;
 }
 

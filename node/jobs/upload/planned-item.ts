@@ -26,7 +26,10 @@ export interface PlannedUploadTarget {
   inLibrary?: boolean;
   /** The identifiers of the enclosing lists, outermost first. */
   around: string[];
-  /** Whether the item's name is the last identifier. An archive may instead be a list itself. */
+  /**
+   * Whether the item's name is its innermost element identifier. An archive may instead become the enclosing list
+   * itself.
+   */
   isNamed: boolean;
   mayFail?: boolean;
 }

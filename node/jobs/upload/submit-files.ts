@@ -4,7 +4,10 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { JobService, SubmittedJob, UploadJobSubmission } from '../job.js';
 
-/** Empties `files` once the job may own them. After a failure, the caller releases the files that remain. */
+/**
+ * Submits an upload job, and empties `files` once the job may own them. After a failure, the caller releases the files
+ * that remain.
+ */
 export async function submitWithFiles(
   jobs: Pick<JobService, 'submitFetch'>,
   account: string,

@@ -105,7 +105,7 @@ method('elements', '', (self, _, meter) => {
   return all;
 });
 
-/** Implements `dict(…)` and `updateDict(…)`: adds a mapping or pairs, then the keyword arguments. */
+/** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
 export function updateDict(self: Dict, { positional, named }: CallArguments, meter: EvaluationMeter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
   const source = positional[0] === undefined ? null : toPlainValue(positional[0]);

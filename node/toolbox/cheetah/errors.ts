@@ -10,7 +10,7 @@ export type TemplateErrorKind =
   /** A name, attribute, key or index does not exist. */
   | 'missing'
   | 'type'
-  /** The template's own `#raise` or `#assert`. */
+  /** An error thrown by the template's own `#raise` or `#assert`. */
   | 'raised'
   /** An interpreter resource limit was exceeded. Templates cannot catch this. */
   | 'limit';

@@ -54,7 +54,7 @@ export interface RenderOptions extends Partial<InterpreterLimits> {
   files?: TemplateFileAccess;
   /** Random numbers and temporary files, shared by all templates of a job. */
   scratch?: TemplateScratchSpace;
-  /** The only texts that `#include source=` accepts. */
+  /** Allowlist of the template sources that `#include source=` may render. */
   includes?: readonly string[];
   /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
   effort?: SharedStepBudget | undefined;

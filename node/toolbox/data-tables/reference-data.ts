@@ -78,8 +78,8 @@ export class ReferenceData {
   readonly node: string;
   readonly changes = new Listeners();
   /**
-   * Number of provisional local digests still being replaced by content digests. Their jobs cannot yet run on other
-   * nodes.
+   * Number of provisional, node-specific reference data digests still being replaced by content hashes. Jobs that use
+   * them cannot yet run on other nodes.
    */
   digestsLeft = 0;
   private readonly listings = new Map<string, Listing>();

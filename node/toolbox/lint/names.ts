@@ -71,7 +71,7 @@ function collect(parent: XmlElement | undefined, declared: DeclaredNames, findin
     if (!['param', 'conditional', 'repeat', 'section'].includes(child.name)) continue;
     const name = getParameterName(child);
     if (name === undefined) {
-      findings.add('error', 'no-name', child, `a <${child.name}> has no name`, 'Add a name attribute.');
+      findings.add('error', 'no-name', child, `<${child.name}> has no name`, 'Add a name attribute.');
       continue;
     }
     const previous = siblings.get(name);

@@ -80,8 +80,8 @@ class Planner {
   }
 
   /**
-   * Whether an output passes its filters. As in Galaxy, a failing filter passes: a missing output is worse than an
-   * empty one.
+   * Whether the output's `<filter>` expressions allow it. As in Galaxy, a filter that throws counts as true: a missing
+   * output is worse than an empty one.
    */
   keeps(output: LoadedOutput): boolean {
     const isKept = output.filterExpressions.every((filter) => {

@@ -19,7 +19,10 @@ export interface OptionSource {
   readonly found?: Map<DynamicOptions, { rows?: DynamicOptionRows; choices?: SelectChoices }>;
 }
 
-/** Creates a caching option source. Use it only while one parameter is validated or rendered and the state is fixed. */
+/**
+ * Creates a caching context for computing dynamic select options. Use it only while one parameter is validated or
+ * rendered and the state is fixed.
+ */
 export function createOptionSource(context: ToolContext | undefined, scope: ParameterLookup): OptionSource {
   return { context, scope, found: new Map() };
 }

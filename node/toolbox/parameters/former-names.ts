@@ -9,7 +9,9 @@ export interface LegacyToolNames {
   paths?: Readonly<Record<string, string>>;
   /** Current path → former value, as text in lower case → current value. */
   values?: Readonly<Record<string, Readonly<Record<string, JsonValue>>>>;
-  /** Top-level select → a former choice without a current equivalent. It is offered only where it is already chosen. */
+  /**
+   * Removed options of earlier releases, by top-level select parameter. Each is offered only if it is already selected.
+   */
   choices?: Readonly<Record<string, { value: string; label: string }>>;
   /** Former output name → current name. */
   outputs?: Readonly<Record<string, string>>;
@@ -24,7 +26,7 @@ function converter(input: string, output: string): LegacyToolNames {
 }
 
 export const LEGACY_TOOL_NAMES: Readonly<Record<string, LegacyToolNames>> = {
-  // Text and table tools
+  // Legacy names of the text and table tools.
   Add_a_column1: { versions: ['2.0', '2.1+galaxy0'] },
   addValue: { versions: ['1.0.1'] },
   cat_list: { versions: ['0.1.0'] },
@@ -34,7 +36,7 @@ export const LEGACY_TOOL_NAMES: Readonly<Record<string, LegacyToolNames>> = {
   create_2: { versions: ['0.1.0'] },
   Filter1: { versions: ['1.1.0'] },
   Grep1: { versions: ['1.0.1', '1.0.2', '1.0.3'], values: { invert: { false: '', true: '-v' } } },
-  // An empty entry gives a queued job the defaults of the parameters that were added.
+  // No names have changed. The empty entry makes jobs queued before an upgrade get defaults for newly added parameters.
   Grouping1: {},
   head: { paths: { lines: 'lineNum' }, outputs: { output: 'out_file1' } },
   job_properties: {},
@@ -55,7 +57,7 @@ export const LEGACY_TOOL_NAMES: Readonly<Record<string, LegacyToolNames>> = {
     },
   },
 
-  // Converters
+  // Legacy names of the datatype converters.
   CONVERTER_bedgraph_to_bigwig: converter('input', 'output'),
   CONVERTER_bz2_to_uncompressed: { versions: ['1.0.0'] },
   CONVERTER_fasta_to_fai: converter('input', 'output'),
@@ -68,6 +70,4 @@ export const LEGACY_TOOL_NAMES: Readonly<Record<string, LegacyToolNames>> = {
   CONVERTER_wig_to_bigwig: converter('input', 'output'),
   csv_to_tabular: converter('csv', 'tabular'),
   tabular_to_csv: converter('tabular', 'csv'),
-
-  // Collection operations
 };

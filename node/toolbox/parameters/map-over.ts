@@ -33,7 +33,10 @@ export type BatchCombinations =
   | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOver }
   | { path: string; wrong: string };
 
-/** Returns the axis to iterate over for a batch or mapped-over value. Undefined if the value is for a single job. */
+/**
+ * Returns the values to run one job each for, given a batch or mapped-over input. Undefined if the input is for a
+ * single job.
+ */
 export function getBatchAxis(
   path: string,
   parameter: LoadedParameter,
@@ -152,7 +155,9 @@ function partState(element: ToolElement, elementIdentifier: string): JsonValue {
   return serializeDataReference({ src: 'dce', id: element.id, elementIdentifier });
 }
 
-/** Combines the axes into one set of values per job, or returns an error for the parameter that does not match. */
+/**
+ * Combines the batch inputs into one set of values per job, or returns an error for the parameter that does not match.
+ */
 export function combineBatchAxes(axes: readonly BatchAxis[]): BatchCombinations {
   const empty = axes.find(({ values, shape }) => values.length === 0 && !shape);
   if (empty) return { path: empty.path, wrong: 'Select at least one input for the batch.' };

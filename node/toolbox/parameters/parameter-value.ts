@@ -20,7 +20,7 @@ const COLUMNS_MAX = 500;
 const TRUE = new Set(['true', 'yes', 'on', '1']);
 const FALSE = new Set(['false', 'no', 'off', '0', '', 'none']);
 
-/** An option source for callers that have no history and no data tables. */
+/** The context for computing select options when the caller has no history and no data tables. */
 export const EMPTY_OPTION_SOURCE: OptionSource = { context: undefined, scope: EMPTY_PARAMETER_SCOPE };
 
 /** Returns a parameter's default value, or undefined if the user must provide one. */

@@ -376,7 +376,7 @@ export function getParameterName({ attributes }: XmlElement): string | undefined
 
 function nameOf(child: XmlElement): string {
   const name = getParameterName(child);
-  if (name === undefined) throw invalidWrapperError(`a <${child.name}> has no name`, child);
+  if (name === undefined) throw invalidWrapperError(`<${child.name}> has no name`, child);
   const impossible = name.length > NAME_CHARS_MAX || name.includes('|') || hasControlCharacters(name);
   if (impossible || name === '__proto__') throw invalidWrapperError(`"${name}" is not a valid parameter name`, child);
   return name;

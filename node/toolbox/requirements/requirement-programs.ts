@@ -4,7 +4,7 @@
  */
 export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
-    // General system utilities.
+    // Programs of the general system utility packages.
     coreutils: ['sort', 'cut'],
     diffutils: ['diff'],
     findutils: ['find'],
@@ -13,14 +13,14 @@ export const PACKAGE_PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map(
     imagemagick: ['convert'],
     p7zip: ['7z'],
     zlib: [],
-    // Programming languages.
+    // Programs of the programming language packages.
     openjdk: ['java'],
     'java-jdk': ['java'],
     nodejs: ['node'],
     python: ['python3|python'],
     'r-base': ['Rscript'],
     r: ['Rscript'],
-    // Bioinformatics tools.
+    // Programs of the bioinformatics packages.
     abyss: ['abyss-pe'],
     ambertools: ['antechamber'],
     bbmap: ['bbmap.sh'],

@@ -45,7 +45,7 @@ export function writeBigWig(
   const chromosomes = names.map((name) => ({ name, length: lengths.get(name) ?? 0 }));
   const tree = encodeChromosomeTree(chromosomes, settings.blockSize, treeOffset);
   let end = treeOffset + tree.length;
-  // Each level is stored as a count, its blocks and their index.
+  // Writes one level of the bigWig file (the data or a zoom level): a count, its blocks and their index.
   const place = ({ path, blocks, bytes }: BigWigLevel<Region>, count: Buffer) => {
     const dataOffset = end;
     const indexOffset = dataOffset + count.length + bytes;

@@ -80,7 +80,7 @@ export function runGroupTool(sorted: string, out: LineWriter, args: readonly str
   if (header && current === undefined) throw header.error;
   finish();
   const report = `Grouped by c${groupColumn}${operations.map(({ type, column }) => `, ${type} of c${column}`).join('')}.`;
-  return header ? `${report}\nLeft out line ${header.number}, which is a header.` : report;
+  return header ? `${report}\nSkipped line ${header.number}, which is a header.` : report;
 }
 
 function parseOperation(specification: string): Operation {

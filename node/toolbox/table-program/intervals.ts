@@ -55,7 +55,7 @@ function convertLines(
  * unset.
  */
 export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
-  // An interval dataset that 0.2.0 stored has no column settings, so they are detected here.
+  // Release 0.2.0 stored interval datasets without column metadata, so detect the columns from the content.
   const detected =
     from === 'interval' && !columns[0] ? detectIntervalColumns(readLineChunks(input).next().value ?? '') : {};
   const usual = [

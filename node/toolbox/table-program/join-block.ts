@@ -43,7 +43,7 @@ export class JoinBlock {
     }
     if (this.chains.length < count) this.chains = new Int32Array(2 ** Math.ceil(Math.log2(count * 2)));
     else this.chains.fill(0);
-    // Linking from the last line leaves each chain in the order of the file.
+    // Insert lines from last to first, so that each hash bucket's chain is in file order.
     for (let number = count; number > 0; number--) {
       const chain = (this.hashes[number] as number) & (this.chains.length - 1);
       this.nextInChain[number] = this.chains[chain] as number;

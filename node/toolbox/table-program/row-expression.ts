@@ -26,7 +26,7 @@ const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
 export interface ColumnReference {
   column: number;
   needs: OperandType | undefined;
-  /** The type of the literals that this use is tested for equality with. */
+  /** The type of the literals with which this column reference is compared for equality. */
   equals: OperandType | undefined;
   value: PyValue | undefined;
 }

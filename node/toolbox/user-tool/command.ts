@@ -50,7 +50,8 @@ export async function prepareUserCommand(
   };
   const values = await evaluateAll(isolate, command, expressions, {
     plain,
-    // Paths come from the node, so only their special characters need marking; the data folder's name may contain some.
+    // Paths come from the node, so only their shell metacharacters need taint marks; the data folder's name may contain
+    // some.
     marked: TAINT_MODES.map((marking) =>
       inputs({ text: (text) => addTaintMarks(text, marking), path: (path) => addTaintMarks(path, 'special') }),
     ),

@@ -73,7 +73,8 @@ class QuickjsEngine implements JavaScriptEngine {
       for (const inputs of request.checkOnly ? [] : request.marked) {
         const other = inputs === request.plain ? plain : this.one(request, index, inputs);
         if ('reason' in other && this.spent) return { fault: other };
-        // Ignore errors that occur only with marked inputs; the real evaluation succeeded.
+        // Ignore errors that occur only in the extra evaluation with taint-marked inputs; the real evaluation
+        // succeeded.
         if ('text' in other) marked.push(other.text);
       }
       values.push({ plain: plain.text, marked, isText: plain.isText });

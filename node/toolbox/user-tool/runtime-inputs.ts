@@ -52,7 +52,7 @@ class ValueConverter {
     }
   }
 
-  /** Returns a select's value unmarked, because its options are defined by the tool's author. */
+  /** Returns a select's value without taint marks, because its options are defined by the tool's author. */
   private choice(parameter: LoadedParameter, stored: JsonValue): JsonValue {
     if (!parameter.multiple) return stored === null ? null : String(stored);
     if (stored === null || stored === '') return [];

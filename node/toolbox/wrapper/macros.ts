@@ -37,7 +37,7 @@ type Nodes = readonly (XmlElement | XmlText)[];
 export interface MacroDefinitions {
   macros: Map<string, XmlElement>;
   tokens: Map<string, MacroToken>;
-  /** `<template>`: text that a template includes by its name. */
+  /** The texts of the `<template>` macros by name, which Cheetah templates can include. */
   templates: Map<string, string>;
 }
 

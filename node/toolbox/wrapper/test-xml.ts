@@ -91,7 +91,7 @@ class TestReader {
 
   private named<T>(child: XmlElement, name: string | undefined, read: (name: string) => T[]): T[] {
     if (name) return read(name);
-    this.addProblem(child, `a <${child.name}> has no name`);
+    this.addProblem(child, `<${child.name}> has no name`);
     return [];
   }
 
