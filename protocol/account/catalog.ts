@@ -27,12 +27,18 @@ export function fingerprintRequirement(need: RunRequirement): RequirementFingerp
   return code ? plain + word(...name, need.version, code) + word('node', getAcceptingNodeTag(need) ?? '') : plain;
 }
 
-/** The fingerprint that matches any code of the same tool version. */
+/**
+ * Removes the part of a tool's fingerprint that pins its wrapper and scripts, so that any installation of the same tool
+ * version matches.
+ */
 export function stripCodeFingerprint(need: RequirementFingerprint): RequirementFingerprint {
   return need.slice(0, 2 * FINGERPRINT_BYTES);
 }
 
-/** Splits a fingerprint into catalog entries: the version or content, followed by the code and the accepting node. */
+/**
+ * Splits the fingerprint of a required tool or reference data into the entries to look up in a node's catalog: the
+ * version or content, then the tool's code and the node at which the work was submitted.
+ */
 function toCatalogEntries(need: RequirementFingerprint): string[] {
   const [name = '', variant, code, node] = need.match(/.{8}/g) ?? [];
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];

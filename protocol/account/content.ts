@@ -59,7 +59,10 @@ export const fileValidationSchema = z.object({
 });
 export type FileValidationResult = z.output<typeof fileValidationSchema>;
 
-/** A dataset's content, set by its job's outcome, or at creation for a copy. It is safe when all its files are. */
+/**
+ * A dataset's content, set by its job's outcome, or at creation for a copy. It counts as safe (fully replicated) when
+ * all its files do.
+ */
 export const datasetContentSchema = z.object({
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata', 'discarded']),
   extension: z.string().max(255),

@@ -1,4 +1,7 @@
-/** Entry types that a temporary home must not write: changes to account access, and final item numbers. */
+/**
+ * Log entry types that only the account's home node may write, and not a temporary home: changes to account access, and
+ * final history item numbers (hids).
+ */
 import type { DraftEntry } from './entry.js';
 
 const TYPES = new Set(['account.created', 'account.purged', 'key.created', 'identity.linked', 'item.hid']);

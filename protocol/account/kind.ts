@@ -59,7 +59,10 @@ export interface EntryDefinition<S extends z.ZodObject = z.ZodObject> {
   schema: S;
   /** Returns the patches that the entry applies to records. */
   patches(payload: z.output<S>): RecordPatch[];
-  /** The user-visible object that the entry changes: a category, `nothing`, or a function that lists the objects. */
+  /**
+   * The user-visible object (dataset, history, …) that a log entry of this type changes: a category, `nothing`, or a
+   * function that lists the objects.
+   */
   thing: ChangedObjectKind | 'nothing' | ((payload: z.output<S>, account: string) => ChangedObject[]);
   /** Lists the blobs that the entry references, which are then replicated and retained. */
   blobs: 'none' | ((payload: z.output<S>) => ReferencedBlob[]);

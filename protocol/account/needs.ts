@@ -42,7 +42,10 @@ export function getShortNodeHash(peerId: string): string {
   return hash('sha256', peerId).slice(0, 8);
 }
 
-/** Returns the tag of the node that accepted the work. Only that node can replace the digest. */
+/**
+ * Returns the NODE part of a `DIGEST@NODE` value: the hash of the node at which the work was submitted. Only that node
+ * can replace the digest.
+ */
 export function getAcceptingNodeTag({ digest }: Pick<RunRequirement, 'digest'>): string | undefined {
   return digest?.split('@')[1];
 }

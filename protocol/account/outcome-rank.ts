@@ -14,8 +14,8 @@ interface RankingFields {
 }
 
 /**
- * The lowest rank, since attempts start at 1. Versions that ignore `unable` compare the epoch, which is never 0 for a
- * run in a network.
+ * The rank (epoch, attempt) of an outcome whose job could not run. It is the lowest, since attempts start at 1.
+ * Versions that ignore `unable` compare the epoch, which is never 0 for a run in a network.
  */
 const UNABLE_RANK: [number, number] = [0, 0];
 

@@ -126,8 +126,8 @@ export class SmallBlobSyncQueue {
       this.cancelTimer = undefined;
       this.flushing = this.flushDue().then((succeeded) => {
         this.flushing = undefined;
-        // After a failure, let the next blob restart the timer, since it proves that the disk is writable. A full
-        // backlog receives no blobs, so it retries by itself.
+        // After a failed flush, pause until another blob is written, which proves that the disk is writable. A full
+        // queue receives no new blobs, so it retries on a timer instead.
         if (!succeeded) this.pausedUntilMs = clock.monotonic() + SMALL_BLOB_SYNC_DELAY_MS;
         if (succeeded || !this.hasRoom) this.schedule();
       });

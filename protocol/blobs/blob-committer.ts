@@ -96,7 +96,7 @@ export class BlobCommitter {
     return join(this.folder, 'tmp', randomHex(this.deps.random ?? systemRandom, 12));
   }
 
-  /** Returns the names of the 256 blob subfolders. */
+  /** Returns the names of the 256 subfolders across which blob files are spread. */
   static fans(): string[] {
     return [...BASE32].flatMap((first) => [...BASE32_LAST].map((last) => first + last));
   }
@@ -265,7 +265,7 @@ export class BlobCommitter {
   }
 }
 
-/** Returns how many queued blobs fit in the next group commit. */
+/** Returns how many of the queued blobs fit in the next group commit. */
 function groupLength(waiting: readonly PendingCommit[]): number {
   let length = 0;
   let bytes = 0;

@@ -1,10 +1,10 @@
 /**
- * Mutual exclusion between confirming and deleting a blob. Callers rely on a confirmation (a home node counting copies,
- * a duplicate upload), so it is recorded only while no removal runs. A removal rechecks under the lock whether the blob
- * can be deleted.
- * idle → confirming (any number of callers) → idle
- * idle → checking → cancelled (by a confirmation or a new reference) → idle
- * idle → checking → deleting → deleted
+ * Mutual exclusion between deleting a blob and confirming to a caller that it is stored. Callers rely on a confirmation
+ * (a home node counting copies, a duplicate upload), so it is recorded only while no removal runs. A removal rechecks
+ * under the lock whether the blob can be deleted.
+ * - idle → confirming (any number of callers) → idle
+ * - idle → checking → cancelled (by a confirmation or a new reference) → idle
+ * - idle → checking → deleting → deleted
  * The record is deleted before the file. A crash in between leaves an intact file, which the next start indexes again.
  * The opposite order would look like damage.
  */

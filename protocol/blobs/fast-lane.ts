@@ -35,7 +35,10 @@ import {
 } from './lane-messages.js';
 
 export interface FastTransferChannelDeps {
-  /** The peer-to-peer host. Without `lanes` (disabled, or an in-memory host), no fast channel is opened. */
+  /**
+   * The peer-to-peer host. If it has no fast channel transport (disabled, or an in-memory host), no fast transfer
+   * channel is opened.
+   */
   host: Pick<Host, 'openStream' | 'handle' | 'addresses' | 'lanes'>;
   clock: Clock;
   random: Random;
@@ -161,8 +164,8 @@ export class FastTransferChannel {
   }
 
   /**
-   * Creates a one-time key that is valid while `agree` runs. An inbound connection that used it is closed unless it is
-   * the agreed channel.
+   * Creates a one-time TLS key for a fast transfer channel, valid while the negotiation `agree` runs. An inbound
+   * connection that used the key is closed unless the negotiation selects it.
    */
   private async invite(
     lanes: FastChannelTransport,

@@ -61,7 +61,7 @@ export class BlobImporter {
     this.uploads.add(upload);
     try {
       const chunks = splitIntoChunks(makeIterableAbortable(limitSize(source, sizeMax), upload.signal));
-      // A chunk that is not full is the last.
+      // Read the first chunk. If it is shorter than the chunk size, it is the whole content.
       const first = (await chunks.next()).value ?? new Uint8Array();
       if (first.length <= SMALL_BLOB_BYTES_MAX) {
         upload.signal.throwIfAborted();

@@ -186,7 +186,7 @@ export class PartialBlobFile implements PartialBlob {
     await this.checkpoint;
     if (this.unsyncedBytes < CHECKPOINT_BYTES) return;
     this.checkpoint = this.sync();
-    this.checkpoint.catch(() => {}); // `assertOpen` throws the error at the next write.
+    this.checkpoint.catch(() => {}); // Ignore the sync error here: `assertOpen` throws it at the next write.
   }
 
   /** Writes a checkpoint: syncs the data first, then the bitmap that describes it. */

@@ -108,7 +108,7 @@ export class BlobPushReceiver {
       const check = Promise.resolve<Permission>(
         held.has(id) ? 'held' : this.deps.access.mayHold(peer, { blob: id, size }),
       );
-      check.catch(() => {}); // `Promise.all` reports the failure.
+      check.catch(() => {}); // A failed permission check is reported later, when `Promise.all` awaits all checks.
       checks.push(check);
       if (slices.isDue()) await slices.pause();
     }

@@ -96,7 +96,8 @@ async function indexOrQuarantine(deps: BlobRecoveryDeps, id: BlobId): Promise<vo
     if (size === 0) return await rm(file);
     reason = 'its content does not match its hash';
   } catch (error) {
-    // The blob was never confirmed to anyone, so it can wait for the next start.
+    // If the bucket is unavailable, leave this unrecorded file for the next start. No caller was told that it is
+    // stored.
     if (isDomainError(error, 'blobs/bucket-away')) return;
     reason = getErrorMessage(error);
   }
@@ -113,7 +114,8 @@ export async function restoreBlobIfIntact(
   id: BlobId,
 ): Promise<BlobRecheckResult> {
   const { index, shelf, log } = deps;
-  // If the content row still exists, no file of this blob is known to be synced, so recreate the file.
+  // A small blob's content stays in the key-value store until its file is fsynced. If it is still there, recreate the
+  // file from it.
   const bytes = await index.row(id);
   if (bytes !== undefined) {
     await shelf.place({ ...hashSmallBlob(bytes), bytes });

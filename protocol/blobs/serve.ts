@@ -52,7 +52,10 @@ export interface BlobServerDeps {
 }
 
 export interface BlobServerOptions {
-  /** Identifies this holder's store. It changes at every init or restore, which invalidates earlier confirmations. */
+  /**
+   * Identifies this holder's store. It changes at every init or restore, so that peers stop counting the copies that
+   * the old store confirmed.
+   */
   storeId: string;
 }
 

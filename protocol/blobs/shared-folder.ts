@@ -95,7 +95,7 @@ export async function prepareBlobFolder(
     const former: string[] = [];
     const missing: string[] = [];
     for (const folder of recorded) ((await isFolder(folder)) ? former : missing).push(folder);
-    // A rename can explain at most one missing folder.
+    // A renamed shared folder explains at most one missing blob folder. Any other means that files are unavailable.
     if (missing.length > (isRenamed ? 1 : 0)) throw sharedFolderErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
     await createFoldersDurably(join(wanted, 'tmp'));

@@ -33,7 +33,7 @@ const WAITING_MS_MAX = 20;
 export class SmallFileIo {
   private sliceMs = 0;
   private turn: Promise<void> | undefined;
-  /** The time at which the blocking budget will have fully recovered. */
+  /** The time at which the allowance for blocking the main thread with synchronous I/O will have fully refilled. */
   private budgetRecoveredAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the umask removes read permissions from new files. Detected with the first file. */
   private isMasked: boolean | undefined;

@@ -25,7 +25,10 @@ const demandReport = z.object({
   account: entityId,
   /** Requirements of the account's unfinished jobs and workflow invocations. */
   open: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
-  /** Requirements of one job or step whose inputs are ready. Empty unless the caller lacks something in `open`. */
+  /**
+   * The tools and reference data required by one job or step that is ready to run. Empty unless the calling node lacks
+   * a requirement of the account's unfinished work.
+   */
   next: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
   /** Requirements of the work submitted since the last report. */
   used: fingerprints(ACCOUNT_REQUIREMENTS_MAX),
@@ -51,7 +54,10 @@ export const catalogCalls = {
     request: z.object({ needs }),
     response: z.object({ nodes: z.array(peerId).max(PEERS_MAX) }),
   }),
-  /** Sent by a home to the node that accepted some work. Returns each requirement's replacement digest, or null. */
+  /**
+   * Asks the node at which a job or workflow was submitted whether the digests that it pinned for tools or reference
+   * data have been replaced. Returns each new digest, or null.
+   */
   newerDigests: defineCall({
     protocol,
     name: 'newer-digests',
@@ -66,8 +72,8 @@ export const catalogCalls = {
     response: z.object({}),
   }),
   /**
-   * Reports that a user requested tools that the caller lacks. `moves` is true if the account can now return to a
-   * preferred node that has one.
+   * Reports that a user requested tools that the calling node lacks. `moves` is true if the account can now return to
+   * its preferred node, which has one of them.
    */
   requested: defineCall({
     protocol,

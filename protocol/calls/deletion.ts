@@ -29,7 +29,10 @@ export const mayDeleteCall = defineCall({
           z.object({ may: z.literal('go') }),
           z.object({ may: z.literal('stay'), because: z.enum(['needed', 'work']) }),
           z.object({ may: z.literal('stay'), because: z.literal('grace'), until: unixMillisSchema }),
-          /** The blob must stay until the first `of` nodes in `late` have reported. */
+          /**
+           * The blob cannot be deleted until certain nodes have reported their writes: the first `of` names in the
+           * response's `late` list.
+           */
           z.object({
             may: z.literal('stay'),
             because: z.literal('reports'),

@@ -95,7 +95,9 @@ export const directoryCalls = {
       account: entityId,
       hash: sha256HexSchema,
       revoked: z.boolean(),
-      /** Whether the home node is resending a key that was acknowledged in an earlier term. */
+      /**
+       * Whether the home node is resending an API key that the coordinator acknowledged before a restore or takeover.
+       */
       isReminder: z.boolean().optional(),
     }),
     response: z.object({}),

@@ -104,8 +104,8 @@ export const erasureCalls = {
     response: z.object({}),
   }),
   /**
-   * Confirms erasure progress, and that `repositoryStore` has everything that the caller wrote while it could read
-   * these accounts.
+   * Reports the caller's progress in erasing accounts. Also confirms that the repository (store id `repositoryStore`)
+   * has every log entry that the caller wrote while it could still read those accounts.
    */
   confirm: defineCall({
     protocol,
@@ -117,7 +117,7 @@ export const erasureCalls = {
     }),
     response: z.object({}),
   }),
-  /** Lists the account's files that no other account refers to. Null: some member has not reported yet. */
+  /** Lists an erased account's files that no other account references. Returns null until every member has reported. */
   files: defineCall({
     protocol,
     name: 'erasure-files',

@@ -15,7 +15,10 @@ const protocol = 'handover';
 /** Maximum length of a temporary absence. For longer, a node must be drained so that its data is copied elsewhere. */
 export const NODE_ABSENCE_MS_MAX = 24 * 3600 * 1000;
 
-/** Time after `away` in which a node hands over its accounts itself. The coordinator keeps routing to it meanwhile. */
+/**
+ * Time that a node has to hand over its accounts after announcing a temporary absence. The coordinator keeps routing to
+ * it meanwhile.
+ */
 export const ABSENCE_HANDOVER_TIMEOUT_MS = 30_000;
 
 export const INVENTORY_PAGE_MAX = 5000;
@@ -78,7 +81,7 @@ export const handoverCalls = {
       accounts: z.number().int().nonnegative(),
     }),
   }),
-  /** Dry run of `announce`: returns the required copies and the available failure domains. */
+  /** Dry run of a drain announcement: returns the required number of copies and the available failure domains. */
   terms: defineCall({
     protocol,
     name: 'terms',
@@ -87,7 +90,7 @@ export const handoverCalls = {
   }),
   /**
    * Announces a temporary absence. The caller gets no users and may hand over its accounts with `rehome`. Its copies
-   * still count, except for drain receipts.
+   * still count as replicas, except when another node's drain is verified.
    */
   away: defineCall({
     protocol,
@@ -96,7 +99,7 @@ export const handoverCalls = {
     response: z.object({ until: unixMillisSchema }),
   }),
   /**
-   * Assigns a new home to an account that the caller has sealed and replicated.
+   * Assigns a new home node to an account whose log the caller has closed for writing and replicated.
    * @throws `handover/no-new-home`, `directory/not-home`
    */
   rehome: defineCall({
@@ -113,7 +116,7 @@ export const handoverCalls = {
     response: z.object({ accounts: z.array(entityId).max(FAILBACK_ACCOUNTS_PER_CALL_MAX) }),
   }),
   /**
-   * Fails a sealed account back to its preferred node. No drain is required.
+   * Moves an account back to its preferred node, after the caller has closed its log for writing. No drain is required.
    * @throws `handover/stays`, `directory/not-home`
    */
   goHome: defineCall({
@@ -145,7 +148,7 @@ export const handoverCalls = {
     protocol,
     name: 'compare',
     request: z.object({
-      /** The Merkle root that the caller computed over what it sent. */
+      /** The Merkle root that the draining node computed over the inventory that it sent. */
       root: sha256HexSchema,
       /** The comparison round. Increase it to recheck the items that lacked copies. */
       round: z.number().int().positive(),
@@ -159,7 +162,8 @@ export const handoverCalls = {
     }),
   }),
   /**
-   * Requests the receipt, which requires that all items were verified and their holders still serve.
+   * Requests the drain receipt, the signed proof that the caller's data is stored elsewhere. All items must have been
+   * verified, and their holders must still be serving.
    * @throws `handover/not-compared`
    */
   receipt: defineCall({

@@ -1,4 +1,7 @@
-/** `/galaxy/join/1`, served by the coordinator's lobby only. See docs/design/protocol/join.md. */
+/**
+ * `/galaxy/join/1`, with which an invited node joins the network. Served only on the coordinator's endpoint for
+ * non-members. See docs/design/protocol/join.md.
+ */
 import { z } from 'zod';
 import { networkSchema } from '../trust/credential.js';
 import { defineCall } from '../wire/rpc.js';
@@ -55,7 +58,10 @@ export const joinResponse = z.object({
 
 export const joinCall = defineCall({ protocol: 'join', name: 'join', request: joinRequest, response: joinResponse });
 
-/** Asks the lobby whether the caller was revoked. Members drop a revoked node's connections without giving a reason. */
+/**
+ * Asks the coordinator, on its endpoint for non-members, whether the caller was revoked. Members drop a revoked node's
+ * connections without giving a reason.
+ */
 export const revocationStatusCall = defineCall({
   protocol: 'join',
   name: 'standing',

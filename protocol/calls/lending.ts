@@ -109,7 +109,8 @@ const offer = z.object({
   attempt: z.number().int().positive(),
   records: lentJobRecordsSchema,
   /**
-   * Set if the home lacks the job's requirements, and so could not check that these records render the same command.
+   * Set if the home node lacks the job's tool or reference data, and so could not check that the records sent to the
+   * lender suffice to render the same command line.
    */
   isUnchecked: z.boolean().optional(),
   toolDigest,

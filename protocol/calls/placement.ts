@@ -46,7 +46,7 @@ export const placementErrors = defineErrors('placement', {
 const protocol = 'placement';
 export const RULES_PAGE_MAX = 500;
 export const BLOBS_PAGE_MAX = 500;
-/** Maximum number of owners, each with different rules, that are listed for one blob. */
+/** Maximum number of owning accounts, each with different placement rules, that are listed for one blob. */
 export const OWNERS_PER_BLOB_MAX = 16;
 
 const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(BLOBS_PAGE_MAX);
@@ -55,7 +55,10 @@ const owner = z.object({ account: entityId, origin: peerId.optional() });
 export type BlobOwner = z.output<typeof owner>;
 
 export const placementCalls = {
-  /** Stores signed rules. The digest covers all rules that the callee then has. */
+  /**
+   * Sends signed placement rules for the peer to store. The response has a digest of all rules that the peer then
+   * holds.
+   */
   rules: defineCall({
     protocol,
     name: 'rules',

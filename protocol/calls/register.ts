@@ -1,7 +1,7 @@
 /**
  * This folder defines the requests, responses and errors that peers exchange, one file per protocol.
- * This file defines `/galaxy/register/1`, each node's long-lived stream to the coordinator. The node sends `registerHelloSchema` and
- * then a heartbeat (`registerHeartbeatSchema`) every second; the coordinator welcomes or rejects it and then pushes updates. No update
+ * This file defines `/galaxy/register/1`, each node's long-lived stream to the coordinator. The node sends `hello` and
+ * then a heartbeat (`digest`) every second; the coordinator welcomes or rejects it and then pushes updates. No update
  * is available only here: after a lost stream the node fetches the members (`/galaxy/members/1`) and its leases
  * (`/galaxy/directory/1`) again. See docs/design/protocol/register.md.
  */
@@ -28,8 +28,8 @@ import { coordinatorListTokenSchema } from '../trust/coordinator-list.js';
 const storeId = z.string().regex(/^[0-9a-f]{32}$/);
 const mark = z.number().int().nonnegative();
 /**
- * Maximum number of earlier process starts listed in a hello: the newest, the last one welcomed, and any that the
- * coordinator requested.
+ * Maximum number of earlier process starts that a node lists when it registers: the newest, the last that the
+ * coordinator accepted, and any that it requested.
  */
 export const HELLO_BOOT_HISTORY_MAX = 20;
 
@@ -55,11 +55,14 @@ export const registerHelloSchema = z.object({
   bootNonce: nonce,
   storeId,
   /**
-   * Earlier starts of this data folder with their write progress; see protocol/runtime/store/lineage.ts. Older versions
-   * omit it.
+   * Earlier process starts on this data folder with their write counters, from which the coordinator detects a restored
+   * or copied folder. Older versions omit it. See protocol/runtime/store/lineage.ts.
    */
   starts: z.array(z.object({ nonce, mark })).max(HELLO_BOOT_HISTORY_MAX).optional(),
-  /** The write progress mark of the current start. */
+  /**
+   * This process's write counter, which advances as it stores data. Used to detect a data folder restored from a
+   * backup.
+   */
   mark: mark.optional(),
   /** The coordinator's last signed progress record, which lets it detect a restore; see protocol/trust/witness.ts. */
   witness: signedTokenSchema.optional(),
@@ -115,9 +118,9 @@ export const registerHeartbeatSchema = peerLoadSchema.extend({
   heads: z.array(accountLogHeadSchema).max(LOG_HEADS_PER_HEARTBEAT_MAX),
   mark: mark.optional(),
   /**
-   * States that this repository store has all entries up to `until` that this node wrote or that belong to its
-   * accounts, and that the node relies on no copy of a blob that its accounts did not need then. Absent at first, and
-   * in older versions.
+   * The node's watermark for blob deletion. Up to the time `until`, the repository (`storeId`) has all log entries that
+   * this node wrote or that belong to its accounts. The node also no longer relies on copies of blobs that its accounts
+   * did not reference at that time. Absent at first, and in older versions.
    */
   written: z.object({ until: unixMillisSchema, storeId }).optional(),
 });
@@ -138,7 +141,7 @@ export const nodeToCoordinatorSchema = z.discriminatedUnion('kind', [
 export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
 
 /**
- * The coordinator's erasure state: `registerHeartbeatSchema` hashes its tombstones, and `progress` changes with each confirmation. Older
+ * The coordinator's erasure state: `digest` hashes its tombstones, and `progress` changes with each confirmation. Older
  * versions omit it.
  */
 const erasureState = z.object({ digest: z.string().max(64), progress: mark });
@@ -155,7 +158,7 @@ export const registerWelcomeSchema = z.object({
   networkUrl: z.string().max(512),
   /** PeerId of the repository: the coordinator's own. */
   repository: peerId,
-  /** The repository's store id. If it changes, the repository's earlier confirmations are invalid. */
+  /** The repository's store id. If it changes, the copies that the repository confirmed earlier no longer count. */
   repositoryStore: storeId.optional(),
   /**
    * The coordinator's term. It increases after a restore or takeover, and nodes then resend what may have been lost.
@@ -182,7 +185,10 @@ export const peerStatusSchema = z.object({
   state: z.enum(['joined', 'joining', 'serving', 'draining', 'drained', 'revoked']),
   /** The boot number of the peer's last registration, if any. A change means that its previous process has ended. */
   boot: z.number().int().nonnegative().optional(),
-  /** The peer's store id at its last registration. If it changes, the peer's earlier confirmations are invalid. */
+  /**
+   * The peer's store id at its last registration. If it changes, the copies that the peer confirmed earlier no longer
+   * count.
+   */
   storeId: storeId.optional(),
   /** Whether the peer is currently responding. */
   routable: z.boolean(),
@@ -215,7 +221,10 @@ export const coordinatorCommandSchema = z.object({
     z.object({
       what: z.literal('adopt'),
       account: entityId,
-      /** The former home; this node itself when only the lease is new. */
+      /**
+       * PeerId of the account's former home node. It is the recipient itself if the account has not moved and only gets
+       * a new lease.
+       */
       from: peerId,
       lease: signedTokenSchema,
       /** The node to which the account fails back. Absent if that is the recipient. */

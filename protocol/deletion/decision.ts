@@ -28,7 +28,10 @@ export interface BlobRetentionInfo {
 /** A network member and the time up to which all its writes are known. */
 export interface MemberWriteWatermark {
   name: string;
-  /** The time up to which the member has reported its writes. Undefined if it has never reported. */
+  /**
+   * The time up to which the member has reported that all its log entries are in the repository. Undefined if it has
+   * never reported.
+   */
   until: number | undefined;
 }
 

@@ -29,8 +29,8 @@ export class ErasedFiles {
   }
 
   /**
-   * Returns one page of the account's blobs that no other log references. A blob that another user purged keeps its
-   * grace period.
+   * Returns one page of an erased account's blobs that no other account's log references. A blob that another user
+   * purged is left to expire with its normal grace period.
    */
   async unshared(account: string, after?: string): Promise<string[]> {
     const page: string[] = [];

@@ -74,7 +74,8 @@ async function indexTransferredLibraries(store: Store, erased: string): Promise<
       if (await store.get(records, key.replace(erased, account))) owners.add(account);
     }
   }
-  // The institution's log has taken over the user's contributions to other libraries.
+  // Include the logs that now hold the erased user's contributions to other libraries, which pass to the institution's
+  // log.
   for await (const [, bytes] of store.iterate(records, keyRangeUnder(`${erased}/libraryLink`))) {
     const library = String(readJson<StoredRecord>(bytes)?.last.library?.[1]);
     for await (const [, account] of store.iterate(LOG_NAMESPACE.listed, keyRangeUnder(`${library}/libraryLink`))) {

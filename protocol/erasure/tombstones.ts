@@ -81,7 +81,10 @@ export class Tombstones {
     });
   }
 
-  /** Moves erasures to a stage, skipping any whose next round has started since the caller read it. */
+  /**
+   * Advances account erasures to a stage. Skips any that the coordinator has restarted (a new round) since the caller
+   * read it.
+   */
   transition(erasures: readonly AccountErasureState[], stage: AccountErasureState['stage']): Promise<void> {
     return this.writing.run(() =>
       this.save(erasures.filter((one) => this.get(one.account) === one).map((one) => ({ ...one, stage }))),

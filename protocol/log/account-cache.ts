@@ -17,8 +17,8 @@ import type { LogRowReader } from './rows.js';
 import type { MaterialisedAccountView } from './view.js';
 
 /**
- * Limits the set of verified accounts to one per this many cached records. An account dropped from the set is verified
- * again.
+ * Sizes the set of accounts whose hash chains were verified: one account per this many records of cache capacity. An
+ * account dropped from the set is verified again.
  */
 const RECORDS_PER_CHECKED = 4;
 
@@ -148,7 +148,8 @@ export class AccountCache {
         recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
         onRead: () => this.residents.grew(account),
       });
-      // Do this even if the loaded state is stale: later timestamps must exceed all stored ones.
+      // Advance the change timestamps past the stored one even if the loaded state is stale, because later timestamps
+      // must exceed all stored ones.
       this.times.found(loaded.applied);
       loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {

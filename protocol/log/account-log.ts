@@ -81,7 +81,7 @@ export interface AccountLog extends LifecycleService {
   accounts(after?: string): AsyncIterable<string>;
   /** Returns the account that owns a shareable record, or undefined if no local account does. */
   ownerOf(id: string): Promise<string | undefined>;
-  /** Lists the records of a kind that are shared with an account, or published (`EVERYBODY`), in id order. */
+  /** Lists the records of a kind that are shared with an account, or published (`PUBLISHED_INDEX_KEY`), in id order. */
   listedFor(audience: string, kind: RecordKind): AsyncIterable<SharedRecordRef>;
   vector(account: string): Promise<VersionVector>;
   /** The nodes that have written to the account, the one with the highest epoch first. */
@@ -115,8 +115,8 @@ export interface AccountLog extends LifecycleService {
   /** Reverts `seal` after a cancelled handover. The segment continues under the same lease. */
   unseal(account: string): void;
   /**
-   * Call on becoming the account's home node. Raises each history's `applied` above all known times, so that a client
-   * that polled the former home sees later changes.
+   * Call on becoming the account's home node. Raises each history's change timestamp above all known ones, so that a
+   * client that polled the former home sees later changes.
    */
   adopted(account: string): Promise<void>;
   /** Waits for the work that began before an account was erased, and drops the account from memory. */

@@ -27,12 +27,13 @@ import { createSharingIndexOps } from './shareable.js';
 import type { MaterialisedAccountView } from './view.js';
 
 /**
- * Maximum distance between the signed heads retained for a segment, unless one received batch was larger. Entries can
- * be served only up to a signed head.
+ * Maximum bytes of entries between the signed checkpoints (heads) stored for a segment, unless one received batch was
+ * larger. Entries can be served only up to such a checkpoint.
  */
 export const SIGNED_HEAD_SPACING_BYTES = 256 * 1024;
 /**
- * Maximum number of entries between retained heads. A receiver applies them all in one event loop turn (short-runs.ts).
+ * Maximum number of log entries between stored signed checkpoints (heads). A receiver applies them all in one event
+ * loop turn (short-runs.ts).
  */
 const HEAD_SPACING_ENTRIES = 128;
 

@@ -75,7 +75,8 @@ export class ChangeTimestampSource {
   private now(): number {
     const now = Math.floor(this.deps.clock.now());
     if (this.last > now + REWIND_AFTER_MS) {
-      // Stay above the changes made just before the clock went wrong, which may have been ahead of it.
+      // Restart slightly ahead of the corrected clock, because timestamps issued before the clock went wrong may have
+      // led it by that much.
       this.last = now + TIMESTAMP_LEAD_MS_MAX;
       this.followed = this.last;
       this.isReported = true;

@@ -129,7 +129,9 @@ export const accountLogRpcCalls = {
   }),
 } as const;
 
-/** Maximum entry bytes per read response. Leaves space for base64 overhead and for the lease, base and head. */
+/**
+ * Maximum entry bytes per read response. Leaves space for base64 overhead and for the segment's header and signature.
+ */
 export const LOG_READ_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 4;
 
 const NS_FOLLOWED = 'log.followed';
@@ -401,8 +403,9 @@ export class LogExchangeClient {
 }
 
 /**
- * Checks that an epoch 0 segment comes from the account's creator. Runs for each batch, because the creator may have
- * claimed the account meanwhile. If the check is unavailable, already stored segments may continue.
+ * Checks that a segment with a self-signed (epoch 0) lease comes from the node that created the account. Runs for each
+ * batch, because that node may have registered the account in the directory meanwhile. If the check is unavailable,
+ * already stored segments may continue.
  * @throws `log/untrusted`
  */
 async function checkOrigin(
@@ -410,7 +413,8 @@ async function checkOrigin(
   { key, lease }: z.output<typeof wireRun>,
   mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>,
 ): Promise<void> {
-  // An institution log needs no origin check, because its lease proves who may write.
+  // Check the account's creator only for self-signed (epoch 0) leases of users. The lease of an institution's log
+  // itself proves who may write.
   if (key.epoch !== 0 || isInstitutionLog(key.account)) return;
   const segment = formatSegmentKey(key);
   const { node } = checkLease(lease, { coordinator: undefined });

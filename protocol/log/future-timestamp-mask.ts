@@ -1,11 +1,11 @@
 /**
- * Masks the future apply times that a fast clock left in an account, displaying the time of detection instead. They are
- * not rewritten on disk, because the current clock may be the wrong one.
+ * Hides the future change timestamps that a fast clock left in an account, displaying the time of detection instead.
+ * They are not rewritten on disk, because the current clock may be the wrong one.
  */
 import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
 
 export class FutureTimestampMask {
-  /** The upper bound of the account's plausible apply times. */
+  /** The latest change timestamp of the account that is still plausible. Later ones came from a fast clock. */
   private ceiling = Number.POSITIVE_INFINITY;
   private highestHidden: number | undefined;
   /** The time displayed instead of future timestamps. It is saved in the account's row, so it survives a restart. */

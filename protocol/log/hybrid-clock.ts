@@ -36,7 +36,7 @@ export class HybridClock {
   constructor(
     private readonly deps: { clock: Pick<Clock, 'now'> },
     last: HybridTime = HYBRID_TIME_ZERO,
-    /** The wall clock's time when `last` was current. */
+    /** The wall-clock time at which the hybrid clock's latest timestamp was current. */
     private pacedAt = Number.POSITIVE_INFINITY,
   ) {
     this.advanceTo(last);
@@ -74,8 +74,9 @@ export class HybridClock {
   }
 
   /**
-   * Advances a clock that is far ahead at half speed, until the wall clock catches up. If it stood still, a conflict
-   * between partitioned nodes would be won by the node with more changes instead of the later change.
+   * While the hybrid clock is far ahead of the wall clock, advances it at half speed so that the wall clock catches up.
+   * If it stood still, a conflict between partitioned nodes would be won by the node with more changes instead of the
+   * later change.
    */
   keepPace(): void {
     const now = this.deps.clock.now();

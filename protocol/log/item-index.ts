@@ -10,7 +10,10 @@ export class ItemIndex<T> {
   private readonly index = new Map<string, T>();
   private state: 'unwanted' | 'begun' | 'whole' = 'unwanted';
 
-  /** `rest` must yield each item's current summary at the time of iteration. */
+  /**
+   * `rest` supplies the items that remain to be indexed. It must yield each item's current summary at the time of
+   * iteration.
+   */
   constructor(
     private readonly rest: Iterator<[ItemKind, RecordSummary]>,
     private readonly place: (

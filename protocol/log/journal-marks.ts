@@ -24,11 +24,11 @@ export class JournalTimeIndex {
   add(applied: number, last: number): void {
     this.marks.push({ applied, before: this.end });
     this.end = last;
-    // Always retain the first mark, which identifies times before the journal's start.
+    // Thin out the (time, position) samples, but retain the first, which identifies times before the journal's start.
     if (this.marks.length > this.options.marksMax) this.marks = this.marks.filter((_, index) => index % 2 === 0);
   }
 
-  /** Clamps all marks to `now` after the clock was set back, so that they stay sorted. */
+  /** Clamps all recorded batch times to `now` after the clock was set back, so that they stay sorted. */
   rewind(now: number): void {
     for (const mark of this.marks) mark.applied = Math.min(mark.applied, now);
   }

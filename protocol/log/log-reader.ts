@@ -104,8 +104,8 @@ export class LogReader {
     const headerBytes = await store.get(LOG_NAMESPACE.segment, text);
     if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
     const { node, lease, base } = rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, headerBytes);
-    // For another node's segment, derive the end from the heads, so that a concurrent write cannot make the two
-    // disagree.
+    // For another node's segment, take its length from the stored signed heads. A separately read length could disagree
+    // with them after a concurrent write.
     const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from) - 1));
     const last = heads ? Math.max(0, ...heads.keys()) : (await this.position(text))?.seq;
     if (last === undefined) throw rows.corrupt(LOG_NAMESPACE.position, text, 'it is missing');

@@ -177,7 +177,7 @@ function writtenAt({ created, last, keys, best }: StoredRecord): number {
 
 function newestIn(fields: Stamped, known: WriteStamp): WriteStamp {
   let newest = known;
-  // Most fields share the same string, so the identity check avoids most string comparisons.
+  // Find the newest write stamp. Most fields share one stamp string, so the identity check avoids most comparisons.
   for (const field of Object.values(fields)) if (field[0] !== newest && field[0] > newest) newest = field[0];
   return newest;
 }

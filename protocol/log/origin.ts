@@ -4,21 +4,21 @@
  */
 
 /**
- * Returns why a node's epoch 0 entries must be rejected, if they must. `known` is the account's directory entry, if
- * any.
+ * Returns why log entries under a self-signed (epoch 0) lease must be rejected, or undefined to accept them. `known` is
+ * the account's directory entry, if any.
  */
 export function findAccountOriginProblem(
   run: { node: string; pusher: string },
   known: { origin?: string | undefined } | undefined,
 ): string | undefined {
   if (known === undefined) {
-    // Accept the sender's own accounts that are unclaimed or have a name conflict, so that they do not block its
-    // journal.
+    // The directory lacks the account (not registered yet, or a name conflict). Accept it from the node that wrote it,
+    // or that node's replication would stall.
     return run.node === run.pusher
       ? undefined
       : 'the account is not in the directory, and the sender is not the node that wrote the entries';
   }
-  // An account without `origin` was claimed before the directory recorded creators.
+  // An account without `origin` was registered before the directory recorded which node created each account.
   if (known.origin === undefined || known.origin === run.node) return undefined;
   return "the entries were written without the coordinator's lease, by a node that did not create the account";
 }

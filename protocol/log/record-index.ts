@@ -121,7 +121,7 @@ export class RecordIndex {
     addRecordSummaries(this.kinds, kind, batch);
   }
 
-  /** The number of records, including hidden ones. */
+  /** The number of records, including those that are hidden until their creation entry arrives. */
   get size(): number {
     let size = 0;
     for (const ofKind of this.kinds.values()) size += ofKind.size;

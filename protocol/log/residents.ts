@@ -50,7 +50,7 @@ export class AccountEvictionPolicy {
     return this.all.get(account)?.state;
   }
 
-  /** Adds an account to the scan queue, where it stays until `used` is called. */
+  /** Caches an account as loaded only for a scan, so that it is evicted first, until `used` is called. */
   add(state: AccountState): void {
     const resident = { state, line: this.passing, weight: 0, usedAt: 0 };
     this.all.set(state.account, resident);

@@ -23,7 +23,10 @@ import { parseSegmentKey } from './namespaces.js';
 export const ENTRY_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX + 1024;
 export const ENTRY_TYPE_LENGTH_MAX = 128;
 export const PAYLOAD_DEPTH_MAX = 100;
-/** Maximum entry bytes per batch, so that it fits in one message as base64, together with its lease, base and head. */
+/**
+ * Maximum entry bytes per batch, so that it fits in one message as base64, together with the segment's header and
+ * signature.
+ */
 export const ENTRY_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
 /** Maximum number of entries per batch, which limits batches of tiny entries. */
 export const ENTRY_BATCH_LENGTH_MAX = 100_000;

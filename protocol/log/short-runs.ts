@@ -10,7 +10,7 @@ import type { SegmentEntryBatch } from './segment.js';
 const SHORT_ENTRIES = 128;
 const SHORT_BYTES = 64 * 1024;
 export const ENTRY_BATCHES_PER_MESSAGE_MAX = 512;
-/** The space in a message for the lease and base, which each batch repeats. */
+/** The space in a message for the segment headers (lease and parent segments), which each batch of entries repeats. */
 const REPEATED_BYTES_MAX = PROTOCOL_LIMITS.log.messageBytesMax / 8;
 
 /** Estimates a batch's encoded size excluding its entries. */

@@ -245,7 +245,7 @@ class StoreAccountLog implements AccountLog {
         this.deps.leases.current(account)?.epoch ?? -1,
         segment?.key.epoch ?? -1,
       );
-      // The seal is not persisted: after a restart, a new writer opens a new segment, which merges normally.
+      // Block appends in memory only: after a restart, a new writer opens a new segment, which merges normally.
       if (epoch >= 0) this.sealed.set(account, epoch);
       if (segment === undefined) return undefined;
       await segment.committed;
@@ -270,7 +270,8 @@ class StoreAccountLog implements AccountLog {
     await this.memory.work(account, async (state) => {
       if (state.segments.size === 0) return;
       state.clock.keepPace();
-      // The former home node's apply times may have been ahead of its entries' timestamps.
+      // Skip ahead by the maximum lead, because the change timestamps that the former home node showed to clients may
+      // exceed those of its log entries.
       this.times.next(state.clock.lastMs + TIMESTAMP_LEAD_MS_MAX + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);

@@ -115,7 +115,7 @@ export class MaterialisedAccountView implements AccountView {
     this.successor = successor;
   }
 
-  /** Clears the data derived from displayed timestamps if the clock has been corrected. */
+  /** Clears the cached data that depends on displayed timestamps, if a wrong system clock has been corrected. */
   followClock(times: Pick<ChangeTimestampSource, 'ceiling' | 'next'>): void {
     if (!this.shownTimes.isOutdated(times.ceiling)) return;
     this.shownTimes.reset(times.next());
@@ -123,7 +123,7 @@ export class MaterialisedAccountView implements AccountView {
     for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
   }
 
-  /** The number of records, including hidden ones. */
+  /** The number of records, including those that are hidden until their creation entry arrives. */
   get size(): number {
     return this.outlines.size;
   }
@@ -384,7 +384,7 @@ export class MaterialisedAccountView implements AccountView {
     return Math.max(...[applied, ...sources].map((time) => this.shownTimes.of(time)));
   }
 
-  /** @deprecated Kept for programs written against 0.1.0. The largest `applied`; reads every record. */
+  /** @deprecated Kept for programs written against 0.1.0. The latest change timestamp; reads every record. */
   get appliedMax(): number {
     let max = 0;
     for (const { applied } of this.stored()) max = Math.max(max, applied);
@@ -393,7 +393,7 @@ export class MaterialisedAccountView implements AccountView {
     return max;
   }
 
-  /** @deprecated Kept for programs written against 0.1.0. Gives a record a new `applied`. */
+  /** @deprecated Kept for programs written against 0.1.0. Sets a record's change timestamp. */
   bump(kind: RecordKind, id: string, applied: number): StoredRecord {
     const record = this.storedOf(kind, id);
     if (!record) throw new Error(`no ${kind} ${id}`);

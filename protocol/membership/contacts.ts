@@ -6,7 +6,7 @@
  */
 
 export const GOSSIP_CONTACT_COUNT = 50;
-/** Minimum number of contacts in other institutions, so that an institution's outage is noticed from outside. */
+/** Minimum number of gossip peers in other institutions, so that an institution's outage is noticed from outside. */
 const OUTSIDERS = 10;
 /**
  * Maximum number of contacts, including unresponsive ones, which are still tried but do not count towards the target.

@@ -22,19 +22,22 @@ export const DETECTOR_TICK_MS = 250;
 const PROBE_EVERY_MS = 1000;
 /** Probe timeout, after which the peer is accused. This also limits the supported round-trip time. */
 export const LIVENESS_PROBE_TIMEOUT_MS = 1500;
-/** Time that a suspect has to refute, given enough accusers. With a single accuser it is four times as long. */
+/**
+ * Time that a member suspected of failure has to announce that it is alive, once enough peers suspect it. With a single
+ * accuser it is four times as long.
+ */
 const REFUTE_MS = { refused: 1500, silent: 3000 };
 const ALONE_FACTOR = 4;
 const ACCUSERS_ENOUGH = 3;
 /** A node with at least this many contacts, none of which responds, assumes that it is itself isolated. */
 const CUT_OFF_FROM = 3;
 const CUT_OFF_FACTOR = 3;
-/** A member's count of recent refutations decays by one in each such interval. */
+/** Interval after which the failure detector forgets one of the false suspicions that a member has refuted. */
 const REMEMBERED_MS = 20_000;
 const REMEMBERED_MAX = 9;
 /**
- * Fraction by which each recent refutation extends a member's timeouts. The first is exempt, as it may be a single
- * pause.
+ * Fraction by which a member's timeouts grow for each recent false suspicion of its failure. The first is exempt, as it
+ * may be a single pause.
  */
 const SLOW_STEP = 0.5;
 /** Number of consecutive late ticks that indicates a CPU-starved process rather than a single pause. */
@@ -54,8 +57,8 @@ export interface MemberLivenessClaim {
   sequence: number;
   leaves?: boolean | undefined;
   /**
-   * Maximum silence allowed for an older node that sends heartbeats and cannot refute. Any message from it counts as a
-   * refutation.
+   * Maximum silence allowed for an older node, which sends heartbeats and cannot refute a suspicion of failure. Any
+   * message from it clears the suspicion.
    */
   silenceMs?: number | undefined;
 }
@@ -65,9 +68,9 @@ export type FailureDetectorAction =
   | { do: 'accuse'; accusation: PeerFailureAccusation }
   /** Exchange announcements and accusations with this member, in case gossip missed some. */
   | { do: 'compare'; peer: string }
-  /** Announce this node with a refutation number greater than `above`. */
+  /** Refute a suspicion: announce that this node is alive, with a SWIM incarnation number greater than `above`. */
   | { do: 'refute'; above: number }
-  /** Refute pre-emptively, so that peers treat this lagging node as slow. */
+  /** Announce that this lagging node is alive before any peer suspects it, so that peers give it longer timeouts. */
   | { do: 'warn' }
   | { do: 'tell'; peer: string; from: Liveness | undefined; to: Liveness; reason: string };
 
@@ -85,7 +88,7 @@ interface Member {
   liveness: Liveness;
   reason: string;
   suspicion: Suspicion | undefined;
-  /** Local time at which the member's count of recent refutations decays to zero. */
+  /** Time, on the detector's clock, until which the member counts as slow and gets longer timeouts. */
   slowUntil: number;
 }
 
@@ -170,7 +173,8 @@ export class FailureDetector {
     if (peer === this.options.self) return [{ do: 'refute', above: refutation }];
     if (!this.isAccusationNews(by, accusation)) return [];
     const member = this.members.get(peer) as Member;
-    // This node missed a refutation, and the accusation is newer than that, so start a new suspicion.
+    // The accusation has a higher incarnation number than this node knows, so the member has refuted the earlier
+    // suspicion. Start a new one.
     if (refutation > member.word.refutation) {
       this.updateClaim(member, { ...member.word, refutation });
       member.suspicion = undefined;
@@ -290,8 +294,8 @@ export class FailureDetector {
   }
 
   /**
-   * Refutes pre-emptively when this process keeps lagging. Uses real time, since peers' timers keep running during a
-   * local pause.
+   * Announces that this node is alive when it keeps lagging, before peers suspect it. Uses real time, since peers'
+   * timers keep running during a local pause.
    */
   private warn(nowMs: number): FailureDetectorAction[] {
     this.lateTicks = this.observer.lateAt === nowMs ? this.lateTicks + 1 : 0;

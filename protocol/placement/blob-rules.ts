@@ -46,8 +46,8 @@ export class BlobPlacementRules {
   }
 
   /**
-   * Returns the locally known accounts that need the blob, or else those that once did. One account represents all with
-   * the same rules.
+   * Returns the locally known accounts that reference the blob, or else those that once did. Of accounts with the same
+   * placement rules, only one is returned.
    */
   async localOwners(blob: string): Promise<BlobOwner[]> {
     const { policy, store } = this.deps;
@@ -155,8 +155,8 @@ export class BlobPlacementRules {
   }
 
   /**
-   * Returns this institution's strictest rule, for a blob that no log references. It may be the output of an abandoned
-   * job.
+   * Returns this institution's strictest placement rule, for a blob that no log references. Such a blob may be the
+   * output of an abandoned job.
    */
   private ruleForUnnamed(): BlobPlacementRule {
     const account = [...this.policy.rules.accounts.keys()].find((one) => this.policy.isLocalHere(one));

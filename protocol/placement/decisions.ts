@@ -38,7 +38,8 @@ export function findStorageRuleViolation(
   if (!isOwn && owner.institution !== undefined && !allows(node.mayHoldFrom, owner.institution)) {
     return `${nodeName} does not store data from ${ownerName} (replication.mayHoldFrom)`;
   }
-  // Exempt the origin node, so that it can still fetch its users' files during a rolling upgrade.
+  // Restricted data needs a node that enforces placement rules. The node that created the account is exempt, so that it
+  // can still fetch its users' files during a rolling upgrade.
   const needsRules = owner.isLocalOnly || (owner.maySendTo !== null && !node.isOrigin);
   if (needsRules && !node.knowsRules) return `the node of ${nodeName} runs a version that ignores placement rules`;
   return undefined;

@@ -17,7 +17,10 @@ import type { PlacementPolicy } from './policy.js';
 
 export const EVICTED_NAMESPACE = 'placement.evicted';
 
-/** Record of an erased log. `serial` identifies the rule that required it, and `times` counts the erasures. */
+/**
+ * Records that an account's log was erased from this holder. `serial` identifies the placement rule that required it,
+ * and `times` counts the erasures.
+ */
 const mark = z.object({ serial: z.number(), isFinished: z.boolean(), times: z.number() });
 type Mark = z.output<typeof mark>;
 
@@ -60,7 +63,7 @@ export interface LocalOnlyDataEvictorDeps {
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: { refresh(): Promise<unknown> };
-  /** Whether the coordinator's standby has erased its copy too. It may wait a little for that. */
+  /** Whether the coordinator's standby has erased its copy too. The call may wait briefly for the standby. */
   isErasedAtStandby?(): Promise<boolean>;
   /** Hooks that only a node supplies; absent on the coordinator. */
   node?: {

@@ -27,7 +27,7 @@ export interface PlacementRuleExchangeDeps {
 }
 
 export class PlacementRuleExchange implements LifecycleService {
-  /** The revision that each peer has received on its present connection. */
+  /** The revision of the placement rules that each peer has received on its current connection. */
   private readonly sent = new Map<string, number>();
   private readonly updating = new Set<string>();
   private readonly locks = new KeyedMutex();
@@ -62,15 +62,18 @@ export class PlacementRuleExchange implements LifecycleService {
   }
 
   /**
-   * Sends all rules again, to a peer that may have restarted with another version or an older store without a visible
-   * disconnect.
+   * Sends all placement rules again, to a peer that may have restarted with another version or an older store without a
+   * visible disconnect.
    */
   resend(peer: string): void {
     this.sent.delete(peer);
     this.update(peer);
   }
 
-  /** Resolves when the peer has stored the rules, or is too old to know them. Senders call it so that rules arrive before data. */
+  /**
+   * Resolves when the peer has stored the placement rules, or runs a version without them. Senders call it so that
+   * rules arrive before data.
+   */
   async tell(peer: string, signal: AbortSignal): Promise<void> {
     if (!this.isCurrent(peer))
       await raceWithAbortSignal(
@@ -105,7 +108,7 @@ export class PlacementRuleExchange implements LifecycleService {
     const since = this.sent.get(peer);
     const pages = pagesOf(rules.tokensSince(since ?? 0));
     try {
-      // Start with an empty page to compare digests, since a connecting peer usually has all rules already.
+      // Start with an empty page to compare digests, since a connecting peer usually has all placement rules already.
       for (const tokens of since === undefined && pages.length > 1 ? [[], ...pages] : pages) {
         if ((await callPeer(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
       }

@@ -42,10 +42,10 @@ export interface PlacementDeps {
 }
 
 interface MemberIndex {
-  /** The versions of the member list and rules from which this index was built. */
+  /** The versions of the member list and placement rules from which this index was built. */
   state: string;
 
-  /** The nodes that have signed rules, by institution. */
+  /** The nodes that have signed placement rules, by institution. */
   signers: Map<string | undefined, string[]>;
 }
 
@@ -69,7 +69,7 @@ export class PlacementPolicy {
     this.network = network;
   }
 
-  /** Whether no member has ever signed a rule, in which case callers can skip their checks. */
+  /** Whether no member has ever signed a placement rule, in which case callers can skip their checks. */
   get isUnused(): boolean {
     return this.rules.revision === 0;
   }
@@ -102,8 +102,8 @@ export class PlacementPolicy {
   }
 
   /**
-   * Loads the account's origin node from its stored leases. The account id does not identify a node that had not joined
-   * yet.
+   * Loads from the stored leases which node created the account. The account id does not reveal that if the node had
+   * not joined the network yet.
    */
   async learn(account: string): Promise<void> {
     if (this.isUnused || this.network === undefined || this.origins.has(account)) return;
@@ -122,7 +122,7 @@ export class PlacementPolicy {
 
   originOf(owner: AccountOrBlobOwner): string | undefined {
     if (typeof owner !== 'string') return owner.origin ?? this.originOf(owner.account);
-    // An institution's log follows the rules of the nodes that write it; its id contains no node number.
+    // An institution's log follows the placement rules of the nodes that write it; its id contains no node number.
     if (isInstitutionLog(owner)) return this.origins.get(owner);
     return (
       this.origins.get(owner) ??
@@ -145,7 +145,10 @@ export class PlacementPolicy {
     return isAtLeastVersion030(this.network?.statusOf(peer)?.version);
   }
 
-  /** The account's rule, if it is or ever was local-only. Rules that another institution signed are ignored. */
+  /**
+   * Returns the account's placement rule, if the account is or ever was local-only. Rules that another institution
+   * signed are ignored.
+   */
   ruleOf(owner: AccountOrBlobOwner): ReturnType<typeof getLatestAccountRule> {
     const signed = this.rules.accounts.get(typeof owner === 'string' ? owner : owner.account);
     if (signed === undefined) return undefined;
@@ -175,8 +178,8 @@ export class PlacementPolicy {
   }
 
   /**
-   * Returns the institutions to which an institution's data may be sent. Rules of departed nodes apply until a
-   * remaining node signs its own.
+   * Returns the institutions to which an institution's data may be sent. The placement rules of its departed nodes
+   * apply until a remaining node signs its own.
    */
   maySendTo(institution: string | undefined): InstitutionAllowList {
     const signers = institution === undefined ? [] : (this.index()?.signers.get(institution) ?? []);

@@ -53,8 +53,8 @@ export class ProxyRules {
   }
 
   /**
-   * Whether the peer may proxy for this account. Entrances may for all users, and other nodes only for their own
-   * institution's.
+   * Whether the peer may proxy this account's HTTP requests. An entrance node may do so for all users, and other nodes
+   * only for users of their own institution.
    */
   isProxyFor(owner: AccountOrBlobOwner | undefined, peer: string): boolean {
     if (this.isEntrance(peer)) return true;

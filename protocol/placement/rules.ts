@@ -39,11 +39,11 @@ interface SignedRule {
 }
 
 export class PlacementRules {
-  /** Each node's rule, by PeerId. */
+  /** Each node's placement rule, by PeerId. */
   readonly nodes = new Map<string, NodePlacementRule>();
-  /** Account rules, by account and then by signer. */
+  /** The placement rules of individual accounts, by account and then by signer. */
   readonly accounts = new Map<string, Map<string, AccountPlacementRule>>();
-  /** Number of rules that this process has loaded or received. 0 in a network without rules. */
+  /** Number of placement rules that this process has loaded or received. 0 in a network without any. */
   revision = 0;
   private readonly signed = new Map<string, SignedRule & { revision: number }>();
   private readonly tokens = new Set<string>();
@@ -61,7 +61,7 @@ export class PlacementRules {
     return rules;
   }
 
-  /** A hash of all rules, equal on peers that have the same rules. */
+  /** A hash of all placement rules, equal on peers that have the same rules. */
   get digest(): string {
     this.cachedDigest ??= hash('sha256', [...this.tokens].sort().join());
     return this.cachedDigest;
@@ -72,8 +72,8 @@ export class PlacementRules {
   }
 
   /**
-   * Signs and stores a rule. Its serial is the current time, raised above any earlier rule's, so a wrong clock cannot
-   * make a rule permanent.
+   * Signs and stores a placement rule. Its serial is the current time, raised above any earlier rule's, so that even a
+   * rule dated in the future can be replaced.
    */
   issue(
     signer: Signer,
@@ -91,7 +91,7 @@ export class PlacementRules {
   }
 
   /**
-   * Verifies signed rules and stores those that are new.
+   * Verifies signed placement rules and stores those that are new.
    * @throws `placement/too-many-rules`, and the errors of `verifySignedToken`
    */
   merge(tokens: readonly string[]): Promise<void> {
@@ -127,7 +127,7 @@ export class PlacementRules {
   }
 }
 
-/** The latest of an account's rules, with its signer. Of two with the same serial, the stricter one wins. */
+/** Returns an account's latest placement rule, with its signer. Of two with the same serial, the stricter one wins. */
 export function getLatestAccountRule(
   rules: Iterable<[string, AccountPlacementRule]>,
 ): (AccountPlacementRule & { signer: string }) | undefined {

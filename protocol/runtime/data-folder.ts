@@ -95,8 +95,8 @@ const folderFile = z.object({
   format: z.number().int().positive(),
   peerId: z.string().min(1).max(128),
   /**
-   * A random id, regenerated at every init or restore. Confirmations include it, so a restored folder counts as a new
-   * holder.
+   * A random id, regenerated at every init or restore. Peers record it with each copy that this folder confirms, so a
+   * restored folder counts as a new holder.
    */
   storeId: z.string().regex(/^[0-9a-f]{32}$/),
   /** The number of starts, which is used to detect a cloned folder. */

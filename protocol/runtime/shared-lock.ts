@@ -19,7 +19,7 @@ export class SharedLock {
     const leave = () => {
       this.exclusive = undefined;
     };
-    // Only the caller sees a failure. Other waiters just proceed.
+    // Release the lock whether the work succeeds or fails. Only the caller sees a failure; other waiters proceed.
     this.exclusive = run.then(leave, leave);
     return run;
   }

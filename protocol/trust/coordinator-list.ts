@@ -29,7 +29,10 @@ const seatSchema = z.object({
    * The institution that hosts the machine. Absent for the original coordinator, which placement rules do not restrict.
    */
   institution: nameSchema.optional(),
-  /** A random id of the data folder that claimed this entry, which prevents a second one from claiming it. */
+  /**
+   * A random id of the data folder that enrolled as this coordinator machine, which prevents a second folder from doing
+   * so.
+   */
   machine: z.string().max(64).optional(),
   addresses,
   lobby: addresses,
@@ -98,7 +101,8 @@ export function getStandbyCoordinatorEntry(
 }
 
 /**
- * Strips the PeerId from addresses, because a machine uses the same addresses but different PeerIds in its two roles.
+ * Strips the PeerId from addresses, because a machine keeps its addresses but has different PeerIds as coordinator and
+ * as standby.
  */
 export function stripPeerIdsFromAddresses(all: readonly string[]): string[] {
   return all.slice(0, ADDRESSES_MAX).map((address) => address.replace(/\/p2p\/[^/]+$/, ''));

@@ -34,7 +34,10 @@ export const credentialSchema = z.object({
   name: nameSchema,
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
   location: locationSchema.nullable(),
-  /** The operator has approved the node as an entrance. Versions before 0.3.0 ignore the field. */
+  /**
+   * Set if the operator has approved the node as an entrance, which may proxy any user's requests. Versions before
+   * 0.3.0 ignore the field.
+   */
   entrance: z.literal(true).optional(),
   /** Issue time in Unix milliseconds. */
   issuedAt: timeSchema,

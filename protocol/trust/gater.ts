@@ -20,7 +20,7 @@ export function createMembersOnlyGate(deps: {
   return { admits: (peer) => deps.members.admits(peer, deps.clock.now()) };
 }
 
-/** A gate that admits every peer, as in the coordinator's lobby. */
+/** A connection gate that admits every peer, as on the coordinator's endpoint for joining nodes. */
 export const allowAllPeersGate: ConnectionGate = { admits: () => true };
 
 /** Creates a gate that admits a single peer, such as the coordinator named in a joining node's invitation. */

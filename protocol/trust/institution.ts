@@ -25,7 +25,10 @@ export function institutionLogId(name: string): string {
   return MEMBER_PREFIX + hash('sha256', name).slice(0, 12);
 }
 
-/** The log that a node uses until it joins a network, where it learns its institution's name. */
+/**
+ * Returns the id of the log that holds a standalone node's roles, groups and quotas until it joins a network and learns
+ * its institution's name.
+ */
 export function standaloneLogId(peerId: string): string {
   return STANDALONE_PREFIX + hash('sha256', peerId).slice(0, 12);
 }

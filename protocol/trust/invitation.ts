@@ -19,7 +19,7 @@ export const invitationSchema = z.object({
   network: networkSchema,
   /** PeerId of the coordinator, the only peer that the joining node connects to. */
   coordinator: peerIdSchema,
-  /** Multiaddrs of the coordinator's lobby. */
+  /** Multiaddrs of the coordinator's endpoint for joining nodes, which accepts non-members. */
   lobby: z.array(z.string().startsWith('/').max(300)).min(1).max(16),
   /** The single-use secret: 16 to 64 random bytes in hex. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),

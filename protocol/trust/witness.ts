@@ -17,7 +17,8 @@ const witnessSchema = z.object({
   /** The coordinator's term. */
   term: z.number().int().min(1).max(TERM_MAX),
   /**
-   * Identifies the coordinator's current start; `mark` is its write progress. See protocol/runtime/store/lineage.ts.
+   * Identifies the coordinator's current process start; `mark` is its write counter. Together they reveal a restore
+   * from a backup (protocol/runtime/store/lineage.ts).
    */
   nonce: z.string().regex(/^[0-9a-f]{32}$/),
   mark: z.number().int().nonnegative(),

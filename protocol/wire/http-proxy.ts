@@ -266,8 +266,8 @@ export function getTunnelPeer({ socket }: IncomingMessage): string | undefined {
 }
 
 /**
- * Returns the peers that proxied a request and can read it. The entrance is unauthenticated, so use it only to restrict
- * access.
+ * Returns the peers that proxied a request and can read it. The entrance node's identity is not authenticated, so use
+ * the result only to restrict access.
  */
 export function getProxyingPeers(request: IncomingMessage): string[] {
   const peer = getTunnelPeer(request);

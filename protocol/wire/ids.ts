@@ -24,7 +24,7 @@ export const ID_EPOCH_MS = Date.UTC(2024, 0, 1);
 const NODE_NUMBERS = 2 ** 18;
 const SEQUENCES = 32;
 const HORIZON_MS = 10_000;
-/** Additional milliseconds reserved for bursts, which is enough for 160,000 ids. */
+/** Extra milliseconds of id timestamps that are reserved ahead for bursts, enough for 160,000 ids. */
 const RESERVE_MS = 5000;
 const RETRY_MS = 1000;
 
@@ -162,7 +162,7 @@ export class IdSource {
       } finally {
         this.renewing = false;
       }
-      // After a slow write or a suspend, the new range may already need renewal.
+      // After a slow write or a suspend, the newly reserved id range may already need renewal.
       this.renewInTime(this.lastMs);
     });
   }

@@ -190,9 +190,9 @@ export const CALLS_WAITING_MAX = 1000;
 export const CHANNEL_SENDS_MAX = 256;
 /** Maximum size of a gossip message. */
 export const GOSSIP_BYTES_MAX = 16 * KiB;
-/** Maximum size of the status digest in a heartbeat. */
+/** Maximum size of an encoded gossip heartbeat. */
 export const HEARTBEAT_DIGEST_BYTES_MAX = 2 * KiB;
-/** Maximum number of peers whose status digests or rate limits are tracked. */
+/** Maximum number of peers whose heartbeats or rate limits are tracked. */
 export const PEERS_MAX = 10_000;
 
 /** Maximum number of tool and reference data bundles on one node. */
@@ -208,11 +208,11 @@ export const BLOB_OFFER_CHUNKS_MAX = 2 ** 24;
 export const BLOB_OFFER_BYTES_MAX = 8 * 1024 * MiB;
 /** Maximum total size of the manifests inside an offer frame. Further ones follow as raw bytes. */
 export const BLOB_OFFER_MANIFEST_BYTES_MAX = 1 * MiB;
-/** Maximum number of chunks per get request. */
+/** Maximum number of blob chunks in one `get` request. */
 export const BLOB_GET_CHUNKS_MAX = 16;
 /** Number of pipelined chunk requests per source. */
 export const BLOB_GET_CONCURRENCY = 2;
-/** Maximum number of blob ids per have request. */
+/** Maximum number of blob ids in one `have` request, which asks a peer which blobs it holds. */
 export const BLOB_HAVE_IDS_MAX = 4096;
 /** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_MAX` limits the chunks. */
 export const BLOB_UNWRITTEN_BYTES_MAX = 8 * MiB;

@@ -19,8 +19,8 @@ export function isAtLeastVersion030(version: string | undefined): boolean {
 }
 
 /**
- * Whether a member is compatible with the log entries of 0.3.0. Members that never registered or have left do not
- * matter.
+ * Whether a member is compatible with the log entries of 0.3.0. Also true for members that never registered or have
+ * left.
  */
 export function isMemberReadyForVersion030(
   member: { state: string; version?: string | undefined } | undefined,

@@ -65,7 +65,7 @@ const created = z.object({
   /** The enclosing collection. A nested collection is not a history item and shares its parent's hid. */
   parent: entityId.optional(),
   sheet: sampleSheet.optional(),
-  /** The number of rows of a sheet whose rows are in `collectionKind.rows` entries. */
+  /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
   rowCount: z.number().int().positive().optional(),
   /** Whether the elements are discovered only when the collection's job finishes. */
   discovered: z.boolean().optional(),
@@ -77,9 +77,11 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 export interface CollectionRecord extends BaseRecord, Created {
   settledHid?: number;
   deleted?: boolean;
-  /** The rank of the job run that supplied the elements. */
+  /**
+   * The (epoch, attempt) of the job run that supplied the collection's elements. If runs conflict, the highest wins.
+   */
   elementsRank?: AttemptRank;
-  /** The rows that have arrived in `collectionKind.rows` entries. Readers find them in `sheet`. */
+  /** The rows that have arrived in `collection.rows` entries. Readers find them in `sheet`. */
   rows?: z.output<typeof sheetRow>[];
 }
 

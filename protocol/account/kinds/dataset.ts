@@ -52,7 +52,7 @@ const created = z.object({
   hid: z.number().int().positive(),
   uuid: z.string().max(64),
   createdAt: timestampSchema,
-  /** The job that produced the dataset or its original. If `datasetContentSchema` is absent, it comes from that job's `output`. */
+  /** The job that produced the dataset or its original. If `content` is absent, it comes from that job's `output`. */
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),
@@ -70,24 +70,27 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 export interface DatasetRecord extends BaseRecord, Created {
   purged: boolean;
   /**
-   * Whether the last change to `access` also admits readers outside shared histories. `unknown` if 0.2.0 wrote it;
-   * undefined if `access` never changed.
+   * Whether the roles last set in `access` let users read the dataset even if its history is not shared with them.
+   * `unknown` if 0.2.0 set the roles; undefined if `access` never changed.
    */
   grants?: boolean | 'unknown';
   /** The item number that the home node assigned to resolve a collision. Overrides `hid`. */
   settledHid?: number;
   /** The user's edits to the datatype metadata. An empty string clears a value. */
   metadata: JsonObject;
-  /** The peek, blurb and metadata recomputed after a datatype change. See `contentOf`. */
+  /** The peek, blurb and metadata recomputed after a datatype change. See `getDatasetContent`. */
   inspected?: RecomputedMetadata;
   /** Checksums, keyed by hash function and blob. May include blobs that the dataset no longer uses. */
   hashes?: JsonObject;
-  /** Files that did not fit in `datasetContentSchema`. They come from the run `moreFilesRank`, which may have been superseded. */
+  /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
   moreFiles?: ContentFile[];
   moreFilesRank?: AttemptRank;
 }
 
-/** Every change of `access` sets `grants` too, so that a merge never pairs the values of two different changes. */
+/**
+ * Fills in a missing `grants` flag on a change to a dataset's `access` roles. The two fields are always written
+ * together, so that a merge never pairs values from different changes.
+ */
 function withGrants<P extends { access?: string[] | undefined; manage?: unknown; grants?: boolean | undefined }>(
   payload: P,
 ) {
@@ -127,7 +130,10 @@ export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
       schema: z.object({
         id: entityId,
         ...fields,
-        /** True if `access` was chosen for this dataset, so that it also admits readers outside shared histories. */
+        /**
+         * True if the `access` roles were set explicitly for this dataset. Users with those roles can then read it even
+         * if its history is not shared with them.
+         */
         grants: z.boolean().optional(),
         metadata: jsonObject.optional(),
         inspected: recomputedMetadataSchema.optional(),

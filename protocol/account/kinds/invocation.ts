@@ -77,7 +77,10 @@ const stepProgress = z.object({
 });
 export type StepProgress = z.output<typeof stepProgress>;
 
-/** A step that a later home node planned again. Its job ids derive from `base` instead of the invocation's id. */
+/**
+ * A workflow step that was planned again after the account moved to another home node. Its job ids derive from `base`
+ * instead of the invocation's id.
+ */
 const stepFork = stepProgress.extend({ base: entityId });
 /** The index key that lists invocations with steps replanned by a later home node, for `upgrade --undo`. */
 export const FORKED_INVOCATIONS_INDEX_KEY = 'forked';
@@ -89,7 +92,10 @@ const ended = z.object({
   endedAt: timestampSchema,
   /** Galaxy's invocation messages that explain the state: `reason`, `workflow_step_id` (the step index), … */
   messages: z.array(jsonObject).max(100).optional(),
-  /** Whether this failure is overridden if another home node reached `scheduled`. Since 0.3.0. */
+  /**
+   * Set if this invocation failure is discarded when another home node of the account managed to schedule the
+   * invocation. Since 0.3.0.
+   */
   yields: z.literal(true).optional(),
 });
 

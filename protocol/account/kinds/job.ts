@@ -127,7 +127,10 @@ export interface JobRecord extends BaseRecord, Submitted {
   outcomeRivals?: Omit<JobOutcome, 'id'>[];
   /** Result digests of the `outcomeRivals` that the home node has saved as separate datasets. */
   keptResults?: Record<string, true>;
-  /** Maps each input that was replaced by another run's result to the originally submitted item. */
+  /**
+   * For each input that was switched to the result of another run of its producing job: the item that the user
+   * originally submitted.
+   */
   submittedInputs?: Record<string, string>;
 }
 
@@ -163,7 +166,8 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
       said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
       patches: (payload) => [createUpsertPatch('job', payload, { creates: true })],
-      // Count the job only if it has no outputs. Otherwise its datasets are counted instead.
+      // In the count of a user's changed objects, include a job only if it has no outputs. Otherwise its output
+      // datasets are counted instead.
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),
       blobs: 'none',
     }),

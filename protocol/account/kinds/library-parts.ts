@@ -51,7 +51,8 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
 export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
   defaults: {},
   isShareable: true,
-  // Copied entries produce dataset or job records, which retain their own blobs.
+  // This record references no blobs: entries copied from another log produce dataset or job records, which reference
+  // their own.
   needs: () => [],
   listedFor: (record) => (record.contributes ? [record.library, LIBRARY_CONTRIBUTIONS_KEY] : [record.library]),
   entries: {
@@ -62,7 +63,8 @@ export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
       thing: 'nothing',
       blobs: 'none',
     }),
-    // Wrapping hides the copied entry from 0.2.0, which would otherwise mistake it for the original.
+    // Wraps a library entry that was copied from another account's log. The wrapper hides it from 0.2.0, which would
+    // mistake it for the original.
     'library.copied': defineEntry({
       said: "wraps an entry of the institution's copy of a library; it is applied like the wrapped entry",
       schema: z.object({ type: z.string().max(64), payload: jsonObject }),

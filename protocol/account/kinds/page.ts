@@ -66,7 +66,7 @@ const revised = z.object({
   format: z.enum(['markdown', 'html']),
   /** The source of the edit, in Galaxy's terms: user, restore, … */
   source: z.string().max(255).optional(),
-  /** The number of `pageKind.text` entries that hold the revision's text. */
+  /** The number of `page.text` entries that hold the revision's text. */
   parts: z.number().int().nonnegative(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;

@@ -69,7 +69,7 @@ const revised = z.object({
   workflow: entityId,
   createdAt: timestampSchema,
   steps: z.number().int().nonnegative(),
-  /** The number of `workflowKind.definition` entries that hold the definition. */
+  /** The number of `workflow.definition` entries that hold the definition. */
   parts: z.number().int().positive(),
   /** Lower-case UUIDs of the workflow and its subworkflows. Omitted if one is invalid or there are too many. */
   uuids: z.array(z.guid()).min(1).max(WORKFLOW_UUIDS_MAX).optional(),

@@ -57,7 +57,8 @@ export class ReferencedBackupFiles {
           if (lacking.has(blob)) isWhole = false;
           else all.set(blob, { area: 'blobs', size, what: `the user's file ${blob}` });
         }
-        // Rescan a piece with skipped blobs next time: another snapshot that shares it may have those blobs.
+        // Mark a piece of the blob table as scanned only if none of its blobs was skipped: another snapshot that shares
+        // the piece may have those blobs.
         if (isWhole) this.listed.add(hash);
       });
     }

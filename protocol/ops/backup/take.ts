@@ -60,7 +60,8 @@ export interface BackupResult {
   /** Blobs that the store refers to but that could not be read. */
   lacking: BackupDamage[];
   /**
-   * Whether the backup counts as successful: false if it lacks a blob that the previous backup did not already lack.
+   * Whether the backup counts as successful. False if a blob could not be copied, unless it was already missing from
+   * the previous backup.
    */
   isGood: boolean;
   pruned: BackupPruneResult | null;

@@ -24,9 +24,9 @@ export interface EventLoopMonitorDeps {
   metrics: Metrics | undefined;
 }
 
-/** Interval of the monitor's timer, which limits how much unrelated work a span can include. */
+/** Interval of the event loop monitor's timer, which limits how much unrelated work one measurement can include. */
 const TICK_MS = 10;
-/** Minimum interval between CPU time readings. Marks that come sooner skip the reading. */
+/** Minimum interval between the event loop monitor's readings of CPU time. */
 const READ_EVERY_MS = 2;
 const IDLE_CPU_MS = TICK_MS / 10;
 const LOG_INTERVAL_MS = 60_000;
@@ -50,7 +50,7 @@ export class EventLoopMonitor {
   private readAt = 0;
   private cpuMs = 0;
   private cpuAtTickMs = 0;
-  /** Name of the work marked in the current callback. */
+  /** Name of the task to which the current event loop callback is attributed. */
   private running: string | undefined;
   /** Number of in-flight requests by name. The names are route patterns, so the map stays small. */
   private readonly underWay = new Map<string, number>();
@@ -89,7 +89,7 @@ export class EventLoopMonitor {
 
   /** Marks the start of a request's handler. `name` must not contain client input. */
   handles(name: string, response: Pick<ServerResponse, 'once' | 'destroyed'>, hasBody: boolean): void {
-    // Attribute the preceding span to this request if its body was just parsed.
+    // Attribute the CPU time just used to this request if it has a body, which has just been parsed.
     if (!this.closeSpan(this.running ?? (hasBody ? name : undefined))) return;
     this.enter(name);
     // A destroyed response never emits `close`, so it would count as in flight for ever.
@@ -108,7 +108,7 @@ export class EventLoopMonitor {
   }
 
   private onMark({ name, edge }: TaskActivityMark): void {
-    // Work started inside a marked callback is attributed to that callback.
+    // If the current event loop callback is already attributed to a task, nested work counts towards that task.
     if (this.running !== undefined) return;
     if (edge === 'ends') this.closeSpan(name);
     else if (this.closeSpan(undefined)) this.enter(name);
@@ -124,7 +124,10 @@ export class EventLoopMonitor {
     this.running = undefined;
   };
 
-  /** Closes the current span, attributing it to `owner` if known. Returns false if monitoring is off. */
+  /**
+   * Finishes the current interval of measured CPU time, attributing it to the task `owner` if known. Returns false if
+   * monitoring is off.
+   */
   private closeSpan(owner: string | undefined): boolean {
     const { loop } = this;
     const heldMs = this.options['eventLoop.heldMs'] ?? 0;

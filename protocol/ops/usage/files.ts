@@ -29,7 +29,7 @@ export const MERGE_BATCH_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
   format: z.number(),
-  /** A hash of everything other than the log that the rows depend on. */
+  /** A hash of the inputs of the usage tables other than the account logs. If it changes, the tables are rebuilt. */
   source: z.string(),
   generation: z.string(),
   /** Number of the last batch merged into the Parquet files. */

@@ -62,7 +62,7 @@ export async function listEffectivePeriods(folder: string, table: TableName): Pr
 export interface UsageRetentionWindow {
   /** The first day that is kept. */
   from: string;
-  /** The days of the months before this one are merged into one file each. */
+  /** The earliest month that is still stored as daily files. Each earlier month is merged into one file. */
   openMonth: string;
 }
 

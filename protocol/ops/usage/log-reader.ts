@@ -29,7 +29,7 @@ const ID = /^[0-9a-f]{16}$/;
 
 export interface UsageLogReaderDeps {
   log: StoredAccountLogReader;
-  /** Checkpoint overlay, which is discarded if this step fails. */
+  /** The usage collector's uncommitted checkpoints, which are discarded if this read fails. */
   notes: UsageCheckpoints;
   key: Uint8Array;
   /** An id that changes whenever the usage tables are rebuilt. */
@@ -280,7 +280,8 @@ class RowBuilder {
     const content = await this.contentOf(record);
     const job = record.job === undefined ? undefined : (await this.get('job', record.job))?.record;
     if (content === undefined) {
-      // A finished job queues its own outputs, but not copies made of them while it ran, so those must wait for it.
+      // When a job finishes, usage rows are written for its outputs, but not for copies made of them while it ran. Such
+      // a copy must therefore wait for the job explicitly.
       const isOutput = job !== undefined && job.outputs[record.output ?? ''] === id;
       if (record.job !== undefined && !isOutput) this.wait(record.job, 'dataset', id);
       return;

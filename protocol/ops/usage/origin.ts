@@ -6,7 +6,10 @@
 import type { InvocationRecord, JobRecord } from '../../account/records.js';
 import { deriveEntityId, ID_EPOCH_MS } from '../../wire/ids.js';
 
-/** An original record's id is generated within this time of its `createdAt`, except just after a start. */
+/**
+ * Maximum gap between the timestamp in a record's id and its `createdAt` if the record is not a copy. The gap can be
+ * larger just after a process start.
+ */
 const SAME_MOMENT_MS = 1000;
 const JUST_NOW_MS = 60_000;
 /** Ids of built-in tools (collection operations and history import), whose jobs finish as they are created. */

@@ -35,7 +35,10 @@ interface Reply {
   header(name: string, value: string): unknown;
 }
 
-/** A server's `onSend` hook. It does not run for a hijacked reply, which carries the headers of another server. */
+/**
+ * A Fastify `onSend` hook that adds the default Content-Security-Policy. It does not run for a hijacked reply, which
+ * carries the headers of another server.
+ */
 export function addDefaultCspHeader(_request: unknown, reply: Reply, _payload: unknown, done: () => void): void {
   if (!reply.hasHeader(CSP_HEADER)) reply.header(CSP_HEADER, DEFAULT_POLICY);
   // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.

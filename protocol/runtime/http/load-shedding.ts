@@ -6,7 +6,10 @@ import type { IncomingMessage } from 'node:http';
 import { httpServerErrors } from './early-replies.js';
 import { exceedsPerClientLimit } from './web-connections.js';
 
-/** Returns two hooks for Fastify. Without `return503OnClosing: false`, Fastify would answer first in a format of its own. */
+/**
+ * Returns Fastify hooks that reject requests during overload or shutdown. Set `return503OnClosing: false`, or Fastify
+ * responds first in its own format.
+ */
 export function createLoadSheddingHooks() {
   let isStopping = false;
   return {

@@ -69,7 +69,8 @@ interface PageLoad {
 /** Whether a page load is the first visit of a person's browser. Crawlers and scripts would take the timing page for the content. */
 export function shouldMeasureLatency({ method, url, headers }: PageLoad): boolean {
   if (method !== 'GET' || !isOwnPath(url) || splitLatencyReportFromUrl(url).reported !== undefined) return false;
-  // With a session, the page would turn a link from another site into an authenticated same-origin request.
+  // Skip browsers that have measured already or have a session. With a session, the page's reload would turn a link
+  // from another site into an authenticated same-origin request.
   if (/(?:^|; ?)(?:galaxy_network_rtt|galaxysession)=/.test(String(headers.cookie))) return false;
   const agent = String(headers['user-agent']);
   if (!agent.startsWith('Mozilla/5.0 (') || /bot\b|crawl|spider|compatible;|https?:/i.test(agent)) return false;
@@ -153,7 +154,10 @@ export function renderLatencyProbePage(
   };
 }
 
-/** A policy cannot name an IPv6 address or a host with unusual characters, so only the scheme is given for those. */
+/**
+ * Returns the Content-Security-Policy source for a URL. A policy cannot name an IPv6 address or a host with unusual
+ * characters, so only the scheme is given for those.
+ */
 function policySource(url: string): string {
   if (url.startsWith('/')) return "'self'";
   const { hostname, origin, protocol } = new URL(url);

@@ -9,7 +9,9 @@ import { InputBudget } from './limits.js';
 /** Matches the start of a JSON array, object or string. */
 const JSON_START = /^\s*[[{"]/;
 const SEPARATOR = /[,;|\n\t]/g;
-/** The cost of a failed parse, in values. Throwing takes as long as processing this many. */
+/**
+ * How many JSON values a failed parse is charged to the input budget. Throwing takes as long as processing this many.
+ */
 const EXCEPTION_COST = 100;
 /** These fields hold the content of a dataset, which is stored without being parsed. */
 const PASTED = /^(?:paste_content|files_\d+\|url_paste)$/;

@@ -48,7 +48,7 @@ export interface FairShareSchedulerDeps {
 
 interface CallerState {
   name: string;
-  /** Open requests and unfinished turns. The state is dropped when none is left. */
+  /** Number of the caller's open requests and unfinished time slices. The caller's state is dropped at zero. */
   references: number;
   /** Time used in the current turn of the event loop. */
   usedMs: number;

@@ -106,7 +106,10 @@ export const silentLogger: Logger = {
   child: () => silentLogger,
 };
 
-/** A URL without the values of this product's own secret parameters. The log hides more: see redaction.ts. */
+/**
+ * Redacts the values of this product's secret query parameters in a URL. Log output is redacted further; see
+ * redaction.ts.
+ */
 export function redactUrl(url: string): string {
   return url.replace(/([?&](?:key|ticket|token|api_key|password)=)[^&#]*/gi, '$1[redacted]');
 }

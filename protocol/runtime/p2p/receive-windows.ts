@@ -57,8 +57,8 @@ export class ReceiveWindowManager {
       const periodMs = Math.max(PERIOD_MS_MIN, ms);
       const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);
       const wanted = WINDOW_BYTES_MIN + 2 * recent;
-      // Borrow from the pool only what the reader consumes in two round trips, which may be much shorter than two
-      // periods.
+      // Size the receive window for what the reader consumes in two round trips, which may be much shorter than two
+      // measurement periods. This limits borrowing from the shared pool.
       const needed = Math.min(WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
       const useful = Math.max(WINDOW_BYTES_GUARANTEED, Math.min(WINDOW_BYTES_MAX, needed));
       const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_GUARANTEED + borrowed + this.pool));

@@ -14,27 +14,28 @@ const NS = 'lineage';
 const NOTE = 'note/';
 export const LINEAGE_MARK_INTERVAL_MS = 5000;
 const STARTS_MAX = 1000;
-/** The name of the note that holds the nonce of the start that peers have on record. */
+/** Key of the stored nonce that identifies the process start that peers have on record. */
 const KEPT = 'kept';
 
 export interface ProcessStartMarker {
   nonce: string;
-  /** The last persisted value of this start's write counter. */
+  /** The last persisted value of the write counter for this process start. */
   mark: number;
 }
 
 const start = z.object({ nonce: z.string(), mark: z.number().int().nonnegative() });
 
 /**
- * Whether a folder's list of starts includes the last observed state, which means that it was not restored or copied.
+ * Whether a data folder's history of process starts includes the start and write counter that a peer last saw. If not,
+ * the folder was restored or copied.
  */
 export function continuesFromStart(last: ProcessStartMarker, starts: readonly ProcessStartMarker[]): boolean {
   return starts.some(({ nonce, mark }) => nonce === last.nonce && mark >= last.mark);
 }
 
 /**
- * Returns the newest `max` starts, oldest first, always including those in `kept`. `max` must exceed the length of
- * `kept`.
+ * Returns the newest `max` process starts, oldest first, always including those in `kept`. `max` must exceed the length
+ * of `kept`.
  */
 function newest(
   starts: readonly ProcessStartMarker[],
@@ -49,11 +50,14 @@ function newest(
 }
 
 export class DataFolderLineage {
-  /** A wrapper around the store whose commits advance the mark. Use it for ordinary writes. */
+  /**
+   * A wrapper around the store whose commits advance the write counter used to detect restores. Use it for ordinary
+   * writes.
+   */
   readonly store: Store;
   /**
-   * Store access that does not advance the mark, for periodic writes and for recording peers' marks, which would
-   * otherwise loop.
+   * Store access that does not advance the write counter. For periodic writes and for recording peers' counters, which
+   * would otherwise advance each other for ever.
    */
   readonly uncounted: Pick<Store, 'get' | 'commit'>;
   private readonly notes = new Map<string, string>();
@@ -85,8 +89,8 @@ export class DataFolderLineage {
   }
 
   /**
-   * Loads the start history. `nonce` identifies this start. `isUrgent` selects the writes that advance the mark
-   * immediately.
+   * Loads the history of process starts. `nonce` identifies this start. `isUrgent` selects the writes that advance the
+   * write counter immediately.
    */
   static async open(
     inner: Store,
@@ -98,7 +102,7 @@ export class DataFolderLineage {
     const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
     const last = start.optional().parse(readJson(await inner.get(NS, 'mark')));
     lineage.earlier = known.map((one) => (one.nonce === last?.nonce ? last : one));
-    // Save the previous start's final mark before this start overwrites its row.
+    // Save the previous process's final write counter before this process overwrites its row.
     if (last !== undefined) await inner.commit([starts(lineage.earlier)]);
     for await (const [key, value] of inner.iterate(NS, { gte: NOTE, lt: 'note0' })) {
       lineage.notes.set(key.slice(NOTE.length), Buffer.from(value).toString('utf8'));
@@ -106,19 +110,19 @@ export class DataFolderLineage {
     return lineage;
   }
 
-  /** Cancels the pending mark. Call before closing the store. */
+  /** Cancels the pending update of the write counter. Call before closing the store. */
   async stop(): Promise<void> {
     this.due?.();
   }
 
-  /** All announced earlier starts, oldest first, followed by the current one. */
+  /** All earlier process starts that were announced to peers, oldest first, followed by the current one. */
   get starts(): readonly ProcessStartMarker[] {
     return [...this.earlier, this.now];
   }
 
   /**
-   * Returns up to `max` earlier starts, for a size-limited message. The start with the requested nonce is always
-   * included.
+   * Returns up to `max` earlier process starts, for a size-limited message. The start with the requested nonce is
+   * always included.
    */
   earlierStarts(max: number, requestedNonce?: string): readonly ProcessStartMarker[] {
     return newest(this.earlier, max, [this.noted(KEPT), requestedNonce]);
@@ -128,14 +132,14 @@ export class DataFolderLineage {
     return { nonce: this.nonce, mark: this.onDisk };
   }
 
-  /** The mark of the last urgent write, or 0 if there was none. */
+  /** The write counter's value at the last write that `isUrgent` selected, or 0 if there was none. */
   get weightyMark(): number {
     return this.urgentMark;
   }
 
   /**
-   * Persists this start. Call just before first sending its nonce to a peer, so that starts that no peer saw do not
-   * displace known ones.
+   * Adds this process start to the stored history. Call just before first sending its nonce to a peer, so that starts
+   * that no peer saw do not displace known ones.
    */
   announce(): Promise<void> {
     this.announced ??= this.inner
@@ -147,7 +151,10 @@ export class DataFolderLineage {
     return this.announced;
   }
 
-  /** Pins this start as the one that peers have on record, so that later rejected starts cannot displace it. */
+  /**
+   * Pins this process start as the one that peers have on record, so that later starts that they reject cannot push it
+   * out of the history.
+   */
   keep(): Promise<void> {
     return this.note(KEPT, this.nonce);
   }

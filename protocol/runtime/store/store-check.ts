@@ -59,7 +59,10 @@ export function findStoreDamage(folder: string, options: StoreCheckOptions = {})
   return undefined;
 }
 
-/** Writes the SEAL file after a clean close. If that fails, the next start checks the store as after a crash. */
+/**
+ * Writes the SEAL file, with the sizes and hashes of the store's files, after a clean close. If that fails, the next
+ * start checks the store as after a crash.
+ */
 export function writeStoreChecksumFile(folder: string): void {
   const files: z.output<typeof sealFile>['files'] = {};
   let tableBytes = 0;
@@ -80,7 +83,10 @@ export function writeStoreChecksumFile(folder: string): void {
   }
 }
 
-/** Removes the SEAL file. Call before any write, since a stale seal would make an intact store look damaged. */
+/**
+ * Removes the store's checksum file (SEAL). Call before any write, since stale checksums would make an intact store
+ * look damaged.
+ */
 export function removeStoreChecksumFile(folder: string): void {
   const path = join(folder, SEAL);
   if (!existsSync(path)) return;

@@ -40,7 +40,7 @@ export async function openOfflineStoreSnapshot(folder: string): Promise<StoreSna
   return { next: createStoreSnapshot(db, folder).next, close: () => db.close() };
 }
 
-/** Creates a new store from raw rows, then syncs and seals it. */
+/** Creates a new store from raw rows, syncs it and writes its checksum file. */
 export async function createStoreFromRows(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
   const db = await openLevel(folder);
   try {

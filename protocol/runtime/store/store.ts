@@ -104,11 +104,11 @@ export interface StoreDeps {
 
 export async function openStore(folder: string, deps: Partial<StoreDeps> = {}): Promise<Store> {
   const openDb = deps.openDb ?? openLevel;
-  // Verify the store against its seal before removing the seal.
+  // Verify the store against its checksum file before removing that file.
   assertStoreIntact(folder);
   removeStoreChecksumFile(folder);
   const db = await openDb(folder);
-  // Another process may have closed and sealed the store in the meantime.
+  // Another process may have closed the store and written a new checksum file in the meantime.
   removeStoreChecksumFile(folder);
   return new LevelStore(folder, { openDb, tryDisk: deps.tryDisk ?? tryDisk }, db);
 }
@@ -247,7 +247,8 @@ class LevelStore implements Store {
       await this.interruptReaders();
       await pass(db);
     }
-    // `getSync` fails during a reopening, so the database is reopened only if that removes something.
+    // `getSync` fails during a reopening, so reopen the database only if that is needed to clear deleted keys from its
+    // metadata files.
     this.isReopenDue = await hasKeysInMetadataFiles(this.folder, personalKeys);
     await this.commit(outerRows.map((row) => ({ ...row, delete: true })));
     await removeOldInfoLog(this.folder);

@@ -88,7 +88,8 @@ export function getPendingMigrations({ folder, migrations }: Pick<UpgradeDeps, '
 async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promise<void> {
   const { folder } = deps;
   const { to } = migration;
-  // Take a fresh copy unless resuming: the older version may have run since an attempt that never raised the format.
+  // Take a fresh rollback copy unless resuming. An existing one may be stale: the older version can have run after an
+  // attempt that failed before raising the format.
   if (!isMigrationInProgress(migration, readFormatVersions(folder))) await copyStore(deps, to - 1);
   await withStore(deps, async (store) => {
     writeStoreFormat(folder.file(STORE_FOLDER_NAME), to - 1);
@@ -169,8 +170,8 @@ function assertNoBlockers(folder: DataFolder, { to }: FormatChange, obstacles: r
 }
 
 async function copyStore(deps: Required<UpgradeDeps>, format: number): Promise<void> {
-  // Opening the store proves exclusive access and recovers from a crash. Closing seals it, so that the copy can be
-  // verified.
+  // Opening the store proves exclusive access and recovers from a crash. Closing writes its checksum file, so that the
+  // rollback copy can be verified.
   await withStore(deps, async () => {});
   await createRollbackCopy(deps.folder, format, deps.clock.now(), bytes(deps, 'copying the store'));
 }
