@@ -271,7 +271,7 @@ describe('a node on which bubblewrap does not work', () => {
       'fastq_input|fastq_input_selector': 'single',
       'fastq_input|fastq_input1': { src: 'hda', id: reads.id },
     });
-    expect((await waitForJob(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is no index');
+    expect((await waitForJob(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is not an index');
   });
 
   itWith()('fails jobs if isolation is required', async () => {

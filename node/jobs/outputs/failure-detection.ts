@@ -79,7 +79,9 @@ const LEVELS: Readonly<Record<FailureRule['level'], string>> = {
 };
 
 function ofExitCode(rule: Extract<FailureRule, { when: 'exit-code' }>, exitCode: number): string | undefined {
-  return exitCode >= rule.from && exitCode <= rule.to ? `Exit code ${exitCode} (${rule.description})` : undefined;
+  return exitCode >= rule.from && exitCode <= rule.to
+    ? `Exit code ${exitCode}${rule.description ? ` (${rule.description})` : ''}`
+    : undefined;
 }
 
 type OutputRule = Extract<FailureRule, { when: 'output' }>;

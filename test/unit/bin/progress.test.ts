@@ -12,14 +12,14 @@ describe('progress text', () => {
   it('for bytes shows no estimate if the total is unknown', () => {
     const text = new ProgressFormatter();
     text.at(0, 0, 0, 'bytes');
-    expect(text.at(1000, 5e6, 0, 'bytes')).toBe('5.0 MB of ?, 5.0 MB/s');
+    expect(text.at(1000, 5e6, 0, 'bytes')).toBe('5.0 MB, 5.0 MB/s');
   });
 
   it('for steps shows the current step, the elapsed time and the remaining time', () => {
     const text = new ProgressFormatter();
     expect(text.at(0, 0, 5, 'steps')).toBe('step 1 of 5');
-    expect(text.at(3000, 2, 5, 'steps')).toBe('step 3 of 5, 3 s so far, about 5 s left');
-    expect(text.at(6000, 5, 5, 'steps')).toBe('done, 6 s so far');
+    expect(text.at(3000, 2, 5, 'steps')).toBe('step 3 of 5, 3 s elapsed, about 5 s left');
+    expect(text.at(6000, 5, 5, 'steps')).toBe('done, 6 s elapsed');
   });
 
   it('resets its rate when a new round of work starts', () => {

@@ -88,7 +88,7 @@ ln -s '$second' second$ending2 &&
 #for $number, $file in enumerate($linked)
 case "\$(gzip -cdf < $file 2>/dev/null | head -c 1)" in
   @|'') ;;
-  *) echo 'Input ${number + 1} holds no reads in FASTQ format: it does not begin with @.' >&2; exit 1 ;;
+  *) echo 'Input ${number + 1} contains no reads in FASTQ format: it does not begin with @.' >&2; exit 1 ;;
 esac &&
 #end for
 #if $adapter_trimming.adapter_fasta
@@ -468,7 +468,7 @@ $duplicates.dedup $duplicates.dont_eval_duplication
         <param name="in1" value="names.txt" ftype="fastqsanger"/>
       </conditional>
       <assert_stderr>
-        <has_text text="Input 1 holds no reads in FASTQ format"/>
+        <has_text text="Input 1 contains no reads in FASTQ format"/>
       </assert_stderr>
     </test>
     <test expect_failure="true" expect_exit_code="0">

@@ -50,7 +50,7 @@ fastqc --quiet --extract --outdir report --dir images -f $format --threads \$hea
 --limits '$limits'
 #end if
 input/$file &&
-if [ ! -s report/*_fastqc.html ]; then echo 'FastQC wrote no report: the dataset is no file of reads that it can read.' >&2; exit 1; fi &&
+if [ ! -s report/*_fastqc.html ]; then echo 'FastQC wrote no report: the dataset is not in a supported read format.' >&2; exit 1; fi &&
 mv report/*_fastqc.html '$html_file' &&
 mv report/*_fastqc/fastqc_data.txt '$text_file'
   ]]></command>

@@ -134,7 +134,7 @@ $__table_program__ group sorted.tabular '$out_file1' '$input1' '$groupcol' '$ign
         </assert_contents>
       </output>
       <assert_stdout>
-        <has_text text="Left out line 1, which is a header."/>
+        <has_text text="Skipped line 1, which is a header."/>
       </assert_stdout>
     </test>
     <test expect_failure="true">

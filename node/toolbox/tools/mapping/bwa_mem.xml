@@ -37,7 +37,7 @@ mkdir index &&
 ## Extract only the content of each member. Links have no content, so they are rejected and never created.
 for part in amb ann bwt pac sa; do
 tar -xOf '$reference_source.index_file' reference.fa.\$part > index/reference.fa.\$part && test -s index/reference.fa.\$part
-|| { echo 'The chosen dataset is no index made by "Build a BWA index".' >&2; exit 1; };
+|| { echo 'The chosen dataset is not an index made by "Build a BWA index".' >&2; exit 1; };
 done &&
 #else
   #set $index = 'reference.fa'

@@ -16,7 +16,7 @@
         <param name="ref_file" type="select" label="Using reference genome" help="If your genome of interest is not listed, contact the operator of this node.">
           <options from_data_table="@TABLE@">
             <filter type="sort_by" column="2"/>
-            <validator type="no_options" message="This node holds no indexes of this kind; use a genome from your history."/>
+            <validator type="no_options" message="This node has no indexes of this kind; use a genome from your history."/>
           </options>
         </param>
       </when>

@@ -18,7 +18,7 @@ BEGIN {
       if (column > highest) highest = column
     }
   }
-  if (count == 0) fail("No column is named: write them as c1,c3 or c2-c4.")
+  if (count == 0) fail("No columns were specified: write them as c1,c3 or c2-c4.")
   is_plain_cut = !casing && !(0 in is_wanted)
   first = wanted[1]
 }

@@ -112,7 +112,7 @@ LC_ALL=C awk -v columns='$columnList' -v separator='${separators[str($delimiter)
       <param name="delimiter" value="T"/>
       <param name="input" value="table.tabular" ftype="tabular"/>
       <assert_stderr>
-        <has_text text="No column is named"/>
+        <has_text text="No columns were specified"/>
       </assert_stderr>
     </test>
     <test expect_num_outputs="1">

@@ -106,13 +106,13 @@ describe('a job', () => {
     expect(await fixture.ended(job)).toMatchObject({
       state: 'error',
       exitCode: 3,
-      message: 'Fatal error: Exit code 3 ()',
+      message: 'Fatal error: Exit code 3',
     });
     const view = await fixture.view();
     const record = view.get('dataset', output);
     expect(record && getDatasetContent(view, record)).toMatchObject({
       state: 'error',
-      info: 'Fatal error: Exit code 3 ()\nwhy\n',
+      info: 'Fatal error: Exit code 3\nwhy\n',
     });
     expect(await text(output)).toBe('half\n');
   });

@@ -237,6 +237,6 @@ describe('bundled tools', () => {
   it('Cut1 reports an error when no column is specified', async () => {
     const result = await runTool(toolbox, 'Cut1', { input: hda(1), columnList: 'first', delimiter: 'T' }, ['a\tb\n']);
     expect(result.exitCode).toBe(1);
-    expect(result.stderr).toContain('No column is named');
+    expect(result.stderr).toContain('No columns were specified');
   });
 });

@@ -66,7 +66,7 @@ describe('applyFailureRules', () => {
       exit(1, EXIT_CODE_MAX, 'fatal', 'other'),
     ];
     expect(applyFailureRules(toolOutput({ exitCode: 137, stderr: 'note' }), rules).message).toBe(
-      'Out of memory error: Exit code 137 ()\nThe tool ran out of memory.',
+      'Out of memory error: Exit code 137\nThe tool ran out of memory.',
     );
   });
 
@@ -95,7 +95,7 @@ describe('applyFailureRules', () => {
       toolOutput({ exitCode: 1, stderr: 'sort: write failed: No space left on device' }),
       [exit(1, EXIT_CODE_MAX, 'fatal')],
     );
-    expect(message).toBe('Fatal error: Exit code 1 ()\nThe disk of the node is full.');
+    expect(message).toBe('Fatal error: Exit code 1\nThe disk of the node is full.');
   });
 
   it('supports Python regular expression syntax', () => {

@@ -175,10 +175,10 @@ describe('test expectations', () => {
 
 describe('an invalid test reports its problem without affecting other tests', () => {
   it.each([
-    ['<param value="1"/>', 'a <param> has no name'],
+    ['<param value="1"/>', '<param> has no name'],
     ['<conditional><param name="a" value="1"/></conditional>', 'a <conditional> has no name'],
     ['<param name="a" value_json="{"/>', 'value_json is not JSON'],
-    ['<output file="x"/>', 'a <output> has no name'],
+    ['<output file="x"/>', '<output> has no name'],
     ['<output name="o"/>', '<output name="o"> defines nothing to check'],
     ['<output name="o" file="x" compare="by_eye"/>', 'compare="by_eye" is not known'],
     ['<output name="o" file="x" lines_diff="few"/>', 'lines_diff="few" is not a whole number'],

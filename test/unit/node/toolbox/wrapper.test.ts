@@ -168,7 +168,7 @@ describe('an invalid wrapper is reported with file and line', () => {
     [wrapper('<command>x</command>', 'name="T"'), 'the tool has no id', 1],
     [wrapper('<inputs/>'), 'the tool has no <command>', 1],
     [wrapper('<command>\n\n#if $x\n</command>'), "'#if' without '#end if'", 4],
-    [simple('<param type="text"/>'), 'a <param> has no name', 3],
+    [simple('<param type="text"/>'), '<param> has no name', 3],
     [simple('<param name="a|b" type="text"/>'), 'is not a valid parameter name', 3],
     [simple('<param name="__proto__" type="text"/>'), 'is not a valid parameter name', 3],
     [simple('<param name="a" type="integer" value="x"/>'), 'value="x" is not a whole number', 3],

@@ -432,8 +432,8 @@ describe("during the coordinator's comparison", () => {
     expect(await drive(clock, first)).toEqual({ backTo: 'data' });
     expect(reports.map(({ objects, bytesDone, bytesTotal, say }) => [objects, bytesDone, bytesTotal, say])).toEqual([
       [4, 0, 40, '0 of 4 objects checked'],
-      [2, 20, 40, '2 of 4 objects checked, 1 not safe so far'],
-      [0, 40, 40, '4 of 4 objects checked, 1 not safe so far'],
+      [2, 20, 40, '2 of 4 objects checked, 1 not yet safe'],
+      [0, 40, 40, '4 of 4 objects checked, 1 not yet safe'],
     ]);
     expect([unsafe.at(-1), distrusted]).toEqual([missing, [missing]]);
     expect(await step.run(rest)).toEqual({ backTo: 'receipt' });

@@ -79,7 +79,7 @@ describe('job failure detection', () => {
     expect(await runForOutcome("echo 'error: no' >&2", detect)).toEqual({ state: 'ok' });
     expect(await runForOutcome('exit 1', detect)).toMatchObject({
       state: 'error',
-      message: 'Fatal error: Exit code 1 ()',
+      message: 'Fatal error: Exit code 1',
     });
     const oom = { commandAttributes: 'detect_errors="exit_code" oom_exit_code="137"' };
     expect(await runForOutcome('exit 137', oom)).toMatchObject({
