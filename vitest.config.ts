@@ -1,7 +1,7 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { HANG_MS } from './test/support/deadlines.js';
-import { ForksFirst } from './test/support/forks-first.js';
-import { TIERS, type Tier } from './test/support/tiers.js';
+import { ForkingTestsFirstSequencer } from './test/support/forks-first.js';
+import { TEST_TIERS, type TestTier } from './test/support/tiers.js';
 
 const BUILD = './test/support/ensure-built.ts';
 
@@ -16,7 +16,7 @@ const IN_PROCESS = {
   execArgv: ['--min-semi-space-size=32'],
 };
 
-const SETTINGS: Record<Tier, TestProjectInlineConfiguration['test']> = {
+const SETTINGS: Record<TestTier, TestProjectInlineConfiguration['test']> = {
   unit: { ...IN_PROCESS, globalSetup: [BUILD], ...deadline(2) },
   smoke: { globalSetup: [BUILD], ...deadline(6) },
   integration: { ...IN_PROCESS, globalSetup: [BUILD, './test/fixtures/compile.ts'], ...deadline(5) },
@@ -28,11 +28,11 @@ export default defineConfig({
   test: {
     setupFiles: ['./protocol/runtime/polyfill.ts'],
     reporters: ['default'],
-    sequence: { sequencer: ForksFirst },
+    sequence: { sequencer: ForkingTestsFirstSequencer },
     // All tiers transform the same sources, so the results are cached on disk.
     experimental: { fsModuleCache: true },
     expect: { poll: { timeout: HANG_MS } },
-    projects: TIERS.map((name, groupOrder) => ({
+    projects: TEST_TIERS.map((name, groupOrder) => ({
       extends: true,
       test: {
         name,

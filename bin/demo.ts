@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { useOneLineUsageErrors } from './cli/options.js';
-import { runCommand } from './cli/run.js';
+import { runCommandAndExit } from './cli/run.js';
 import { rejoinChapter } from './demo/chapters/return.js';
 import { type DemoChapter, DemoContext } from './demo/context.js';
 import { formatDemoFinalScreen } from './demo/last-screen.js';
@@ -75,7 +75,7 @@ Examples:
   $ npm run demo -- --story --json
 `,
   )
-  .action((flags: Flags) => runCommand(() => (flags.story ? runAsTest(flags) : runAsTour(flags)), flags));
+  .action((flags: Flags) => runCommandAndExit(() => (flags.story ? runAsTest(flags) : runAsTour(flags)), flags));
 
 /** Runs the demo as a test: prints a table of results and returns the exit code. */
 async function runAsTest(flags: Flags): Promise<number> {

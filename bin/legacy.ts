@@ -1,11 +1,11 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
 import { type OptionSpecs, writeToConfig } from '../protocol/runtime/config/config.js';
-import { type OptionSource, parseOptionValue } from './cli/options.js';
+import { type ProgramConfigSpec, parseOptionValue } from './cli/options.js';
 
 /** Sets one option in the configuration file, creating the file if necessary. Returns the parsed value. */
 export function writeOption<T extends OptionSpecs>(
-  source: OptionSource<T>,
+  source: ProgramConfigSpec<T>,
   file: string,
   name: string,
   text: string,

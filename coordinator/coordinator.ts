@@ -8,14 +8,14 @@
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { standbyErrors } from '../protocol/calls/standby.js';
 import { createBackupHandlers } from '../protocol/ops/backup/service.js';
-import type { Monitor } from '../protocol/ops/monitor/monitor.js';
-import type { Usage } from '../protocol/ops/usage/usage.js';
+import type { HealthAndMetricsService } from '../protocol/ops/monitor/monitor.js';
+import type { UsageStatisticsService } from '../protocol/ops/usage/usage.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config/config.js';
-import type { ControlHandler } from '../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
-import type { OpenEventLoop } from '../protocol/runtime/event-loop.js';
-import { Lifecycle } from '../protocol/runtime/lifecycle.js';
+import type { EventLoopProbeFactory } from '../protocol/runtime/event-loop.js';
+import { ServiceLifecycleManager } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
@@ -24,28 +24,28 @@ import type { Store } from '../protocol/runtime/store/store.js';
 import { levelStoreFactory, type StoreFactory } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import type { CreateCoordinatorHttpServer } from './app/adapters.js';
-import { type EntranceRow, listEntrances, setEntrance } from './app/entrances.js';
+import { type EntranceNodeListEntry, listEntrances, setEntranceApproval } from './app/entrances.js';
 import { coordinatorMigrations } from './app/migrations.js';
 import { inviteNode, rehomeUsers, revokeNode } from './app/operator.js';
-import type { OperatorAccess } from './app/operator-page.js';
+import type { DashboardSignInControl } from './app/operator-page.js';
 import type { CoordinatorAddresses, CoordinatorRole } from './app/role.js';
 import { createCoordinatorRole } from './app/role.js';
 import { addStandby, removeStandby } from './app/standby-services.js';
 import { buildPeerListing, type CoordinatorStatus } from './app/status.js';
 import type { PeerListing } from './dashboard/pages.js';
 import type { Directory } from './directory/directory.js';
-import type { OpenInvitation } from './directory/invitations.js';
-import { CoordinatorMachine } from './directory/seat.js';
-import type { Homes } from './homes/homes.js';
-import type { GeoSource } from './members/default-geo.js';
-import type { Registry } from './members/registry.js';
+import type { InvitationListEntry } from './directory/invitations.js';
+import { CoordinatorMachineState } from './directory/seat.js';
+import type { HomeNodeAssigner } from './homes/homes.js';
+import type { GeoDatabaseSource } from './members/default-geo.js';
+import type { MemberNodeRegistry } from './members/registry.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import type { Repository } from './repository/repository.js';
-import type { LeaderKey } from './standby/election.js';
-import { Election } from './standby/election.js';
+import type { LeaderElectionKey } from './standby/election.js';
+import { CoordinatorElection } from './standby/election.js';
 import { EtcdLeaderKey } from './standby/etcd.js';
 import type { StandbyPromotionResult } from './standby/roles.js';
-import { CoordinatorRoles } from './standby/roles.js';
+import { CoordinatorRoleSwitcher } from './standby/roles.js';
 
 export type { CoordinatorAddresses, CoordinatorStatus };
 
@@ -59,7 +59,7 @@ export interface CoordinatorDeps {
   clock?: Clock;
   random?: Random;
   /** Creates the event loop monitor. If omitted, the event loop is not monitored. */
-  eventLoop?: OpenEventLoop;
+  eventLoop?: EventLoopProbeFactory;
   fetch?: typeof fetch;
   createHost?: P2pHostFactory;
   stores?: StoreFactory;
@@ -70,20 +70,20 @@ export interface CoordinatorDeps {
   /** Creates the HTTP server for users. */
   createDoor?: CreateCoordinatorHttpServer;
   /** Provides the default location database. Without it, only `locations` and `geo.database` are used. */
-  geoSource?: GeoSource;
+  geoSource?: GeoDatabaseSource;
   /** A custom leader election backend, used instead of etcd. */
-  leaderKey?: LeaderKey | undefined;
+  leaderKey?: LeaderElectionKey | undefined;
 }
 
 /** Internal services exposed to programs that embed a coordinator. */
-export interface CoordinatorParts {
+export interface ExposedCoordinatorServices {
   directory: Directory;
-  homes: Homes;
-  registry: Registry;
+  homes: HomeNodeAssigner;
+  registry: MemberNodeRegistry;
   repository: Repository;
   store: Store;
-  monitor: Monitor;
-  usage: Usage;
+  monitor: HealthAndMetricsService;
+  usage: UsageStatisticsService;
 }
 
 /** A coordinator instance. On a standby, `parts` and all member and invitation methods throw `standby/passive`. */
@@ -96,10 +96,10 @@ export interface Coordinator {
   addresses(): CoordinatorAddresses;
   /** Creates an invitation and returns the text that a node needs to join. `at` is the location as 'LAT,LON'. */
   invite(invitation: { name: string; at?: string; days?: number }): Promise<{ line: string; expiresAt: number }>;
-  invitations(): Promise<OpenInvitation[]>;
-  withdraw(id: string): Promise<OpenInvitation>;
+  invitations(): Promise<InvitationListEntry[]>;
+  withdraw(id: string): Promise<InvitationListEntry>;
   /** Manages sign-in to the operator dashboard. */
-  readonly dashboard: OperatorAccess;
+  readonly dashboard: DashboardSignInControl;
   /** Lists the nodes. Nodes that left long ago are included only if `all` is set. */
   peers(all?: boolean): PeerListing;
   /**
@@ -111,8 +111,8 @@ export interface Coordinator {
    * Grants or withdraws a node's approval as an entrance.
    * @throws `coordinator/no-entrance`, and the errors of `revoke`
    */
-  setEntrance(who: string, isApproved: boolean): Promise<EntranceRow>;
-  entrances(): EntranceRow[];
+  setEntrance(who: string, isApproved: boolean): Promise<EntranceNodeListEntry>;
+  entrances(): EntranceNodeListEntry[];
   /**
    * Immediately moves one user, or all users of a node, to a new home node, which becomes their preferred node.
    * @throws `coordinator/no-such-user`, `…/no-such-peer`, `…/peer-ambiguous`, `…/takes-nobody`
@@ -137,8 +137,8 @@ export interface Coordinator {
   /** Resolves when no switch between the active and standby roles is in progress. */
   settled(): Promise<void>;
   /** Control socket handlers used by the `backup` command. */
-  readonly backupCommands: Record<string, ControlHandler>;
-  readonly parts: CoordinatorParts;
+  readonly backupCommands: Record<string, ControlCommandHandler>;
+  readonly parts: ExposedCoordinatorServices;
 }
 
 /** Opens the store and builds a coordinator. Call `start` to run it. */
@@ -149,7 +149,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   await upgradeFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
   const storeFolder = folder.file('store');
   const opened = await stores.open(storeFolder);
-  const lifecycle = new Lifecycle({ log });
+  const lifecycle = new ServiceLifecycleManager({ log });
   lifecycle.add('store', { stop: () => opened.close() });
 
   try {
@@ -160,7 +160,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   }
 
   async function compose(): Promise<Coordinator> {
-    const seat = await CoordinatorMachine.open({ store: opened, signer: key, clock, random }, folder.info);
+    const seat = await CoordinatorMachineState.open({ store: opened, signer: key, clock, random }, folder.info);
     const commonDeps = { seat, key, createHost, clock, log };
     const build = (): Promise<CoordinatorRole> =>
       createCoordinatorRole(options, {
@@ -173,14 +173,14 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         storeFolder,
         election,
       });
-    const roles = lifecycle.add('role', new CoordinatorRoles({ ...commonDeps, store: opened, build }));
+    const roles = lifecycle.add('role', new CoordinatorRoleSwitcher({ ...commonDeps, store: opened, build }));
     // Programs written for an earlier release do not pass the etcd options.
     const hasEtcd = options['etcd.endpoints']?.length > 0;
     const leaderKey =
       deps.leaderKey ?? (hasEtcd ? new EtcdLeaderKey({ coordinator: key.peerId, clock }, options) : undefined);
-    const election: Election | undefined =
+    const election: CoordinatorElection | undefined =
       leaderKey &&
-      new Election(
+      new CoordinatorElection(
         {
           seat,
           leaderKey,
@@ -212,7 +212,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       },
       peers: (all) => buildPeerListing(active().core, active().doors, 'operator', all),
       revoke: async (who, reason) => revokeNode(active().core, who, reason),
-      setEntrance: async (who, isApproved) => setEntrance(active().core, who, isApproved),
+      setEntrance: async (who, isApproved) => setEntranceApproval(active().core, who, isApproved),
       entrances: () => listEntrances(active().core),
       rehome: async (who, to) => rehomeUsers(active().core, who, to),
       status: () => roles.current.status(),

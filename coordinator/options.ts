@@ -1,4 +1,7 @@
-/** Every option of a coordinator, with its default and documentation. `galaxy-coordinator config show` prints this table. */
+/**
+ * Every option of a coordinator, with its default and documentation. `galaxy-coordinator config show` prints this
+ * table.
+ */
 
 import { z } from 'zod';
 import { DELETION_GRACE_DAYS_MIN } from '../protocol/deletion/decision.js';

@@ -10,14 +10,14 @@ import {
   buildElementTree,
   buildElementTreeDrafts,
   type ElementWithPath,
-  type SharedCollectionFields,
+  type InheritedCollectionFields,
 } from './data/collections/collection-drafts.js';
 import { historyErrors } from './data/histories/errors.js';
 import { buildHistoryArchiveMembers, type ModelStoreMember } from './data/model-store/export.js';
 import { generateHistoryImport, type ModelStoreImportTarget } from './data/model-store/import.js';
 import type { ParsedModelStore } from './data/model-store/read.js';
 import { isShared } from './data/sharing/access.js';
-import { type OwnedHistory, OwnerLookup, type OwnerLookupDeps } from './data/sharing/owners.js';
+import { type HistoryWithOwner, OwnerLookup, type OwnerLookupDeps } from './data/sharing/owners.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './data/sharing/slugs.js';
 import type { Spreadsheet } from './data/workbooks/spreadsheet.js';
 import type { SpreadsheetCell } from './data/workbooks/xlsx-reader.js';
@@ -29,7 +29,7 @@ import type { ToolParameter } from './toolbox/tool.js';
 import { getStepConnections, type Invocation } from './workflows/invocations/progress.js';
 import {
   getSubcollectionTypePerJob,
-  getSubworkflowRunLevels,
+  getSubworkflowMapOverDepths,
   type SubcollectionTypeLookup,
 } from './workflows/invocations/subcollections.js';
 
@@ -46,11 +46,11 @@ export class HistoryOwners {
     this.owners = new OwnerLookup({ log: deps.log });
   }
 
-  find(history: string): Promise<OwnedHistory | undefined> {
+  find(history: string): Promise<HistoryWithOwner | undefined> {
     return this.owners.find('history', history);
   }
 
-  async all(wanted: (record: HistoryRecord) => boolean): Promise<OwnedHistory[]> {
+  async all(wanted: (record: HistoryRecord) => boolean): Promise<HistoryWithOwner[]> {
     return (await this.owners.all('history')).filter(({ record }) => wanted(record));
   }
 
@@ -81,7 +81,7 @@ export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>
 export function nestedDrafts(
   id: string,
   elements: readonly ElementWithPath[],
-  base: SharedCollectionFields,
+  base: InheritedCollectionFields,
 ): DraftEntry[] {
   return buildElementTreeDrafts(id, buildElementTree(elements), base);
 }
@@ -119,7 +119,7 @@ export function historyMembers(...given: Parameters<typeof buildHistoryArchiveMe
 }
 
 export function partsFor(invocation: Invocation, step: number): SubcollectionTypeLookup {
-  const levels = getSubworkflowRunLevels(invocation);
+  const levels = getSubworkflowMapOverDepths(invocation);
   const sources = getStepConnections(invocation.definition, step);
   return (path, parameter, id) => {
     const type = invocation.view.get('collection', id)?.collectionType;

@@ -14,10 +14,10 @@
  * network/startup.ts decides when the node starts serving, and network/shutdown.ts how it shuts down.
  */
 
-import { Monitor } from '../protocol/ops/monitor/monitor.js';
+import { HealthAndMetricsService } from '../protocol/ops/monitor/monitor.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import type { ConfigReloadResult } from '../protocol/runtime/config/live-options.js';
-import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
+import { type ControlCommandHandler, ControlSocketServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../protocol/runtime/lifecycle.js';
 import type { ApiServer } from './api/server.js';
@@ -25,7 +25,7 @@ import { createNodeControlCommands } from './app/control.js';
 import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './app/core.js';
 import { createErasureServices } from './app/erasure.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from './app/http.js';
-import { joinAndSaveRecord } from './app/join-command.js';
+import { joinNetworkAndSaveRecord } from './app/join-command.js';
 import { registerNodeMetrics } from './app/metrics.js';
 import { createReplication, type NodeServices, openDrain, startMemberNetworkClient } from './app/network-services.js';
 import { createOfflineUserCommands } from './app/offline-commands.js';
@@ -35,12 +35,12 @@ import { createStatusReports, type NodeDescription } from './app/status.js';
 import { type AuditCommands, withAudit } from './commands/audit.js';
 import { rejectDataFolderOverlap } from './data/file-sources/source-folder.js';
 import { isDeletionPaused } from './network/deletion/pause.js';
-import { DrainGate } from './network/drain/gate.js';
-import type { NetworkRecord } from './network/network-record.js';
-import { Shutdown } from './network/shutdown.js';
+import { DrainIncomingDataGate } from './network/drain/gate.js';
+import type { JoinedNetworkRecord } from './network/network-record.js';
+import { NodeShutdownController } from './network/shutdown.js';
 import { startServingAfterHomeCheck } from './network/startup.js';
 import type { NodeOptions } from './options.js';
-import type { JoinResult } from './peers/join.js';
+import type { NetworkJoinResult } from './peers/join.js';
 
 export { systemRuntime };
 
@@ -66,19 +66,21 @@ export interface EmbeddedNodeServices
     >,
     Pick<NodeServices, 'ledger' | 'replication' | 'secondHolder'> {
   clock: Clock;
-  monitor: Monitor;
+  monitor: HealthAndMetricsService;
 }
 
-/** Factories of the HTTP server and the control socket. The simulator replaces them to run many nodes in one process. */
+/**
+ * Factories of the HTTP server and the control socket. The simulator replaces them to run many nodes in one process.
+ */
 export interface NodeAdapterFactories {
   createDoors(deps: NodeHttpServerDeps): Promise<Pick<ApiServer, 'start' | 'stop' | 'httpServer'>>;
-  createControl(core: NodeCore, commands: Record<string, ControlHandler>): LifecycleService;
+  createControl(core: NodeCore, commands: Record<string, ControlCommandHandler>): LifecycleService;
 }
 
 const DEFAULT_ADAPTERS: NodeAdapterFactories = {
   createDoors: createNodeHttpServer,
   createControl: ({ folder, runtime }, commands) =>
-    new ControlServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
+    new ControlSocketServer({ folder, log: runtime.logger, clock: runtime.clock }, commands),
 };
 
 export async function createNode(
@@ -88,7 +90,7 @@ export async function createNode(
   adapters: NodeAdapterFactories = DEFAULT_ADAPTERS,
 ): Promise<GalaxyNode> {
   const { clock, logger: log, eventLoop } = runtime;
-  const monitor = await Monitor.create({ program: 'node', clock, log, eventLoop }, options);
+  const monitor = await HealthAndMetricsService.create({ program: 'node', clock, log, eventLoop }, options);
   const core = await openNodeCore(options, folder, runtime, monitor);
   try {
     return await assemble(core, adapters, monitor);
@@ -98,7 +100,11 @@ export async function createNode(
   }
 }
 
-async function assemble(core: NodeCore, adapters: NodeAdapterFactories, monitor: Monitor): Promise<GalaxyNode> {
+async function assemble(
+  core: NodeCore,
+  adapters: NodeAdapterFactories,
+  monitor: HealthAndMetricsService,
+): Promise<GalaxyNode> {
   const { options, live, lifecycle, log, blobs, accounts, membership, neighbours } = core;
   const { clock } = core.runtime;
   const site = new HttpServerState({ neighbours, clock }, options);
@@ -118,11 +124,11 @@ async function assemble(core: NodeCore, adapters: NodeAdapterFactories, monitor:
     setOption: (...change) => live.set(...change),
   });
   const awayMs = () => options['network.awayMinutes'] * 60_000;
-  const shutdown = new Shutdown(
+  const shutdown = new NodeShutdownController(
     { drain, neighbours, lifecycle, clock },
     { awayMs, onTerminate: () => options['network.onTerminate'], folderDefault: core.info.onTerminate },
   );
-  const takePart = (record: NetworkRecord) =>
+  const takePart = (record: JoinedNetworkRecord) =>
     startMemberNetworkClient(services, { identity, api, onClone: (error) => shutdown.fail(error) }, record);
 
   // The server listens before the node registers, because the network may need its port.
@@ -188,7 +194,7 @@ async function createServices(
     siteUrl: site.siteUrl,
     isDeletionPaused: isPaused,
   });
-  const gate = new DrainGate();
+  const gate = new DrainIncomingDataGate();
   core.institutions.lease.isFrozen = () => gate.frozen;
   const drain = await openDrain(core, ledger, site);
   return {
@@ -206,7 +212,7 @@ async function createServices(
 /** A stopped node's data folder, opened so that commands can run against it. */
 export interface OfflineNode {
   commands: ReturnType<typeof createOfflineUserCommands> & AuditCommands;
-  join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<JoinResult>;
+  join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<NetworkJoinResult>;
   close(): Promise<void>;
 }
 
@@ -218,7 +224,7 @@ export async function openCore(
   const core = await openNodeCore(options, folder, runtime);
   return {
     commands: withAudit(core, createOfflineUserCommands(core)),
-    join: (line, onProgress) => joinAndSaveRecord(core, line, onProgress),
+    join: (line, onProgress) => joinNetworkAndSaveRecord(core, line, onProgress),
     close: () => core.lifecycle.stop(),
   };
 }

@@ -9,9 +9,9 @@ import { EVENT_LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/opt
 import { addressRangeSchema } from '../protocol/runtime/addresses.js';
 import { defineLiveOption, defineOption, type OptionValues } from '../protocol/runtime/config/config.js';
 import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
-import { emailDomain } from './accounts/admission/policy.js';
+import { emailDomainSchema } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
-import { openIdProviders } from './accounts/openid/options.js';
+import { openIdProvidersSchema } from './accounts/openid/options.js';
 import { fileSourcesSchema } from './data/file-sources/file-sources.js';
 import { RESOURCE_LIMIT_BACKENDS } from './jobs/runners/resource-limits.js';
 import { TIME_WINDOW_PATTERN } from './network/replication/hours.js';
@@ -77,7 +77,7 @@ export const NODE_OPTIONS = {
     "Whether this institution's users sign up and sign in only through openid.providers. Their passwords are refused; API keys still work.",
   ),
   'accounts.emailDomains': defineLiveOption(
-    z.array(emailDomain).min(1).max(1000).nullable(),
+    z.array(emailDomainSchema).min(1).max(1000).nullable(),
     null,
     'The e-mail domains that users may sign up with or change to, for example [uni.example, "*.uni.example"]. Existing accounts, and\naddresses that an administrator enters, are exempt. null: all domains.',
   ),
@@ -95,7 +95,7 @@ export const NODE_OPTIONS = {
     'The URL of the terms of use. Each user must accept them in the browser, and again when this URL changes. null: none.',
   ),
   'openid.providers': defineLiveOption(
-    openIdProviders,
+    openIdProvidersSchema,
     [],
     'OpenID Connect providers that users may sign in with: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. Register this Galaxy\'s\nURL followed by /authnz/ID/callback as the redirect URI at the provider. `scopes` and an `icon` URL are optional.',
   ),

@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
 import { formatDuration } from '../protocol/runtime/text/amounts.js';
-import { LEFTOVERS, runStage } from './support/stages/run-stage.js';
-import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
-import { GROUPS, listStages, type Stage, selectStages } from './support/stages/stages.js';
+import { LEFTOVER_PROCESSES_MESSAGE, runStage } from './support/stages/run-stage.js';
+import { MISSING_PRIVILEGE_PHRASE, type TestStageCounts } from './support/stages/stage-count.js';
+import { listStages, selectStages, TEST_GROUP_COMMANDS, type TestStage } from './support/stages/stages.js';
 
 const LAST_LINES = 200;
 const PROGRESS_MS = process.stdout.isTTY ? 1000 : 60_000;
@@ -28,11 +28,11 @@ const keptLogs = process.env.GALAXY_TEST_LOGS;
 const scratch = mkdtempSync(join(tmpdir(), 'galaxy-test-'));
 const logs = keptLogs ?? scratch;
 const interrupt = new AbortController();
-const results = new Map<Stage, StageCount>();
+const results = new Map<TestStage, TestStageCounts>();
 
 const print = (line: string) => process.stdout.write(`${CLEAR_LINE}${line}\n`);
-const getLogFile = ({ name }: Stage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
-const formatCount = ({ passed, failed, skipped }: StageCount) =>
+const getLogFile = ({ name }: TestStage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
+const formatCount = ({ passed, failed, skipped }: TestStageCounts) =>
   `${passed} passed, ${failed} failed, ${skipped.length} skipped`;
 
 async function main(): Promise<number> {
@@ -61,7 +61,7 @@ async function main(): Promise<number> {
   return total.failed === 0 && total.passed > 0 && !interrupt.signal.aborted ? 0 : 1;
 }
 
-async function run(stage: Stage, isVerbose: boolean): Promise<void> {
+async function run(stage: TestStage, isVerbose: boolean): Promise<void> {
   const startedAt = performance.now();
   const elapsed = () => `${Math.round((performance.now() - startedAt) / 1000)} s`;
   const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * timeoutFactor * 60_000, endsAt - startedAt));
@@ -90,14 +90,14 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
   print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${formatCount(count)}, ${elapsed()}`);
   const lines = readFileSync(getLogFile(stage), 'utf8').trimEnd().split('\n');
   if (count.failed > 0) printFailure(stage, lines);
-  else if (stage.inBackground || lines.at(-1)?.endsWith(LEFTOVERS)) print(`      ${lines.at(-1)}`);
+  else if (stage.inBackground || lines.at(-1)?.endsWith(LEFTOVER_PROCESSES_MESSAGE)) print(`      ${lines.at(-1)}`);
 }
 
 /**
  * Prints the end of a failed stage's log. Called as soon as the stage ends, because CI may kill the run before the
  * summary.
  */
-function printFailure(stage: Stage, lines: string[]): void {
+function printFailure(stage: TestStage, lines: string[]): void {
   print(`\nThe end of ${getLogFile(stage)}, without the tests that passed:`);
   const relevant = lines.filter((line) => !/^\s*✓/.test(line));
   print(`${relevant.slice(-LAST_LINES).join('\n')}\n`);
@@ -114,9 +114,9 @@ function printFirstErrors(): void {
   }
 }
 
-function printOmitted(omitted: Stage[]): void {
+function printOmitted(omitted: TestStage[]): void {
   if (omitted.length > 0) print('\nNot part of this run:');
-  for (const [group, command] of Object.entries(GROUPS)) {
+  for (const [group, command] of Object.entries(TEST_GROUP_COMMANDS)) {
     const names = omitted.filter((stage) => stage.group === group).map(({ name }) => name);
     if (names.length > 0) print(`  ${command.padEnd(26)}${names.join(', ')}`);
   }
@@ -127,13 +127,13 @@ function printOmitted(omitted: Stage[]): void {
  * Sums the counts of all stages and prints each skipped test. With CI=true, a test skipped for a missing program counts
  * as failed.
  */
-function sumResults(): StageCount {
-  const total: StageCount = { passed: 0, failed: 0, skipped: [] };
+function sumResults(): TestStageCounts {
+  const total: TestStageCounts = { passed: 0, failed: 0, skipped: [] };
   for (const { passed, failed, skipped } of results.values()) {
     total.passed += passed;
     total.failed += failed;
     for (const name of skipped) {
-      const isFailure = process.env.CI === 'true' && !name.includes(NOT_ALLOWED);
+      const isFailure = process.env.CI === 'true' && !name.includes(MISSING_PRIVILEGE_PHRASE);
       print(`skipped${isFailure ? ', which is a failure with CI=true' : ''}: ${name}`);
       if (isFailure) total.failed += 1;
       else total.skipped.push(name);

@@ -3,15 +3,15 @@
  * hold the only copy of a user's work. They enable no service, because a machine rarely runs both programs. All scripts
  * honour DPKG_ROOT.
  */
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import {
   getProgramName,
   getServiceDefaults,
   getServiceFilePaths,
-  JOB_CGROUPS_SYSTEMD_MIN,
+  JOB_CGROUPS_SYSTEMD_VERSION_MIN,
 } from '../install/service-files.js';
 
-export const PACKAGED_PROGRAM_KINDS: readonly FolderKind[] = ['node', 'coordinator'];
+export const PACKAGED_PROGRAM_KINDS: readonly DataFolderKind[] = ['node', 'coordinator'];
 export const DEB_INSTALL_FOLDER = '/usr/lib/distributed-galaxy';
 /**
  * Path of the systemd drop-in for job cgroups. The package links it into the node's unit if systemd is recent enough.
@@ -62,7 +62,7 @@ make_service() {
 [ "$1" = configure ] || exit 0
 ${makeServices.join('\n')}
 version=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \\([0-9]*\\).*/\\1/p')
-if [ "\${version:-0}" -ge ${JOB_CGROUPS_SYSTEMD_MIN} ]; then
+if [ "\${version:-0}" -ge ${JOB_CGROUPS_SYSTEMD_VERSION_MIN} ]; then
   mkdir -p "$(dirname "$DPKG_ROOT${LINK}")"
   ln -sf ${JOB_CGROUPS_DROP_IN_PATH} "$DPKG_ROOT${LINK}"
 fi

@@ -22,7 +22,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Command } from 'commander';
 import { z } from 'zod';
-import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
+import { fetchWebClient, getWebClientFolder } from '../../node/remote/assets/client-asset.js';
 import {
   fetchVisualizations,
   folderOfVisualization,
@@ -34,7 +34,7 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { COMPLETION_SHELLS } from '../cli/help/completion.js';
 import { printResult, useOneLineUsageErrors } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { fetchGeoDatabase, getGeoDatabaseFolder } from '../coordinator-commands/geo-asset.js';
 import { writeServiceFile } from '../install/service.js';
 import {
@@ -161,11 +161,11 @@ function addProgram(stage: string): void {
 
 /** Stages the web client and other downloaded assets, because the target machine may lack npm or internet access. */
 async function addClient(stage: string): Promise<void> {
-  await fetchClient({ folder: clientFolder() });
+  await fetchWebClient({ folder: getWebClientFolder() });
   await fetchVisualizations({ folder: visualizationsFolder() });
   await fetchGeoDatabase(getGeoDatabaseFolder());
   const visualizations = VISUALIZATION_ASSETS.map((pin) => folderOfVisualization(visualizationsFolder(), pin));
-  for (const folder of [clientFolder(), getGeoDatabaseFolder(), ...visualizations]) {
+  for (const folder of [getWebClientFolder(), getGeoDatabaseFolder(), ...visualizations]) {
     if (existsSync(folder)) copy(folder, join(stage, DEB_INSTALL_FOLDER, relative(source, folder)));
   }
 }
@@ -242,7 +242,7 @@ await useOneLineUsageErrors(new Command('npm run package:deb --'))
   .option('--fast', 'use faster, weaker compression')
   .option('--json', 'print one JSON object for scripts')
   .action((flags: Flags) =>
-    runCommand(async () => {
+    runCommandAndExit(async () => {
       const file = await build(flags);
       printResult(flags, { file }, () => [`Built the package ${file}.`, `Next: sudo apt install ${file}`]);
       return 0;

@@ -3,7 +3,7 @@
  * 0, because the programs retry a failed download.
  */
 
-import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
+import { fetchWebClient, getWebClientFolder } from '../../node/remote/assets/client-asset.js';
 import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { createProgressBar } from '../cli/progress.js';
@@ -17,8 +17,8 @@ const STEP_LABELS = {
 
 const bar = createProgressBar('Galaxy web client');
 try {
-  const result = await fetchClient({
-    folder: clientFolder(),
+  const result = await fetchWebClient({
+    folder: getWebClientFolder(),
     onProgress: ({ step, bytes, bytesTotal }) => bar.update(bytes, bytesTotal, STEP_LABELS[step]),
   });
   bar.end();

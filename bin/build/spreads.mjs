@@ -1,6 +1,7 @@
 // Works around slow object spreads in Node.js 20, which gives every `{ ...source, more }` object its own hidden class.
 // That takes ten times as long as the copy, fills the old generation and causes inline cache misses. Only a leading
-// spread is affected, so a no-op `...null` is inserted before it. See docs/design/decisions/055-garbage-of-a-request.md.
+// spread is affected, so a no-op `...null` is inserted before it. See
+// docs/design/decisions/055-garbage-of-a-request.md.
 import { parseAst } from 'rolldown/parseAst';
 
 /** Inserts `...null` before each leading object spread in JavaScript source. Line numbers are preserved. */

@@ -16,7 +16,7 @@ import {
   toEnvironmentVariableName,
   validateOptionValue,
 } from '../../protocol/runtime/config/config.js';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { collectRepeatedFlag } from './arguments.js';
 
@@ -33,7 +33,7 @@ const flagErrors = defineErrors('flags', {
   },
 });
 
-export interface CommonFlags {
+export interface CommonCliFlags {
   data?: string;
   config?: string;
   set?: string[];
@@ -43,12 +43,12 @@ export interface CommonFlags {
 }
 
 /** Resolves a command's flags to the program's options and data folder. */
-export type OptionsResolver<T> = (flags: CommonFlags) => { options: T; folder: string };
+export type OptionsResolver<T> = (flags: CommonCliFlags) => { options: T; folder: string };
 
-export interface OptionSource<T extends OptionSpecs> {
+export interface ProgramConfigSpec<T extends OptionSpecs> {
   specs: T;
   /** The program that an existing data folder must belong to. */
-  kind?: FolderKind;
+  kind?: DataFolderKind;
   prefix: string;
   /** Name of the configuration file in the data folder, used when --config is not given. */
   configName: string;
@@ -99,8 +99,8 @@ export interface LoadedOptions<T extends OptionSpecs> {
  * Invalid flags and environment variables throw; errors in the file are returned in `problems`.
  */
 export function resolveOptionsWithProblems<T extends OptionSpecs>(
-  source: OptionSource<T>,
-  flags: CommonFlags,
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
 ): ConfigReadResult<T> & Omit<LoadedOptions<T>, 'options'> & { fileToWrite: string } {
   const spec = source.specs.dataFolder as OptionSpec;
   const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];
@@ -123,7 +123,10 @@ export function resolveOptionsWithProblems<T extends OptionSpecs>(
  * Reads the options for a command. While the server is running, an error in the configuration file is only a warning,
  * so that the operator can still query or stop the server.
  */
-export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): LoadedOptions<T> {
+export function readOptions<T extends OptionSpecs>(
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
+): LoadedOptions<T> {
   const { values: options, folder, configFile, sources, problems } = resolveOptionsWithProblems(source, flags);
   const [problem] = problems;
   if (problem !== undefined) {
@@ -134,7 +137,10 @@ export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flag
 }
 
 /** Reads the options and throws on the first configuration error, even if the server is running. */
-export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): LoadedOptions<T> {
+export function readValidOptions<T extends OptionSpecs>(
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
+): LoadedOptions<T> {
   const { values: options, folder, configFile, sources, problems } = resolveOptionsWithProblems(source, flags);
   if (problems[0] !== undefined) throw problems[0];
   return { options, folder, configFile, sources };
@@ -144,9 +150,9 @@ export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>,
  * Renders a configuration file. With `values`, it lists the effective options; otherwise it is a template in which only
  * the options from the command line are set.
  */
-export function renderOptions<T extends OptionSpecs>(
-  source: OptionSource<T>,
-  flags: CommonFlags,
+export function renderConfigFile<T extends OptionSpecs>(
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
   overrides: Record<string, unknown>,
   values?: OptionValues<T>,
 ): string {
@@ -169,7 +175,11 @@ export function renderOptions<T extends OptionSpecs>(
  * Parses and validates an option value from the command line.
  * @throws `flags/secret`, and the errors of `validateOptionValue`
  */
-export function parseOptionValue<T extends OptionSpecs>(source: OptionSource<T>, name: string, text: string): unknown {
+export function parseOptionValue<T extends OptionSpecs>(
+  source: ProgramConfigSpec<T>,
+  name: string,
+  text: string,
+): unknown {
   const spec = getNonSecretSpec(source, name);
   const value = spec ? parseOptionText(spec, text) : text;
   validateOptionValue(source.specs, name, value, 'the command line');
@@ -186,8 +196,8 @@ function omitUnset(flags: Record<string, unknown> = {}): Record<string, unknown>
  * @throws `flags/bad-set`, `flags/secret`
  */
 export function parseSetFlags<T extends OptionSpecs>(
-  source: OptionSource<T>,
-  flags: CommonFlags,
+  source: ProgramConfigSpec<T>,
+  flags: CommonCliFlags,
 ): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const text of flags.set ?? []) {
@@ -204,7 +214,7 @@ export function parseSetFlags<T extends OptionSpecs>(
  * Returns the option's spec, or undefined for an unknown option.
  * @throws `flags/secret` if the option is a secret
  */
-function getNonSecretSpec<T extends OptionSpecs>(source: OptionSource<T>, name: string): OptionSpec | undefined {
+function getNonSecretSpec<T extends OptionSpecs>(source: ProgramConfigSpec<T>, name: string): OptionSpec | undefined {
   const spec = Object.hasOwn(source.specs, name) ? source.specs[name] : undefined;
   if (spec?.secret) {
     throw flagErrors('secret', { option: name, variable: toEnvironmentVariableName(source.prefix, name) });

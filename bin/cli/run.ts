@@ -33,7 +33,7 @@ function exitOnBrokenPipe(): void {
 }
 
 /** Runs a command and exits with its code. On an error, prints one line to standard error and exits with 1. */
-export async function runCommand(
+export async function runCommandAndExit(
   command: () => Promise<number | undefined>,
   options: { json?: boolean } = {},
 ): Promise<never> {

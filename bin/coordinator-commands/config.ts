@@ -1,7 +1,7 @@
 /** `galaxy-coordinator config …`: showing, setting, reloading and checking the coordinator's options. */
 import type { Command } from 'commander';
-import { addCommonFlags, type CommonFlags, printResult, readValidOptions } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult, readValidOptions } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
 import { COORDINATOR_OPTION_SOURCE } from './source.js';
 
@@ -11,8 +11,8 @@ export function addConfigCommands(program: Command): void {
   addCommonFlags(config.command('validate'))
     .description('Validate the options, the location table and the city database. Exits with 1 on an error.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config validate\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { options } = readValidOptions(COORDINATOR_OPTION_SOURCE, flags);
         const { openIpLocator } = await import('../../coordinator/members/location.js');
         await openIpLocator(options);

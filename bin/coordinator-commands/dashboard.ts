@@ -1,8 +1,8 @@
 /** `galaxy-coordinator dashboard`: creates a sign-in link for the operator dashboard, or revokes all its sessions. */
 import type { Command } from 'commander';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { sendCoordinatorCommand } from './source.js';
 
 export function addDashboardCommands(program: Command): void {
@@ -10,8 +10,8 @@ export function addDashboardCommands(program: Command): void {
     .description('Print a sign-in link for the operator dashboard.')
     .option('--sign-out-all', 'revoke all dashboard sessions and unused links instead')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator dashboard\n')
-    .action((flags: CommonFlags & { signOutAll?: boolean }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { signOutAll?: boolean }) =>
+      runCommandAndExit(async () => {
         if (flags.signOutAll) {
           const ended = (await sendCoordinatorCommand(flags, 'dashboard-sign-out', {})) as { sessions: number };
           printResult(flags, ended, () => [`Signed out ${pluralise(ended.sessions, 'session')}.`]);

@@ -36,7 +36,7 @@ export function pickNetworkWideOptions({ options }: EffectiveConfig): StandbyEnr
   return Object.fromEntries(shared.map(([name, { value }]) => [name, value]));
 }
 
-export function serializeEnrolment({ key, ...rest }: StandbyEnrolment): string {
+export function serializeStandbyEnrolment({ key, ...rest }: StandbyEnrolment): string {
   return `${JSON.stringify({ key: Buffer.from(key.seed()).toString('hex'), ...rest })}\n`;
 }
 
@@ -44,12 +44,12 @@ export function serializeEnrolment({ key, ...rest }: StandbyEnrolment): string {
  * Enrols a standby and writes its enrolment file. The file is created first, so a bad path changes nothing.
  * @throws `standby/bad-file`
  */
-export async function writeEnrolment(file: string, enrol: () => Promise<StandbyEnrolment>): Promise<void> {
+export async function writeStandbyEnrolmentFile(file: string, enrol: () => Promise<StandbyEnrolment>): Promise<void> {
   const handle = await open(file, 'wx', 0o600).catch((cause: unknown) => {
     throw standbyErrors('bad-file', { file, reason: getErrorMessage(cause) }, { cause });
   });
   try {
-    await handle.writeFile(serializeEnrolment(await enrol()));
+    await handle.writeFile(serializeStandbyEnrolment(await enrol()));
     await handle.sync();
   } catch (error) {
     await rm(file, { force: true });
@@ -63,7 +63,7 @@ export async function writeEnrolment(file: string, enrol: () => Promise<StandbyE
  * Reads and verifies an enrolment file. The path `-` means standard input.
  * @throws `standby/bad-file`
  */
-export async function readEnrolment(file: string): Promise<StandbyEnrolment> {
+export async function readStandbyEnrolmentFile(file: string): Promise<StandbyEnrolment> {
   let text = '';
   try {
     for await (const part of (file === '-' ? process.stdin : createReadStream(file)).setEncoding('utf8')) {

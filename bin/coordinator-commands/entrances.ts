@@ -1,8 +1,8 @@
 /** `galaxy-coordinator entrance`: the nodes that proxy the requests of every user. */
 import type { Command } from 'commander';
-import type { EntranceRow } from '../../coordinator/app/entrances.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import type { EntranceNodeListEntry } from '../../coordinator/app/entrances.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { sendCoordinatorCommand } from './source.js';
 
 const CHANGES = [
@@ -35,9 +35,12 @@ export function addEntranceCommands(program: Command): void {
       .description(description)
       .argument('<node>', "the node's name or PeerId")
       .addHelpText('after', `\nExample:\n  $ galaxy-coordinator entrance ${name} "University of Freiburg"\n`)
-      .action((who: string, flags: CommonFlags) =>
-        runCommand(async () => {
-          const row = (await sendCoordinatorCommand(flags, 'entrance-set', { who, isApproved })) as EntranceRow;
+      .action((who: string, flags: CommonCliFlags) =>
+        runCommandAndExit(async () => {
+          const row = (await sendCoordinatorCommand(flags, 'entrance-set', {
+            who,
+            isApproved,
+          })) as EntranceNodeListEntry;
           printResult(flags, { ...row, isApproved }, () => [`${row.name} ${result.join(' ')}`]);
           return 0;
         }, flags),
@@ -47,9 +50,11 @@ export function addEntranceCommands(program: Command): void {
   addCommonFlags(entrance.command('list'))
     .description('List the approved entrances.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator entrance list --json\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
-        const { entrances } = (await sendCoordinatorCommand(flags, 'entrances', {})) as { entrances: EntranceRow[] };
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const { entrances } = (await sendCoordinatorCommand(flags, 'entrances', {})) as {
+          entrances: EntranceNodeListEntry[];
+        };
         printResult(flags, { entrances }, () =>
           entrances.length === 0 ? ['No node is an entrance.'] : entrances.map(describe),
         );
@@ -58,6 +63,6 @@ export function addEntranceCommands(program: Command): void {
     );
 }
 
-function describe({ name, peerId, publicUrl, isServing }: EntranceRow): string {
+function describe({ name, peerId, publicUrl, isServing }: EntranceNodeListEntry): string {
   return `${name} (${peerId}): ${publicUrl ?? 'no public URL'}, ${isServing ? 'serving' : 'not responding'}`;
 }

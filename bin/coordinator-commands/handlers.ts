@@ -2,10 +2,10 @@
 
 import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
-import { optionCommands } from '../../protocol/runtime/config/live-options.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import { commandErrors } from './errors.js';
+import { coordinatorCommandErrors } from './errors.js';
 
 const inviteArgs = z.object({
   name: z
@@ -38,9 +38,9 @@ const withdrawArgs = z.object({ id: z.string().max(64) });
 export function createCoordinatorHandlers(
   coordinator: Coordinator,
   finish: () => void,
-): Record<string, ControlHandler> {
+): Record<string, ControlCommandHandler> {
   const handlerOf =
-    (name: string): ControlHandler =>
+    (name: string): ControlCommandHandler =>
     async (...request) => {
       await coordinator.settled();
       return currentHandlers(coordinator, finish)[name]?.(...request);
@@ -48,9 +48,9 @@ export function createCoordinatorHandlers(
   return Object.fromEntries(Object.keys(currentHandlers(coordinator, finish)).map((name) => [name, handlerOf(name)]));
 }
 
-function currentHandlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
+function currentHandlers(coordinator: Coordinator, finish: () => void): Record<string, ControlCommandHandler> {
   return {
-    ...optionCommands(coordinator.live),
+    ...createConfigControlHandlers(coordinator.live),
     ...coordinator.backupCommands,
     invite: async (args) => {
       const { name, at, days } = parse(inviteArgs, args);
@@ -89,5 +89,5 @@ function currentHandlers(coordinator: Coordinator, finish: () => void): Record<s
 function parse<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
   const { data, problem } = validateWithSchema(schema, args);
   if (problem === undefined) return data;
-  throw commandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
+  throw coordinatorCommandErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
 }

@@ -1,10 +1,10 @@
 /** `galaxy-coordinator invite`, `invitations` and `withdraw`: manage invitations to the network. */
 import type { Command } from 'commander';
-import type { OpenInvitation } from '../../coordinator/directory/invitations.js';
+import type { InvitationListEntry } from '../../coordinator/directory/invitations.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
-import { commandErrors } from './errors.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
+import { coordinatorCommandErrors } from './errors.js';
 import { formatInvitationTable } from './invitation-table.js';
 import { sendCoordinatorCommand } from './source.js';
 
@@ -15,8 +15,8 @@ export function addInviteCommands(program: Command): void {
     .option('--at <lat,lon>', "the institution's location, used to send users to the nearest node")
     .option('--expires <time>', 'how long the invitation is valid, such as 7d, 12h or 30m')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator invite --name "Uppsala University" --at 59.86,17.64\n')
-    .action((flags: CommonFlags & { name: string; at?: string; expires?: string }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { name: string; at?: string; expires?: string }) =>
+      runCommandAndExit(async () => {
         const days = flags.expires === undefined ? null : parseLifetimeDays(flags.expires);
         const args = { name: flags.name, at: flags.at ?? null, days };
         const invitation = (await sendCoordinatorCommand(flags, 'invite', args)) as { line: string; expiresAt: number };
@@ -33,10 +33,10 @@ export function addInviteCommands(program: Command): void {
   addCommonFlags(program.command('invitations'))
     .description('List invitations with their institution, expiry and state.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator invitations\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { invitations } = (await sendCoordinatorCommand(flags, 'invitations', {})) as {
-          invitations: OpenInvitation[];
+          invitations: InvitationListEntry[];
         };
         printResult(flags, { invitations }, () => formatInvitationTable(invitations, systemClock.now()));
         return 0;
@@ -47,9 +47,9 @@ export function addInviteCommands(program: Command): void {
     .description('Withdraw an unused invitation.')
     .argument('<id>', "the invitation's id, from `galaxy-coordinator invitations`")
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator withdraw 3fa91c02\n')
-    .action((id: string, flags: CommonFlags) =>
-      runCommand(async () => {
-        const withdrawn = (await sendCoordinatorCommand(flags, 'withdraw', { id })) as OpenInvitation;
+    .action((id: string, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const withdrawn = (await sendCoordinatorCommand(flags, 'withdraw', { id })) as InvitationListEntry;
         printResult(flags, withdrawn, () => [`Withdrew the invitation for ${withdrawn.name}.`]);
         return 0;
       }, flags),
@@ -66,6 +66,6 @@ const LIFETIME_DAYS_MAX = 3650;
 function parseLifetimeDays(text: string): number {
   const match = /^(\d+(?:\.\d+)?)([dhms])$/.exec(text.trim());
   const days = match === null ? 0 : Number(match[1]) / PER_DAY[match[2] as keyof typeof PER_DAY];
-  if (days * 86_400 < 1 || days > LIFETIME_DAYS_MAX) throw commandErrors('bad-lifetime', { text });
+  if (days * 86_400 < 1 || days > LIFETIME_DAYS_MAX) throw coordinatorCommandErrors('bad-lifetime', { text });
   return days;
 }

@@ -1,8 +1,8 @@
 /** `galaxy-coordinator revoke` and `rehome`: revoke a node's membership, and move accounts between nodes. */
 import type { Command } from 'commander';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 import { sendCoordinatorCommand } from './source.js';
 
@@ -12,8 +12,8 @@ export function addMemberCommands(program: Command): void {
     .argument('<peer>', "the node's name or PeerId")
     .requiredOption('--reason <text>', 'reason for the revocation, visible to all members')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator revoke 12D3KooW… --reason "key was stolen"\n')
-    .action((who: string, flags: CommonFlags & { reason: string }) =>
-      runCommand(async () => {
+    .action((who: string, flags: CommonCliFlags & { reason: string }) =>
+      runCommandAndExit(async () => {
         const revoked = (await sendCoordinatorCommand(flags, 'revoke', { who, reason: flags.reason })) as {
           peerId: string;
           name: string;
@@ -29,8 +29,8 @@ export function addMemberCommands(program: Command): void {
     .option('--from <node>', 'move all users of this home node (name or PeerId)')
     .requiredOption('--to <node>', 'the new home node (name or PeerId)')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator rehome ada@example.org --to "University of Freiburg"\n')
-    .action((login: string | undefined, flags: CommonFlags & { from?: string; to: string }) =>
-      runCommand(async () => {
+    .action((login: string | undefined, flags: CommonCliFlags & { from?: string; to: string }) =>
+      runCommandAndExit(async () => {
         const args = { login: login ?? null, from: flags.from ?? null, to: flags.to };
         const result = (await sendCoordinatorCommand(flags, 'rehome', args)) as { moved: number; to: string };
         printResult(flags, result, () => [

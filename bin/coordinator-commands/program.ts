@@ -13,7 +13,7 @@ import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addCoordinatorBackupCommands } from './backup.js';
 import { addConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
-import { readEnrolment } from './enrolment.js';
+import { readStandbyEnrolmentFile } from './enrolment.js';
 import { addEntranceCommands } from './entrances.js';
 import { addInviteCommands } from './invite.js';
 import { addMemberCommands } from './members.js';
@@ -60,6 +60,6 @@ Example:
   addCoordinatorBackupCommands(program);
   addUsageCommands(program, 'coordinator', readCoordinatorOptions);
   addConfigCommands(program);
-  addInstallCommands(program, 'coordinator', COORDINATOR_OPTION_SOURCE, readEnrolment);
+  addInstallCommands(program, 'coordinator', COORDINATOR_OPTION_SOURCE, readStandbyEnrolmentFile);
   return program;
 }

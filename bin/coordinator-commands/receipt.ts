@@ -4,9 +4,9 @@ import type { Command } from 'commander';
 import { verifyReceipt } from '../../coordinator/drains/receipts.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 
-import { commandErrors } from './errors.js';
+import { coordinatorCommandErrors } from './errors.js';
 
 export function addReceiptCommands(program: Command): void {
   const receipt = program
@@ -21,9 +21,9 @@ export function addReceiptCommands(program: Command): void {
     .option('--json', 'print one JSON object for scripts')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator receipt verify uppsala.receipt\n')
     .action((file: string, flags: { coordinator?: string; json?: boolean }) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const text = await readFile(file, 'utf8').catch((cause: Error) => {
-          throw commandErrors('unreadable', { file, reason: cause.message }, { cause });
+          throw coordinatorCommandErrors('unreadable', { file, reason: cause.message }, { cause });
         });
         const verified = verifyReceipt(text, flags.coordinator);
         printResult(flags, verified, () => receiptText(verified));

@@ -1,5 +1,5 @@
 /** Formats the state of the main repository for the coordinator's commands. */
-import type { RebuildStatus } from '../../coordinator/repository/rebuild.js';
+import type { RepositoryRebuildStatus } from '../../coordinator/repository/rebuild.js';
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 
@@ -27,7 +27,7 @@ export function formatRepositoryDamage({ damaged, unreadable, healed }: ScrubSta
   return lines;
 }
 
-export function formatRepositoryRebuild(rebuild: RebuildStatus, now: number): string {
+export function formatRepositoryRebuild(rebuild: RepositoryRebuildStatus, now: number): string {
   const activity = rebuild.isTakeover
     ? 'catching up with the nodes after the takeover'
     : 'recovering lost data from the nodes';

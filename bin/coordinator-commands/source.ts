@@ -4,8 +4,8 @@ import {
   COORDINATOR_OPTIONS,
   type CoordinatorOptions,
 } from '../../coordinator/options.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { type CommonFlags, readOptions } from '../cli/options.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { type CommonCliFlags, readOptions } from '../cli/options.js';
 
 export const COORDINATOR_OPTION_SOURCE = {
   specs: COORDINATOR_OPTIONS,
@@ -14,7 +14,7 @@ export const COORDINATOR_OPTION_SOURCE = {
   configName: 'galaxy-coordinator.yml',
 } as const;
 
-export function readCoordinatorOptions(flags: CommonFlags): {
+export function readCoordinatorOptions(flags: CommonCliFlags): {
   options: CoordinatorOptions;
   folder: string;
   configFile: string | undefined;
@@ -23,10 +23,10 @@ export function readCoordinatorOptions(flags: CommonFlags): {
 }
 
 export function sendCoordinatorCommand(
-  flags: CommonFlags,
+  flags: CommonCliFlags,
   command: string,
   args: Record<string, unknown>,
 ): Promise<unknown> {
   const { folder } = readCoordinatorOptions(flags);
-  return callControl(folder, command, args);
+  return sendControlCommand(folder, command, args);
 }

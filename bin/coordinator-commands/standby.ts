@@ -5,10 +5,10 @@ import type { StandbyPromotionResult } from '../../coordinator/standby/roles.js'
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
-import type { CommonFlags } from '../cli/options.js';
+import type { CommonCliFlags } from '../cli/options.js';
 import { addCommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
-import { pickNetworkWideOptions, serializeEnrolment, writeEnrolment } from './enrolment.js';
+import { runCommandAndExit } from '../cli/run.js';
+import { pickNetworkWideOptions, serializeStandbyEnrolment, writeStandbyEnrolmentFile } from './enrolment.js';
 import { readCoordinatorOptions, sendCoordinatorCommand } from './source.js';
 
 export function addStandbyCommands(program: Command): void {
@@ -28,8 +28,8 @@ export function addStandbyCommands(program: Command): void {
       'after',
       '\nExample:\n  $ galaxy-coordinator standby add --name "University of Freiburg" --out standby.json\n',
     )
-    .action((flags: CommonFlags & { name: string; out: string }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { name: string; out: string }) =>
+      runCommandAndExit(async () => {
         const enrol = async () => {
           const options = pickNetworkWideOptions(
             (await sendCoordinatorCommand(flags, 'options', {})) as EffectiveConfig,
@@ -41,11 +41,11 @@ export function addStandbyCommands(program: Command): void {
           return { key, roster, options };
         };
         if (flags.out === '-') {
-          process.stdout.write(serializeEnrolment(await enrol()));
+          process.stdout.write(serializeStandbyEnrolment(await enrol()));
           return 0;
         }
         const file = resolve(flags.out);
-        await writeEnrolment(file, enrol);
+        await writeStandbyEnrolmentFile(file, enrol);
         printResult(flags, { file, name: flags.name }, () => [
           `${file} holds the coordinator's key. Copy it to the standby over SSH, run this command there, then delete both copies:`,
           '  galaxy-coordinator init --standby FILE',
@@ -57,8 +57,8 @@ export function addStandbyCommands(program: Command): void {
   addCommonFlags(standby.command('remove'))
     .description('Remove the standby from the network, for example before replacing a lost one.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator standby remove\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         await sendCoordinatorCommand(flags, 'standby-remove', {});
         printResult(flags, { removed: true }, () => [
           "The network has no standby now. Delete that machine's data folder, which holds the coordinator's key and users' data.",
@@ -72,8 +72,8 @@ export function addStandbyCommands(program: Command): void {
       'Make this standby the active coordinator. The other machine becomes the standby when it learns of the promotion.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator promote\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const done = (await sendCoordinatorCommand(flags, 'promote', {})) as StandbyPromotionResult & { url: string };
         printResult(flags, done, () => [
           `This coordinator is ${done.promoted ? 'now' : 'already'} active at ${done.url}, in term ${done.term}.`,

@@ -3,9 +3,9 @@
 import { type Command, Option } from 'commander';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
-import { ControlServer } from '../../protocol/runtime/control.js';
-import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
-import { openEventLoop } from '../../protocol/runtime/event-loop.js';
+import { ControlSocketServer } from '../../protocol/runtime/control.js';
+import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
+import { openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
 import { createLogger } from '../../protocol/runtime/logging/logger.js';
 import { finishPendingRollback } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import { assertStoreIntact } from '../../protocol/runtime/store/store.js';
@@ -13,15 +13,15 @@ import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
-  type CommonFlags,
+  type CommonCliFlags,
   getInvocationCommand,
   printResult,
   readValidOptions,
-  renderOptions,
+  renderConfigFile,
 } from '../cli/options.js';
-import { runCommand, runUntilStopped, type ServerHandle } from '../cli/run.js';
+import { runCommandAndExit, runUntilStopped, type ServerHandle } from '../cli/run.js';
 import type { StandbyEnrolment } from './enrolment.js';
-import { readEnrolment } from './enrolment.js';
+import { readStandbyEnrolmentFile } from './enrolment.js';
 import { createCoordinatorHandlers } from './handlers.js';
 import { COORDINATOR_OPTION_SOURCE, readCoordinatorOptions } from './source.js';
 
@@ -38,11 +38,11 @@ export function addStartCommands(program: Command): void {
       ).conflicts(['key', 'network']),
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator init --network galaxy-eu --data /srv/coordinator\n')
-    .action((flags: CommonFlags & { network?: string; listen?: string; key?: string; standby?: string }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { network?: string; listen?: string; key?: string; standby?: string }) =>
+      runCommandAndExit(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen };
         const { folder } = readCoordinatorOptions({ ...flags, overrides });
-        const standby = flags.standby === undefined ? undefined : await readEnrolment(flags.standby);
+        const standby = flags.standby === undefined ? undefined : await readStandbyEnrolmentFile(flags.standby);
         const created = await init(folder, flags, overrides, flags.key, standby);
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
           `Created a ${standby ? 'standby' : 'coordinator'} in ${folder}. Its options are in ${created.configFile}.`,
@@ -65,7 +65,7 @@ export function addStartCommands(program: Command): void {
     .option('--listen <host:port>', "address of the coordinator's HTTP server")
     .addOption(new Option('--log-level <level>', 'the log level').choices(['silent', 'error', 'warn', 'info', 'debug']))
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator start --data /srv/coordinator --listen 0.0.0.0:443\n')
-    .action((flags: CommonFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
+    .action((flags: CommonCliFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
       runUntilStopped(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen, logLevel: flags.logLevel };
         const { options, folder, sources } = readValidOptions(COORDINATOR_OPTION_SOURCE, { ...flags, overrides });
@@ -75,35 +75,35 @@ export function addStartCommands(program: Command): void {
     );
 }
 
-type StartFlags = CommonFlags & { sources: ConfigSources };
+type StartFlags = CommonCliFlags & { sources: ConfigSources };
 
 async function start(options: CoordinatorOptions, folder: DataFolder, flags: StartFlags): Promise<ServerHandle> {
   const log = createLogger({ level: options.logLevel, name: 'galaxy-coordinator' });
   const key = await loadNodeKey(folder.file(KEY_FILES.coordinator));
   if (key.peerId !== folder.info.peerId) {
-    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
+    throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
   }
   folder.lock(new Date().toISOString());
   try {
     await finishPendingRollback(folder);
     assertStoreIntact(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
-    const { createGeoSource } = await import('./geo-asset.js');
+    const { createGeoDatabaseSource } = await import('./geo-asset.js');
     const coordinator = await createCoordinator(options, {
       folder,
       key,
       log,
       sources: flags.sources,
-      eventLoop: openEventLoop,
+      eventLoop: openEventLoopProbe,
       followsUsage: true,
-      geoSource: createGeoSource(folder.path),
+      geoSource: createGeoDatabaseSource(folder.path),
     });
     folder.countStart();
     let finish: () => void = () => {};
     const done = new Promise<void>((resolve) => {
       finish = resolve;
     });
-    const control = new ControlServer(
+    const control = new ControlSocketServer(
       { folder, log },
       createCoordinatorHandlers(coordinator, () => {
         setTimeout(finish, 50);
@@ -145,7 +145,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
 
 function init(
   folder: string,
-  flags: CommonFlags,
+  flags: CommonCliFlags,
   overrides: Record<string, unknown>,
   key?: string,
   standby?: StandbyEnrolment,
@@ -154,7 +154,7 @@ function init(
   const inherited = Object.fromEntries(Object.entries(standby?.options ?? {}).filter(([name]) => !isGiven(name)));
   const config = {
     name: COORDINATOR_OPTION_SOURCE.configName,
-    text: renderOptions(COORDINATOR_OPTION_SOURCE, flags, { ...overrides, ...inherited }),
+    text: renderConfigFile(COORDINATOR_OPTION_SOURCE, flags, { ...overrides, ...inherited }),
   };
   return initFolder('coordinator', folder, config, new Date(), key, standby);
 }

@@ -6,8 +6,8 @@ import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { formatBackupStatus } from '../../protocol/ops/backup/record.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { pollAndPrint } from '../cli/watch.js';
 import { formatPeerTable } from './peer-table.js';
 import { formatRepositoryDamage, formatRepositoryRebuild, formatRepositoryUsage } from './repository-text.js';
@@ -19,8 +19,8 @@ export function addStatusCommands(program: Command): void {
     .option('--watch', 'refresh every second until Ctrl+C')
     .option('--all', 'include nodes that left over a month ago')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator peers --watch\n')
-    .action((flags: CommonFlags & { watch?: boolean; all?: boolean }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { watch?: boolean; all?: boolean }) =>
+      runCommandAndExit(async () => {
         const list = async () =>
           (await sendCoordinatorCommand(flags, 'peers', { all: flags.all ?? false })) as Parameters<
             typeof formatPeerTable
@@ -35,8 +35,8 @@ export function addStatusCommands(program: Command): void {
   addCommonFlags(program.command('status'))
     .description('Show the state of the network and the main repository: nodes, stored data, recovery and problems.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator status\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const status = (await sendCoordinatorCommand(flags, 'status', {})) as CoordinatorStatus;
         printResult(flags, status, () => statusText(status));
         return 0;
@@ -46,8 +46,8 @@ export function addStatusCommands(program: Command): void {
   addCommonFlags(program.command('stop'))
     .description('Stop the coordinator. Nodes keep serving users, and reconnect when it restarts.')
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator stop\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         await sendCoordinatorCommand(flags, 'stop', {});
         printResult(flags, { stopped: true }, () => ['The coordinator is stopping.']);
         return 0;

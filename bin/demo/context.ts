@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { sha256OfFile } from './hashes.js';
 import type { DemoReporter } from './narrator.js';
-import { type DemoInstitution, type DemoNetwork, type RunningNode, STOCKHOLM_CLIENT_NETWORK } from './network.js';
+import { type DemoInstitution, type DemoNetwork, type RunningDemoNode, STOCKHOLM_CLIENT_NETWORK } from './network.js';
 import type { DemoReport } from './report.js';
 import { SimulatedUser } from './simulated-user.js';
 import { eventually, pause } from './waits.js';
@@ -25,7 +25,7 @@ export interface DemoChapter {
 export const DEMO_TARGET_TIMES = { followAfterCrashMs: 15_000, waitForSafeMs: 60_000 };
 export const DEMO_TIMEOUT_FACTOR = 4;
 export const DEMO_ACCOUNT = { email: 'ada@example.org', username: 'ada', password: 'phage-lambda-48502' };
-export const RANDOM_FILE_BYTES = 200 * 2 ** 20;
+export const DEMO_RANDOM_FILE_BYTES = 200 * 2 ** 20;
 const FOLLOW_MS = 60_000;
 
 export class DemoContext {
@@ -68,12 +68,12 @@ export class DemoContext {
   }
 
   /** Returns the node that currently serves the demo's simulated user, with its id. */
-  home(): [id: string, node: RunningNode] {
+  home(): [id: string, node: RunningDemoNode] {
     return this.network.nodeAt(this.visitor.base);
   }
 
   /** Returns whichever of the demo nodes Freiburg and Melbourne is not serving the simulated user. */
-  other(): RunningNode {
+  other(): RunningDemoNode {
     return this.network.node(this.home()[0] === 'freiburg' ? 'melbourne' : 'freiburg');
   }
 
@@ -81,7 +81,7 @@ export class DemoContext {
     const bar = this.narrator.progress('downloading');
     let done = 0;
     for (const [dataset, sha256] of this.hashes) {
-      const progress = (bytes: number) => bar.update(done + bytes, Math.max(done + bytes, RANDOM_FILE_BYTES));
+      const progress = (bytes: number) => bar.update(done + bytes, Math.max(done + bytes, DEMO_RANDOM_FILE_BYTES));
       const got = await this.followed(() => this.visitor.download(dataset, progress));
       if (got.sha256 !== sha256) throw new Error(`dataset ${dataset} changed`);
       count(got.bytes);

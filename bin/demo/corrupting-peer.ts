@@ -4,13 +4,13 @@
  */
 import { createReadStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { readNetworkRecord } from '../../node/network/network-record.js';
+import { readJoinedNetworkRecord } from '../../node/network/network-record.js';
 import { joinNetwork } from '../../node/peers/join.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
@@ -22,23 +22,23 @@ import { pause } from './waits.js';
 const PIECE_BYTES_MIN = 16 * 1024;
 const WAIT_MS = 20_000;
 
-export class CorruptingPeer {
+export class CorruptDataDemoPeer {
   /** Number of writes that were sent with a flipped bit. */
   lies = 0;
 
   private constructor(
     readonly peerId: string,
-    private readonly host: Host,
+    private readonly host: P2pHost,
     private readonly close: () => Promise<void>,
   ) {}
 
-  static async join(folder: string, address: string, invitation: string, file: string): Promise<CorruptingPeer> {
+  static async join(folder: string, address: string, invitation: string, file: string): Promise<CorruptDataDemoPeer> {
     mkdirSync(folder, { recursive: true });
     const store = await openStore(join(folder, 'store'));
     const key = await loadOrCreateNodeKey(join(folder, 'node.key'));
     const listen = [`/ip4/${address}/tcp/0`];
     await joinNetwork({ key, store, clock, log }, invitation, { listen, announce: [], publicUrl: null }, () => {});
-    const record = await readNetworkRecord(store);
+    const record = await readJoinedNetworkRecord(store);
     if (record === undefined) throw new Error('no network record was stored after joining');
     const blobs = await openBlobStore(
       { store, clock, log, random },
@@ -49,12 +49,12 @@ export class CorruptingPeer {
       { key, gate: allowAllPeersGate, log, clock },
       { listen, announce: [], gossip: false, dht: true },
     );
-    const member = new CorruptingPeer(key.peerId, host, async () => {
+    const member = new CorruptDataDemoPeer(key.peerId, host, async () => {
       await host.stop();
       await blobs.stop?.();
       await store.close();
     });
-    const corruptingHost: Pick<Host, 'handle'> = {
+    const corruptingHost: Pick<P2pHost, 'handle'> = {
       handle: (protocol, limits, handler) =>
         host.handle(protocol, limits, (stream, ended) => handler(member.corruptStream(stream), ended)),
     };

@@ -8,7 +8,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { BLOB_CONTENT_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { readLevelDbLogRecords, readWriteBatchKeys } from '../../protocol/runtime/store/leveldb-log.js';
-import { LINEAGE_MARK_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
+import { WRITE_COUNTER_INTERVAL_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
 import { pause } from './waits.js';
 
@@ -40,7 +40,7 @@ const INLINE_BLOB_PREFIX = `${BLOB_CONTENT_NAMESPACE}\0`;
  * Time for background writes to finish. After its last write, a process saves the write counter that detects a restore
  * from backup, and the coordinator stores that counter at the next heartbeat.
  */
-const QUIET_MS = LINEAGE_MARK_INTERVAL_MS + 1200;
+const QUIET_MS = WRITE_COUNTER_INTERVAL_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
 
 export async function takeDiskSnapshot(folders: readonly string[], root: string): Promise<DiskSnapshot> {

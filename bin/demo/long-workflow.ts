@@ -6,12 +6,12 @@ import type { DemoContext } from './context.js';
 import { assertEqual } from './waits.js';
 
 export const DEMO_WORKFLOW_JOB_COUNT = 14;
-export const LONG_JOB_SECONDS = 20;
+export const DEMO_LONG_JOB_SECONDS = 20;
 /** Index of the long-running step. The input is step 0. */
 const LONG_JOB_STEP = 8;
 const PAUSE_STEP = 11;
-export const JOBS_BEFORE_LONG_JOB = LONG_JOB_STEP - 1;
-export const JOBS_BEFORE_PAUSE = PAUSE_STEP - 1;
+export const DEMO_JOBS_BEFORE_LONG_JOB = LONG_JOB_STEP - 1;
+export const DEMO_JOBS_BEFORE_PAUSE_STEP = PAUSE_STEP - 1;
 
 const LINES = 'a\n';
 const RESULT = `${Array.from({ length: DEMO_WORKFLOW_JOB_COUNT }, () => 'a').join('\t')}\n`;
@@ -23,7 +23,7 @@ function definition(): object {
     if (id === PAUSE_STEP) steps.push({ id, type: 'pause', tool_state: '{}', input_connections: { input: before } });
     else if (id === LONG_JOB_STEP) {
       const tool = { tool_id: 'cat_data_and_sleep', tool_version: '0.1.0' };
-      const tool_state = JSON.stringify({ sleep_time: LONG_JOB_SECONDS });
+      const tool_state = JSON.stringify({ sleep_time: DEMO_LONG_JOB_SECONDS });
       steps.push({ id, type: 'tool', ...tool, tool_state, input_connections: { input1: before } });
     } else {
       const tool = { tool_id: 'Paste1', tool_version: '1.0.0', tool_state: JSON.stringify({ delimiter: 'T' }) };

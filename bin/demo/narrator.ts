@@ -1,6 +1,6 @@
 /**
- * Reporters for the demo's progress. `TerseDemoReporter` prints terse results for `--story` and never waits. `GuidedDemoReporter` explains
- * each chapter first, lists pages to open, and lets the user set the pace.
+ * Reporters for the demo's progress. `TerseDemoReporter` prints terse results for `--story` and never waits.
+ * `GuidedDemoReporter` explains each chapter first, lists pages to open, and lets the user set the pace.
  */
 import { createInterface } from 'node:readline';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';

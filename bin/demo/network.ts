@@ -1,13 +1,13 @@
 /** Runs a coordinator and nodes as separate processes for the demo, each with its own folder and loopback address. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import {
   type ProgramReadyInfo,
-  type RunOptions,
   runProgram,
   runProgramToExit,
   type SpawnedProgram,
+  type SpawnProgramOptions,
 } from './processes.js';
 import { rejectAfterTimeout } from './waits.js';
 
@@ -33,7 +33,7 @@ export const BASEL_INSTITUTION: DemoInstitution = {
 
 const LOGS = 'logs';
 
-export const COORDINATOR_ADDRESS = '127.0.1.1';
+export const DEMO_COORDINATOR_ADDRESS = '127.0.1.1';
 /** Client addresses that the coordinator's location table maps to Stockholm. */
 export const STOCKHOLM_CLIENT_NETWORK = { network: '127.0.2.0/24', address: '127.0.2.1', at: '59.33,18.07' };
 
@@ -56,7 +56,7 @@ export interface DemoOptions {
 }
 
 /** The fields of `galaxy-node status --json` that the demo reads. */
-export interface NodeStatus {
+export interface DemoNodeStatus {
   network: { registered: boolean; problem: string | null } | null;
   peers: { name: string; connected: boolean }[];
   copies: {
@@ -71,7 +71,7 @@ export interface NodeStatus {
 }
 
 /** One line of `galaxy-coordinator peers`. */
-export interface ListedPeer {
+export interface DemoPeerListEntry {
   name: string;
   peerId: string;
   state: string;
@@ -81,7 +81,7 @@ export interface ListedPeer {
   accounts: number;
 }
 
-export class RunningNode {
+export class RunningDemoNode {
   constructor(
     readonly place: DemoInstitution,
     readonly folder: string,
@@ -94,8 +94,8 @@ export class RunningNode {
   }
 
   /** Returns the same data as `galaxy-node status --json`, without spawning a process. */
-  async status(): Promise<NodeStatus> {
-    return (await callControl(this.folder, 'status', {})) as NodeStatus;
+  async status(): Promise<DemoNodeStatus> {
+    return (await sendControlCommand(this.folder, 'status', {})) as DemoNodeStatus;
   }
 }
 
@@ -129,14 +129,14 @@ export class DemoNetwork {
   coordinator: SpawnedProgram | undefined;
   private announced: ProgramReadyInfo | undefined;
   networkUrl = '';
-  readonly nodes = new Map<string, RunningNode>();
+  readonly nodes = new Map<string, RunningDemoNode>();
 
   constructor(private readonly options: DemoOptions) {
     mkdirSync(join(options.folder, LOGS), { recursive: true });
   }
 
   /** Returns the spawn options of a process. Its log is written to the demo's data folder. */
-  private runOptions(id: string): RunOptions {
+  private runOptions(id: string): SpawnProgramOptions {
     const launcher = this.options.machines?.launcher(id) ?? [];
     const packageFolder = this.options.packageOf?.(id);
     return { logFile: join(this.options.folder, LOGS, `${id}.log`), launcher, packageFolder };
@@ -148,7 +148,7 @@ export class DemoNetwork {
 
   async startCoordinator(more: string[] = []): Promise<ProgramReadyInfo> {
     const port = this.networkUrl === '' ? this.options.port : Number(new URL(this.networkUrl).port);
-    const address = this.options.machines?.address ?? COORDINATOR_ADDRESS;
+    const address = this.options.machines?.address ?? DEMO_COORDINATOR_ADDRESS;
     const listen = (option: string) => `${option}=["/ip4/${address}/tcp/${this.coordinatorPorts[option] ?? 0}"]`;
     this.coordinator = runProgram(
       'galaxy-coordinator',
@@ -192,13 +192,13 @@ export class DemoNetwork {
   }
 
   /** Returns the peers that `galaxy-coordinator peers --json` lists, without spawning a process. */
-  async peers(): Promise<ListedPeer[]> {
-    const listing = await callControl(this.folderOf('coordinator'), 'peers', {});
-    return (listing as { peers: ListedPeer[] }).peers;
+  async peers(): Promise<DemoPeerListEntry[]> {
+    const listing = await sendControlCommand(this.folderOf('coordinator'), 'peers', {});
+    return (listing as { peers: DemoPeerListEntry[] }).peers;
   }
 
   /** Starts or restarts a node. A new node is standalone until `join` makes it a member. */
-  async startNode(id: string, place: DemoInstitution, more: string[] = []): Promise<RunningNode> {
+  async startNode(id: string, place: DemoInstitution, more: string[] = []): Promise<RunningDemoNode> {
     const before = this.nodes.get(id);
     const port = before === undefined ? this.options.port : new URL(before.ready.url).port;
     const peerPort = this.peerPorts.get(id) ?? 0;
@@ -220,7 +220,7 @@ export class DemoNetwork {
       this.runOptions(id),
     );
     const ready = await program.ready;
-    const node = new RunningNode(place, folder, program, ready);
+    const node = new RunningDemoNode(place, folder, program, ready);
     this.nodes.set(id, node);
     return node;
   }
@@ -263,14 +263,14 @@ export class DemoNetwork {
     await rejectAfterTimeout(orderly, withinMs, 'the processes did not stop').catch(() => {});
   }
 
-  node(id: string): RunningNode {
+  node(id: string): RunningDemoNode {
     const node = this.nodes.get(id);
     if (node === undefined) throw new Error(`there is no node ${id}`);
     return node;
   }
 
   /** Returns the node that serves the URL, with its id. */
-  nodeAt(url: string): [string, RunningNode] {
+  nodeAt(url: string): [string, RunningDemoNode] {
     const { host } = new URL(url);
     for (const [id, node] of this.nodes) if (new URL(node.ready.url).host === host) return [id, node];
     throw new Error(`no node serves ${url}`);

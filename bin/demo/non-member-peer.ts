@@ -3,7 +3,7 @@
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
@@ -12,7 +12,7 @@ import { callPeer } from '../../protocol/wire/rpc.js';
 const WAIT_MS = 20_000;
 
 export class NonMemberPeer {
-  private constructor(private readonly host: Host) {}
+  private constructor(private readonly host: P2pHost) {}
 
   static async at(address: string): Promise<NonMemberPeer> {
     const host = await createLibp2pHost(

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { BASEL_INSTITUTION, COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from './network.js';
+import { BASEL_INSTITUTION, DEMO_COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from './network.js';
 
 export const demoErrors = defineErrors('demo', {
   'port-taken': {
@@ -42,7 +42,7 @@ export async function checkDemoRequirements(options: { folder: string | undefine
     throw demoErrors('not-empty', { folder });
   for (const program of PROGRAMS) if (!isInstalled(program)) throw demoErrors('no-program', { program });
   for (const address of [
-    COORDINATOR_ADDRESS,
+    DEMO_COORDINATOR_ADDRESS,
     BASEL_INSTITUTION.address,
     ...Object.values(DEMO_INSTITUTIONS).map((place) => place.address),
   ])

@@ -52,7 +52,7 @@ export class SpawnedProgram {
   }
 }
 
-export interface RunOptions {
+export interface SpawnProgramOptions {
   environment?: Record<string, string>;
   cwd?: string;
   /** Text to write to standard input. If omitted, the process gets no input. */
@@ -77,7 +77,7 @@ const running = new Set<SpawnedProgram>();
 export function runProgram(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
-  options: RunOptions = {},
+  options: SpawnProgramOptions = {},
 ): SpawnedProgram {
   const script = join(options.packageFolder ?? root, 'dist/bin', `${name}.js`);
   const program = [process.execPath, ...(options.nodeFlags ?? []), script, ...args];
@@ -142,7 +142,7 @@ process.once('exit', () => {
 export async function runProgramToExit(
   name: 'galaxy-node' | 'galaxy-coordinator' | 'demo',
   args: string[],
-  options: RunOptions = {},
+  options: SpawnProgramOptions = {},
 ): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const program = runProgram(name, args, options);
   const { code } = await program.exited;

@@ -3,14 +3,14 @@
  * command.
  */
 import type { Command } from 'commander';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import type { DoctorChecks } from './machine.js';
 
 export function addDoctorCommand<T>(
   program: Command,
-  kind: FolderKind,
+  kind: DataFolderKind,
   optionsOf: OptionsResolver<T>,
   load: () => Promise<(options: T, folder: DataFolder) => Promise<DoctorChecks>>,
 ): void {
@@ -19,10 +19,13 @@ export function addDoctorCommand<T>(
       'Check this machine and the network, and suggest a fix for each problem. Exits with 1 if a check fails.',
     )
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} doctor\n`)
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
-        const [{ runChecks }, { formatDoctorFindings }] = await Promise.all([import('./machine.js'), import('./findings.js')]);
+        const [{ runChecks }, { formatDoctorFindings }] = await Promise.all([
+          import('./machine.js'),
+          import('./findings.js'),
+        ]);
         const findings = await runChecks(await (await load())(options, DataFolder.open(folder, kind)));
         const healthy = findings.every(({ level }) => level !== 'failed');
         printResult(flags, { healthy, findings }, () => formatDoctorFindings(findings));

@@ -1,6 +1,6 @@
 /** The checks of `galaxy-coordinator doctor`. Information about the nodes comes from the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
-import type { GeoStatus } from '../../coordinator/members/default-geo.js';
+import type { GeoDatabaseStatus } from '../../coordinator/members/default-geo.js';
 import { findRedirectProblems } from '../../coordinator/members/redirects.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { StandbyStatus } from '../../coordinator/standby/status.js';
@@ -13,16 +13,16 @@ import {
   checkClock,
   checkDisk,
   checkFolder,
-  checkKey,
+  checkIdentityKey,
   checkPorts,
   type DoctorChecks,
-  ServerProbe,
+  DoctorServerProbe,
 } from './machine.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
 export async function createCoordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<DoctorChecks> {
-  const probe = new ServerProbe(folder.path);
+  const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
   const status = await probe.ask<CoordinatorStatus>('status');
   const listing = status?.standby?.role === 'standby' ? undefined : await probe.ask<PeerListing>('peers');
@@ -45,7 +45,7 @@ export async function createCoordinatorChecks(options: CoordinatorOptions, folde
         ? status && okResult(`The coordinator is listening, and its address is ${status.networkUrl}.`)
         : checkPorts(listens),
     certificate: () => status && checkCertificate(status.networkUrl),
-    key: () => checkKey(folder),
+    key: () => checkIdentityKey(folder),
     repository: () =>
       status &&
       (problem
@@ -96,7 +96,7 @@ function assessUrls(members: PeerListing['peers'], networkUrl: string): DoctorCh
   );
 }
 
-function assessGeolocation({ state, problem }: GeoStatus): DoctorCheckResult {
+function assessGeolocation({ state, problem }: GeoDatabaseStatus): DoctorCheckResult {
   const effect = 'API clients are sent to the least loaded node, unless the locations option covers their address.';
   if (problem !== undefined) return warningResult(`The location database is not available. ${effect}`, problem);
   if (state === 'ready') return okResult('IP Geolocation by DB-IP (https://db-ip.com).');

@@ -1,7 +1,7 @@
 /** Pure functions that turn the observations of `doctor` into findings, each with a suggested fix. */
 
 import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
-import type { NodeReport } from '../../node/status/node-status.js';
+import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import type { FastChannelCounters } from '../../protocol/runtime/p2p/host.js';
@@ -106,7 +106,7 @@ export function assessDiskSpace(observed: {
 }
 
 export function assessCoordinatorConnection(
-  network: NonNullable<NodeReport['network']>,
+  network: NonNullable<NodeStatusReport['network']>,
   failure: string | null,
 ): DoctorCheckResult {
   if (network.registered) return okResult(`This node is registered in the network "${network.name}".`);
@@ -122,7 +122,7 @@ export function assessCoordinatorConnection(
   );
 }
 
-export function assessPeerConnections(peers: NodeReport['peers']): DoctorCheckResult {
+export function assessPeerConnections(peers: NodeStatusReport['peers']): DoctorCheckResult {
   const expected = peers.filter(({ kind, liveness }) => kind === 'node' && liveness === 'alive');
   const disconnected = expected.filter(({ connected, onDemand }) => !connected && !onDemand).map(({ name }) => name);
   if (disconnected.length === 0) return okResult(`${pluralise(expected.length, 'other node')} can be reached.`);

@@ -1,6 +1,6 @@
 /** The job isolation check of `galaxy-node doctor`. */
 import { probeBubblewrap } from '../../node/jobs/isolation/bubblewrap.js';
-import { formatIsolationWarning, ISOLATION_OFF_PROBLEM } from '../../node/jobs/isolation/job-isolation.js';
+import { formatIsolationWarning, ISOLATION_DISABLED_REASON } from '../../node/jobs/isolation/job-isolation.js';
 import type { IsolationProblem } from '../../node/jobs/run-spec.js';
 import type { NodeOptions } from '../../node/options.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
@@ -11,7 +11,7 @@ type Status = { node: unknown; isolationProblem?: IsolationProblem | null };
 
 const OLD_VERSION: IsolationProblem = { cause: 'an older version is still running', remedy: 'Restart the node.' };
 
-export async function checkIsolation(
+export async function checkJobIsolation(
   options: Pick<NodeOptions, 'jobs.isolation'>,
   status: Status | undefined,
 ): Promise<DoctorCheckResult> {
@@ -29,6 +29,6 @@ async function findProblem(
   status: Status | undefined,
 ): Promise<IsolationProblem | null> {
   if (status) return status.isolationProblem === undefined ? OLD_VERSION : status.isolationProblem;
-  const support = mode === 'off' ? ISOLATION_OFF_PROBLEM : await probeBubblewrap(getJobSearchPath());
+  const support = mode === 'off' ? ISOLATION_DISABLED_REASON : await probeBubblewrap(getJobSearchPath());
   return 'cause' in support ? support : null;
 }

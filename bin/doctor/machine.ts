@@ -4,12 +4,12 @@ import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } f
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
-import { callControlWithTimeout } from '../../protocol/runtime/control.js';
-import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
+import { DataFolder, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import {
@@ -42,7 +42,7 @@ export async function runChecks(checks: DoctorChecks): Promise<DoctorFinding[]> 
  * Queries the server that runs on a data folder. If it hangs, is still starting or is too old, the error becomes a
  * finding and the other checks still run.
  */
-export class ServerProbe {
+export class DoctorServerProbe {
   readonly isRunning: boolean;
   /** The result of the first failed query. Once it is set, no further queries are sent. */
   failure: DoctorCheckResult | undefined;
@@ -57,7 +57,7 @@ export class ServerProbe {
   async ask<T>(command: string, args: Record<string, unknown> = {}): Promise<T | undefined> {
     if (!this.isRunning || this.failure !== undefined) return undefined;
     try {
-      return (await callControlWithTimeout(this.folder, command, this.clock, args)) as T;
+      return (await sendControlCommandWithTimeout(this.folder, command, this.clock, args)) as T;
     } catch (error) {
       this.failure = errorToCheckResult(error);
       return undefined;
@@ -117,11 +117,11 @@ export async function checkFolder(folder: DataFolder, isRunning: boolean): Promi
   return okResult(`${folder.path} can be opened.`);
 }
 
-export async function checkKey(folder: DataFolder): Promise<DoctorCheckResult> {
+export async function checkIdentityKey(folder: DataFolder): Promise<DoctorCheckResult> {
   const file = folder.file(KEY_FILES[folder.info.kind]);
   const { peerId } = await loadNodeKey(file);
   if (peerId !== folder.info.peerId) {
-    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
+    throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
   }
   if ((statSync(file).mode & 0o077) !== 0) return warningResult(`Other users can read ${file}.`, `chmod 600 ${file}`);
   return okResult(`The key matches this folder's PeerId, ${peerId}.`);
@@ -136,7 +136,7 @@ export async function checkCertificate(url: string): Promise<DoctorCheckResult |
   if (!url.startsWith('https:')) return undefined;
   try {
     const health = `${url.replace(/\/$/, '')}/healthz`;
-    const { status } = await within(systemClock, PROGRAM_MS, undefined, (signal) =>
+    const { status } = await runWithTimeout(systemClock, PROGRAM_MS, undefined, (signal) =>
       fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
     );
     if (status < 500) return okResult(`${url} responds, and this machine trusts its certificate.`);

@@ -6,8 +6,8 @@ import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { ConnectionDiagnostics } from '../../node/network/network-snapshot.js';
 import type { NodeOptions } from '../../node/options.js';
-import { hasClient, requireClient } from '../../node/remote/assets/client-asset.js';
-import type { NodeReport } from '../../node/status/node-status.js';
+import { assertWebClientComplete, hasWebClient } from '../../node/remote/assets/client-asset.js';
+import type { NodeStatusReport } from '../../node/status/node-status.js';
 import { getJobSearchPath } from '../../node/toolbox/requirements/job-path.js';
 import { getWebClientFolders } from '../../node/web/client-installer.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
@@ -27,24 +27,24 @@ import {
   unknownResult,
   warningResult,
 } from './findings.js';
-import { checkIsolation } from './isolation.js';
+import { checkJobIsolation } from './isolation.js';
 import {
   checkCertificate,
   checkClock,
   checkDisk,
   checkFolder,
-  checkKey,
+  checkIdentityKey,
   checkPorts,
   type DoctorChecks,
-  ServerProbe,
+  DoctorServerProbe,
   tryProgram,
 } from './machine.js';
 import { PUBLIC_NODE_CHECKLIST, type PublicChecklistInput } from './public-checklist.js';
 
 export async function createNodeDoctorChecks(options: NodeOptions, folder: DataFolder): Promise<DoctorChecks> {
-  const probe = new ServerProbe(folder.path);
+  const probe = new DoctorServerProbe(folder.path);
   const { isRunning } = probe;
-  const report = await probe.ask<NodeReport>('status');
+  const report = await probe.ask<NodeStatusReport>('status');
   const network = report?.network ?? undefined;
   const diagnosis = network && (await probe.ask<ConnectionDiagnostics>('diagnosis'));
   const effective = await getEffectiveOptions(options, probe);
@@ -78,14 +78,14 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
     'public URL': () =>
       network && assessRedirects(network, effective.publicUrl === null ? undefined : report?.node.url),
     certificate: () => report && checkCertificate(report.node.url),
-    key: () => checkKey(folder),
+    key: () => checkIdentityKey(folder),
     credential: () => diagnosis && assessCredentialExpiry(diagnosis.credential, systemClock.now()),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody'
         ? okResult('User-defined tools are disabled, so no sandbox is needed.')
         : checkSandbox(),
-    'job isolation': () => checkIsolation(options, report),
+    'job isolation': () => checkJobIsolation(options, report),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
       return assessToolRequirements(tools, problems.length);
@@ -99,13 +99,13 @@ export async function createNodeDoctorChecks(options: NodeOptions, folder: DataF
 /**
  * Returns the running node's effective options, which include its flags and environment, or else the configured ones.
  */
-async function getEffectiveOptions(configured: NodeOptions, probe: ServerProbe): Promise<NodeOptions> {
+async function getEffectiveOptions(configured: NodeOptions, probe: DoctorServerProbe): Promise<NodeOptions> {
   const effective = Object.entries((await probe.ask<EffectiveConfig>('options'))?.options ?? {});
   return { ...configured, ...Object.fromEntries(effective.map(([name, { value }]) => [name, value])) };
 }
 
 function assessRedirects(
-  { reachable, url }: NonNullable<NodeReport['network']>,
+  { reachable, url }: NonNullable<NodeStatusReport['network']>,
   publicUrl: string | undefined,
 ): DoctorCheckResult {
   if (reachable?.ok && isMixedContent(publicUrl ?? '', url)) {
@@ -120,7 +120,7 @@ function assessRedirects(
 async function publicChecks(
   options: NodeOptions,
   folder: DataFolder,
-  probe: ServerProbe,
+  probe: DoctorServerProbe,
   network: PublicChecklistInput['network'],
 ): Promise<DoctorChecks> {
   const input: PublicChecklistInput = {
@@ -162,9 +162,9 @@ async function checkSandbox(): Promise<DoctorCheckResult> {
 }
 
 async function checkClient(configuredFolder: string | null, dataFolder: string): Promise<DoctorCheckResult> {
-  if (configuredFolder !== null) await requireClient(configuredFolder);
+  if (configuredFolder !== null) await assertWebClientComplete(configuredFolder);
   for (const folder of configuredFolder === null ? getWebClientFolders(dataFolder) : [configuredFolder]) {
-    if (await hasClient(folder)) return okResult(`The web client is installed in ${folder}.`);
+    if (await hasWebClient(folder)) return okResult(`The web client is installed in ${folder}.`);
   }
   return warningResult(
     "Galaxy's web client is not installed yet, so only the API works.",

@@ -1,6 +1,6 @@
 /**
- * The `doctor` checklist for public nodes (docs/operate/public-checklist.md). Findings are only warnings, because a private node may have
- * good reasons to differ.
+ * The `doctor` checklist for public nodes (docs/operate/public-checklist.md). Findings are only warnings, because a
+ * private node may have good reasons to differ.
  */
 import type { NodeOptions } from '../../node/options.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';

@@ -6,14 +6,14 @@ import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, type OptionSource, readOptions } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
+import { type CommonCliFlags, type ProgramConfigSpec, readOptions } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
 import { findNonRootOwner, switchToFolderOwner } from './folder-owner.js';
 import { findSystemUser, type SystemUser } from './system.js';
 
-export interface FolderSelectionInput {
+export interface DataFolderSelectionInput {
   /** The subcommand, without the program name. */
   command: string;
   /**
@@ -29,17 +29,17 @@ export interface FolderSelectionInput {
  * Whether a command should use the system service's data folder. Installing a service never changes the folder of a
  * command that already had one.
  */
-export function shouldUseServiceFolder({ command, hasOwn, awaitsInit }: FolderSelectionInput): boolean {
+export function shouldUseServiceFolder({ command, hasOwn, awaitsInit }: DataFolderSelectionInput): boolean {
   // `start` never defaults to the service's folder: only systemd starts the service, and `npm start` in a clone runs a
   // separate node.
   if (hasOwn || command === 'start') return false;
   return command !== 'init' || awaitsInit;
 }
 
-export async function selectFolderAndUser(
+export async function selectDataFolderAndSystemUser(
   command: Command,
-  kind: FolderKind,
-  source: OptionSource<OptionSpecs>,
+  kind: DataFolderKind,
+  source: ProgramConfigSpec<OptionSpecs>,
 ): Promise<void> {
   const words = getCommandPath(command);
   const root = resolve(process.env[SERVICE_ROOT_VARIABLE] ?? '/');
@@ -52,7 +52,7 @@ export async function selectFolderAndUser(
   }
   const service = findInstalledService(kind, root);
   const serviceFolder = service && join(root, service.folder);
-  const flags = command.opts<CommonFlags>();
+  const flags = command.opts<CommonCliFlags>();
   const named = flags.data ?? process.env[toEnvironmentVariableName(source.prefix, 'dataFolder')];
   const defaultFolder = String(source.specs.dataFolder?.default);
   if (serviceFolder !== undefined) {
@@ -68,7 +68,7 @@ export async function selectFolderAndUser(
   // to the data folder is given to the folder's owner.
   if (target !== undefined && existsSync(target) && findNonRootOwner(target, root) === undefined) return;
 
-  const folder = resolveFolder(source, command.opts<CommonFlags>()) ?? resolve(named ?? defaultFolder);
+  const folder = resolveFolder(source, command.opts<CommonCliFlags>()) ?? resolve(named ?? defaultFolder);
   const user = folder === serviceFolder ? findSystemUser(service?.user ?? 'root', root) : undefined;
   if (user !== undefined && ['init', 'restore'].includes(words.join(' '))) chownIfEmpty(folder, user);
   // The service's folder may be missing because it was moved aside before a restore.
@@ -81,13 +81,13 @@ export async function selectFolderAndUser(
  */
 async function runAsOwner(owner: SystemUser | undefined, folder: string, command: Command): Promise<void> {
   if (owner === undefined || owner.uid === 0) return;
-  const flags = command.opts<CommonFlags>();
+  const flags = command.opts<CommonCliFlags>();
   const isStart = getCommandPath(command).join(' ') === 'start';
   const work = { folder, owner, isStart, mayNamePlaces: mayContainPaths(command) };
   const code = await switchToFolderOwner(work).catch((error: unknown) =>
-    runCommand(() => Promise.reject(error), flags),
+    runCommandAndExit(() => Promise.reject(error), flags),
   );
-  if (code !== undefined) await runCommand(async () => code);
+  if (code !== undefined) await runCommandAndExit(async () => code);
 }
 
 /** Gives an empty root-owned folder to the service user. A newly mounted disk belongs to root. */
@@ -111,7 +111,7 @@ function awaitsInit(folder: string): boolean {
 }
 
 /** Resolves the data folder. Returns undefined if the options are invalid, which the command itself reports. */
-function resolveFolder(source: OptionSource<OptionSpecs>, flags: CommonFlags): string | undefined {
+function resolveFolder(source: ProgramConfigSpec<OptionSpecs>, flags: CommonCliFlags): string | undefined {
   if (flags.data !== undefined) return resolve(flags.data);
   try {
     return readOptions(source, flags).folder;

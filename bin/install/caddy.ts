@@ -2,8 +2,8 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { type FolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
-import { serviceErrors } from './errors.js';
+import { type DataFolderKind, writeDurably } from '../../protocol/runtime/data-folder.js';
+import { serviceInstallErrors } from './errors.js';
 import { tryReadTextFile } from './find-service.js';
 import { CADDY_SITE_MARKER, stripDomainPort } from './https-settings.js';
 import { getProgramName } from './service-files.js';
@@ -24,20 +24,20 @@ const ADMIN_BLOCK = `{ ${CADDY_SITE_MARKER}\n${ADMIN_LINE}}\n`;
  * Returns the path of a program's Caddy site file. It ends in `.site` so that an existing `import *.caddy` does not
  * import it twice.
  */
-export function getCaddySitePath(kind: FolderKind): string {
+export function getCaddySitePath(kind: DataFolderKind): string {
   return `/etc/caddy/${getProgramName(kind)}.site`;
 }
 
-function importPattern(kind: FolderKind): RegExp {
+function importPattern(kind: DataFolderKind): RegExp {
   return new RegExp(`(^|\\n)[ \\t]*import[ \\t]+(?:/etc/caddy/)?${getProgramName(kind)}\\.site(?!\\S)[^\\n]*\\n?`);
 }
 
-export function addCaddySiteImport(caddyfile: string, kind: FolderKind): string {
+export function addCaddySiteImport(caddyfile: string, kind: DataFolderKind): string {
   return importPattern(kind).test(caddyfile) ? caddyfile : `${caddyfile}\nimport ${basename(getCaddySitePath(kind))}\n`;
 }
 
 /** Removes the import line that `addCaddySiteImport` added, preserving any text added around it since. */
-function withoutImport(caddyfile: string, kind: FolderKind): string {
+function withoutImport(caddyfile: string, kind: DataFolderKind): string {
   const found = importPattern(kind).exec(caddyfile);
   if (found === null) return caddyfile;
   const [before, after] = [caddyfile.slice(0, found.index), caddyfile.slice(found.index + found[0].length)];
@@ -52,7 +52,7 @@ export function addCaddyAdminSocket(caddyfile: string): string {
 }
 
 /** Removes a program's site import from the Caddyfile, and the admin option too unless the other program has a site. */
-export function removeCaddySiteImport(caddyfile: string, kind: FolderKind): string {
+export function removeCaddySiteImport(caddyfile: string, kind: DataFolderKind): string {
   const rest = withoutImport(caddyfile, kind);
   const isShared = importPattern(kind === 'node' ? 'coordinator' : 'node').test(rest);
   return isShared ? rest : rest.replace(ADMIN_BLOCK, '').replace(ADMIN_LINE, '');
@@ -73,18 +73,18 @@ function isBlank(caddyfile: string): boolean {
  * @throws `service/no-caddy`, `service/foreign-unit`, `service/caddy-conflict`
  */
 export function draftCaddyfile(
-  kind: FolderKind,
+  kind: DataFolderKind,
   root: string,
   domains: readonly string[],
   site: string,
 ): { caddyfile: string; isAdminOpen: boolean } {
   const { problem } = runCaddy('version');
-  if (problem !== undefined) throw serviceErrors('no-caddy', { reason: problem });
+  if (problem !== undefined) throw serviceInstallErrors('no-caddy', { reason: problem });
   const file = join(root, getCaddySitePath(kind));
   if (tryReadTextFile(file)?.startsWith(CADDY_SITE_MARKER) === false) {
-    throw serviceErrors('foreign-unit', { file, program: getProgramName(kind) });
+    throw serviceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
   }
-  const conflict = (reason: string) => serviceErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
+  const conflict = (reason: string) => serviceInstallErrors('caddy-conflict', { file: join(root, CADDYFILE), reason });
   if (isSystemdRunning(root) && isSystemdUnitActive('caddy-api'))
     throw conflict('the running service caddy-api does not read it');
 
@@ -131,7 +131,7 @@ function hostsIn(config: unknown): string[] {
 }
 
 /** Writes the site, or removes it if it is undefined. At no moment does the Caddyfile import a missing file. */
-export function writeCaddySite(kind: FolderKind, root: string, site: string | undefined, caddyfile: string): void {
+export function writeCaddySite(kind: DataFolderKind, root: string, site: string | undefined, caddyfile: string): void {
   const file = join(root, getCaddySitePath(kind));
   if (site !== undefined) replaceFile(file, site);
   if (caddyfile !== readCaddyfile(root)) replaceFile(join(root, CADDYFILE), Buffer.from(caddyfile, 'latin1'));
@@ -156,6 +156,6 @@ export function reloadCaddy(before: string, after: string): void {
   const { problem } = trySystemCommand(['systemctl', isBlank(after) ? 'stop' : verb, 'caddy.service']);
   if (problem !== undefined) {
     const reason = `${problem}. Another web server may have port 80 or 443, or the user caddy may be unable to read a certificate`;
-    throw serviceErrors('not-started', { unit: 'caddy', reason });
+    throw serviceInstallErrors('not-started', { unit: 'caddy', reason });
   }
 }

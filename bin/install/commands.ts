@@ -5,16 +5,16 @@
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { collectRepeatedFlag } from '../cli/arguments.js';
 import { buildCommandTree } from '../cli/help/command-tree.js';
 import { COMPLETION_SHELLS, type CompletionShell, renderCompletionScript } from '../cli/help/completion.js';
 import { renderManPage } from '../cli/help/man-page.js';
-import { type OptionSource, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
-import { selectFolderAndUser } from './before-command.js';
-import { serviceErrors } from './errors.js';
+import { type ProgramConfigSpec, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
+import { selectDataFolderAndSystemUser } from './before-command.js';
+import { serviceInstallErrors } from './errors.js';
 import { findInstalledService, SERVICE_ROOT_VARIABLE } from './find-service.js';
 import type { HttpsFlags, StandbySetupData } from './https-plan.js';
 import type { ServiceInstallPlan } from './service.js';
@@ -40,8 +40,8 @@ const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
 
 export function addInstallCommands(
   program: Command,
-  kind: FolderKind,
-  source: OptionSource<OptionSpecs>,
+  kind: DataFolderKind,
+  source: ProgramConfigSpec<OptionSpecs>,
   readStandby?: ReadStandby,
 ): void {
   // Build the command tree lazily, so that it includes commands that are added later.
@@ -57,13 +57,13 @@ export function addInstallCommands(
     manual: () => renderManPage(tree(), { version: packageVersion(), source, files, seeAlso }),
     completion: (shell) => renderCompletionScript(shell, tree()),
   };
-  program.hook('preAction', (_program, command) => selectFolderAndUser(command, kind, source));
+  program.hook('preAction', (_program, command) => selectDataFolderAndSystemUser(command, kind, source));
   addServiceCommands(program, kind, source, help, readStandby);
   addHelpCommands(program, help);
 }
 
 /** The flags that have a meaning only with --domain. */
-function domainFlags(kind: FolderKind, canBeStandby: boolean): Option[] {
+function domainFlags(kind: DataFolderKind, canBeStandby: boolean): Option[] {
   const standby = new Option(
     '--standby <file>',
     'create a standby from the file that `standby add` wrote; - is standard input',
@@ -86,8 +86,8 @@ function domainFlags(kind: FolderKind, canBeStandby: boolean): Option[] {
 
 function addServiceCommands(
   program: Command,
-  kind: FolderKind,
-  source: OptionSource<OptionSpecs>,
+  kind: DataFolderKind,
+  source: ProgramConfigSpec<OptionSpecs>,
   help: Help,
   readStandby?: ReadStandby,
 ): void {
@@ -117,10 +117,11 @@ function addServiceCommands(
     )
     .addHelpText('after', example(`sudo ${name} service install --domain galaxy.example.org`))
     .action((flags: ServiceFlags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const { domain } = flags;
         const dependent = dependentFlags.find((flag) => flag.attributeName() in flags);
-        if (domain === undefined && dependent) throw serviceErrors('needs-domain', { flag: `--${dependent.name()}` });
+        if (domain === undefined && dependent)
+          throw serviceInstallErrors('needs-domain', { flag: `--${dependent.name()}` });
         const { installService, planService } = await import('./service.js');
         const plan = planService({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
         const { user, folder, files } = plan;
@@ -154,7 +155,7 @@ function addServiceCommands(
     )
     .addHelpText('after', example(`sudo ${name} service uninstall`))
     .action((flags: ServiceFlags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const { listInstalledServiceFiles, isServiceFromDebPackage, uninstallService } = await import('./service.js');
         const { listHttpsInstallFiles, uninstallHttps } = await import('./https.js');
         const { readHttpsRecord } = await import('./https-plan.js');
@@ -216,7 +217,7 @@ function addHelpCommands(program: Command, help: Help): void {
   };
   const printing = (command: Command, text: () => string) =>
     command.option(...JSON_FLAG).action((flags: { json?: boolean }) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const output = text();
         printResult(flags, { text: output }, () => [output.trimEnd()]);
         return 0;

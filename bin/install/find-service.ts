@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { getServiceFilePaths, parseSystemdUnit } from './service-files.js';
 
 /** Environment variable that overrides the system root `/`, for image builds and tests. */
@@ -15,7 +15,7 @@ export type InstalledService = NonNullable<ReturnType<typeof parseSystemdUnit>>;
 /**
  * Returns the installed service's settings, or undefined if there is no unit. The paths are not prefixed with `root`.
  */
-export function findInstalledService(kind: FolderKind, root: string): InstalledService | undefined {
+export function findInstalledService(kind: DataFolderKind, root: string): InstalledService | undefined {
   const own = join(root, getServiceFilePaths(kind, 'administrator').unit);
   const unit = tryReadTextFile(own) ?? tryReadTextFile(join(root, getServiceFilePaths(kind, 'package').unit));
   if (unit === undefined) return undefined;

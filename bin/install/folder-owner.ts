@@ -12,7 +12,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { serviceErrors } from './errors.js';
+import { serviceInstallErrors } from './errors.js';
 import {
   findSystemUser,
   getSystemGroupIds,
@@ -21,7 +21,7 @@ import {
   trySystemCommand,
 } from './system.js';
 
-export interface OwnerSwitchRequest {
+export interface RunAsFolderOwnerRequest {
   folder: string;
   owner: SystemUser;
   /** Whether the command is `start`, which runs the server itself. */
@@ -58,13 +58,17 @@ export async function switchToFolderOwner({
   owner,
   isStart,
   mayNamePlaces,
-}: OwnerSwitchRequest): Promise<number | undefined> {
+}: RunAsFolderOwnerRequest): Promise<number | undefined> {
   const groups = getSystemGroupIds(owner);
   const switching = <T>(work: () => T): T => {
     try {
       return work();
     } catch (cause) {
-      throw serviceErrors('cannot-switch', { folder, user: owner.name, reason: describeError(cause) }, { cause });
+      throw serviceInstallErrors(
+        'cannot-switch',
+        { folder, user: owner.name, reason: describeError(cause) },
+        { cause },
+      );
     }
   };
   // The owner needs access to the program and Node.js too: modules load lazily, and jobs start new Node.js processes.
@@ -84,7 +88,7 @@ export async function switchToFolderOwner({
     if (trySystemCommand([...launcher, 'true']).problem === undefined) return runAgain(launcher);
   }
   if (unreadablePath !== undefined)
-    throw serviceErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
+    throw serviceInstallErrors('out-of-reach', { folder, user: owner.name, path: unreadablePath });
   switching(() => process.setuid?.(owner.uid));
   return undefined;
 }

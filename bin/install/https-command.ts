@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import type { OptionSource } from '../cli/options.js';
+import type { ProgramConfigSpec } from '../cli/options.js';
 import { CADDY_ADMIN_SOCKET_OPTION, CADDYFILE, getCaddySitePath } from './caddy.js';
 import { installHttps, listHttpsInstallFiles } from './https.js';
-import { type HttpsFlags, type HttpsPlan, planHttps, type StandbySetupData } from './https-plan.js';
+import { type HttpsFlags, type HttpsInstallPlan, planHttpsInstall, type StandbySetupData } from './https-plan.js';
 import { listPublicPorts } from './https-settings.js';
 import type { ServiceInstallPlan } from './service.js';
 import { getProgramName } from './service-files.js';
@@ -14,12 +14,12 @@ import { isSystemdRunning } from './system.js';
 
 export async function setUpHttps(
   service: ServiceInstallPlan,
-  source: OptionSource<OptionSpecs>,
+  source: ProgramConfigSpec<OptionSpecs>,
   flags: HttpsFlags & { print?: boolean },
   standby?: StandbySetupData,
 ): Promise<{ result: object; text: string[] }> {
   const { kind, root, user, folder } = service;
-  const plan = planHttps(service, source, flags, standby);
+  const plan = planHttpsInstall(service, source, flags, standby);
   const { record, options, site } = plan;
   const url = `https://${record.domain}`;
   const ports = listPublicPorts(kind, record, options);
@@ -76,7 +76,7 @@ function nextSteps({ kind, root, folder }: ServiceInstallPlan): string[] {
 }
 
 /** Formats the HTTPS part of --print as comments, so that the whole output can still be saved as a unit file. */
-function previewText({ kind }: ServiceInstallPlan, { record, options, site }: HttpsPlan): string[] {
+function previewText({ kind }: ServiceInstallPlan, { record, options, site }: HttpsInstallPlan): string[] {
   return [
     `${record.configFile} would have these options:`,
     ...Object.entries(options).map(([option, value]) => `  ${option}: ${JSON.stringify(value)}`),

@@ -5,11 +5,11 @@ import { join, resolve } from 'node:path';
 import { isDeepStrictEqual, parseEnv } from 'node:util';
 import { z } from 'zod';
 import { loadConfig, type OptionSpecs, toEnvironmentVariableName } from '../../protocol/runtime/config/config.js';
-import { DataFolder, type FolderKind, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import { type OptionSource, parseSetFlags } from '../cli/options.js';
-import { serviceErrors } from './errors.js';
+import { type ProgramConfigSpec, parseSetFlags } from '../cli/options.js';
+import { serviceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
   deriveHttpsOptions,
@@ -57,7 +57,7 @@ const recordSchema = z.object({
  */
 export type HttpsInstallRecord = z.infer<typeof recordSchema>;
 
-export interface HttpsPlan {
+export interface HttpsInstallPlan {
   record: HttpsInstallRecord;
   /** The option values that must be in effect after installation. */
   options: OptionValueMap;
@@ -69,17 +69,17 @@ export interface HttpsPlan {
   standby: StandbySetupData | undefined;
 }
 
-export function getHttpsRecordPath(kind: FolderKind): string {
+export function getHttpsInstallRecordPath(kind: DataFolderKind): string {
   return `/etc/distributed-galaxy/${getProgramName(kind)}.https.json`;
 }
 
-export function readHttpsRecord(kind: FolderKind, root: string): HttpsInstallRecord | undefined {
-  const file = join(root, getHttpsRecordPath(kind));
+export function readHttpsRecord(kind: DataFolderKind, root: string): HttpsInstallRecord | undefined {
+  const file = join(root, getHttpsInstallRecordPath(kind));
   if (!existsSync(file)) return undefined;
   try {
     return recordSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
   } catch (cause) {
-    throw serviceErrors('failed', { what: `Reading ${file}`, reason: 'it is damaged, so delete it' }, { cause });
+    throw serviceInstallErrors('failed', { what: `Reading ${file}`, reason: 'it is damaged, so delete it' }, { cause });
   }
 }
 
@@ -95,7 +95,7 @@ export function getOptionsToRestore(
 }
 
 export function loadOptionsFromFile(
-  source: OptionSource<OptionSpecs>,
+  source: ProgramConfigSpec<OptionSpecs>,
   file: string,
   flags: OptionValueMap = {},
 ): OptionValueMap {
@@ -112,16 +112,16 @@ export function loadOptionsFromFile(
  * Computes the options and Caddy site for an HTTPS installation.
  * @throws `service/bad-domain`, `bad-certificate`, `option-conflict`, `shared-domain`, `folder/…`, `config/…`
  */
-export function planHttps(
+export function planHttpsInstall(
   { kind, root, folder }: Pick<ServiceInstallPlan, 'kind' | 'root' | 'folder'>,
-  source: OptionSource<OptionSpecs>,
+  source: ProgramConfigSpec<OptionSpecs>,
   flags: HttpsFlags,
   standby?: StandbySetupData,
-): HttpsPlan {
+): HttpsInstallPlan {
   const domain = parseDomain(flags.domain);
   const existing = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind).info : undefined;
   if (existing && standby && existing.enrolment !== standby.roster) {
-    throw folderErrors('already-initialised', { folder, kind });
+    throw dataFolderErrors('already-initialised', { folder, kind });
   }
   const configFile = findInstalledService(kind, root)?.config ?? join(folder, source.configName);
   const last = readHttpsRecord(kind, root);
@@ -148,7 +148,7 @@ export function planHttps(
   const wanted = flags.networkDomain ?? (last && existing ? last.networkDomain : inherited) ?? false;
   const shared = wanted === false ? undefined : parseDomain(wanted);
   if (shared === domain && (kind === 'node' || standby || existing?.enrolment)) {
-    throw serviceErrors('shared-domain', { domain });
+    throw serviceInstallErrors('shared-domain', { domain });
   }
   const names: SiteDomains = { domain, networkDomain: shared === domain ? undefined : shared };
 
@@ -169,7 +169,7 @@ export function planHttps(
 }
 
 function conflict(option: string, value: unknown, reason: string): Error {
-  return serviceErrors('option-conflict', { option, value: JSON.stringify(value), reason });
+  return serviceInstallErrors('option-conflict', { option, value: JSON.stringify(value), reason });
 }
 
 /**
@@ -190,7 +190,7 @@ function certificateFor(
   root: string,
 ): TlsCertificateFiles | undefined {
   const certFile = tlsCert ?? last?.cert ?? false;
-  const certificateError = (reason: string) => serviceErrors('bad-certificate', { reason });
+  const certificateError = (reason: string) => serviceInstallErrors('bad-certificate', { reason });
   if (tlsKey !== undefined && !tlsCert) throw certificateError('--tls-key needs --tls-cert');
   if (certFile === false) return undefined;
   const [cert, key] = [resolve(certFile), resolve((tlsCert ? tlsKey : last?.key) ?? certFile)];

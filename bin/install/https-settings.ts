@@ -1,9 +1,9 @@
 /** Pure functions that derive a program's options and its Caddy site from its host names. */
 import { domainToASCII } from 'node:url';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
-import { serviceErrors } from './errors.js';
+import { serviceInstallErrors } from './errors.js';
 import { getProgramName } from './service-files.js';
 
 export type OptionValueMap = Record<string, unknown>;
@@ -24,8 +24,8 @@ export interface TlsCertificateFiles {
 
 export const CADDY_SITE_MARKER = '# Part of Distributed Galaxy.';
 
-const WEB_PORTS: Record<FolderKind, number> = { node: 8080, coordinator: 8070 };
-const PEER_PORTS: Record<FolderKind, Record<string, number>> = {
+const WEB_PORTS: Record<DataFolderKind, number> = { node: 8080, coordinator: 8070 };
+const PEER_PORTS: Record<DataFolderKind, Record<string, number>> = {
   node: { network: 4072 },
   coordinator: { network: 4070, lobby: 4071 },
 };
@@ -39,7 +39,7 @@ export function parseDomain(text: string): string {
   const [, name = '', port = '443'] = /^([\p{L}\p{M}\p{N}.-]+)(?::([1-9]\d{0,4}))?$/u.exec(text) ?? [];
   const host = domainToASCII(name).replace(/\.$/, '');
   if (!HOST_NAME.test(host) || port === '80' || Number(port) > 65_535) {
-    throw serviceErrors('bad-domain', { domain: JSON.stringify(text) });
+    throw serviceInstallErrors('bad-domain', { domain: JSON.stringify(text) });
   }
   return port === '443' ? host : `${host}:${port}`;
 }
@@ -60,7 +60,7 @@ function caddyPorts(names: SiteDomains): number[] {
  * Returns the options needed to serve HTTPS behind Caddy. Preserves the ports, proxies and announced addresses in
  * `own`, the administrator's current options.
  */
-export function deriveHttpsOptions(kind: FolderKind, names: SiteDomains, own: OptionValueMap): OptionValueMap {
+export function deriveHttpsOptions(kind: DataFolderKind, names: SiteDomains, own: OptionValueMap): OptionValueMap {
   const { host, port } = splitHostPort(String(own.listen));
   const loopback = host.startsWith('127.') && isLoopbackHost(host) ? host : '127.0.0.1';
   const options: OptionValueMap = {
@@ -79,7 +79,7 @@ export function deriveHttpsOptions(kind: FolderKind, names: SiteDomains, own: Op
 }
 
 /** The TCP ports that the firewall must admit. */
-export function listPublicPorts(kind: FolderKind, names: SiteDomains, options: OptionValueMap): number[] {
+export function listPublicPorts(kind: DataFolderKind, names: SiteDomains, options: OptionValueMap): number[] {
   const addresses = Object.keys(PEER_PORTS[kind]).flatMap((group) => options[`${group}.listen`] as string[]);
   const peerPorts = addresses.flatMap((address) => /\/tcp\/(\d+)/.exec(address)?.[1] ?? []);
   return [...new Set([...caddyPorts(names), ...peerPorts.map(Number)])];
@@ -90,7 +90,7 @@ export function listPublicPorts(kind: FolderKind, names: SiteDomains, options: O
  * headers.
  */
 export function renderCaddySite(
-  kind: FolderKind,
+  kind: DataFolderKind,
   names: SiteDomains,
   listen: string,
   certificate?: TlsCertificateFiles,

@@ -7,10 +7,10 @@ import { existsSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type OptionSpecs, writeToConfig } from '../../protocol/runtime/config/config.js';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
-import { type OptionSource, renderOptions } from '../cli/options.js';
+import { type ProgramConfigSpec, renderConfigFile } from '../cli/options.js';
 import {
   draftCaddyfile,
   getCaddySitePath,
@@ -22,9 +22,9 @@ import {
 } from './caddy.js';
 import { tryReadTextFile } from './find-service.js';
 import {
-  getHttpsRecordPath,
+  getHttpsInstallRecordPath,
   getOptionsToRestore,
-  type HttpsPlan,
+  type HttpsInstallPlan,
   loadOptionsFromFile,
   readHttpsRecord,
 } from './https-plan.js';
@@ -34,7 +34,7 @@ import { getProgramName } from './service-files.js';
 import { ensureServiceRunning, stopService } from './service-process.js';
 import { isSystemdRunning, isSystemdUnitActive, runSystemCommand } from './system.js';
 
-type Source = OptionSource<OptionSpecs>;
+type Source = ProgramConfigSpec<OptionSpecs>;
 
 /**
  * Installs the service behind Caddy. On failure, restores the options and Caddy's files, but leaves a new unit and data
@@ -43,7 +43,7 @@ type Source = OptionSource<OptionSpecs>;
 export async function installHttps(
   service: ServiceInstallPlan,
   source: Source,
-  plan: HttpsPlan,
+  plan: HttpsInstallPlan,
 ): Promise<{ isAdminOpen: boolean }> {
   const { kind, root } = service;
   assertCanManageService(kind, root);
@@ -52,11 +52,11 @@ export async function installHttps(
   installService(service);
   const folder = join(root, service.folder);
   if (!DataFolder.exists(folder)) {
-    const config = { name: source.configName, text: renderOptions(source, {}, plan.initial) };
+    const config = { name: source.configName, text: renderConfigFile(source, {}, plan.initial) };
     await asOwnerOf(folder, () => initFolder(kind, folder, config, new Date(), undefined, plan.standby));
   }
 
-  const [configFile, recordFile] = [join(root, plan.record.configFile), join(root, getHttpsRecordPath(kind))];
+  const [configFile, recordFile] = [join(root, plan.record.configFile), join(root, getHttpsInstallRecordPath(kind))];
   const current = loadOptionsFromFile(source, configFile);
   const before = {
     options: Object.fromEntries(Object.keys(plan.options).map((option) => [option, current[option]])),
@@ -101,8 +101,8 @@ function publishSite({ kind, root }: ServiceInstallPlan, site: string, caddyfile
   }
 }
 
-export function listHttpsInstallFiles(kind: FolderKind): string[] {
-  return [getCaddySitePath(kind), getHttpsRecordPath(kind)];
+export function listHttpsInstallFiles(kind: DataFolderKind): string[] {
+  return [getCaddySitePath(kind), getHttpsInstallRecordPath(kind)];
 }
 
 /** Reverts an HTTPS installation, and returns the names of the options that were restored. */
@@ -124,7 +124,7 @@ export async function uninstallHttps(
     if (isSystemdRunning(root) && isSystemdUnitActive('caddy')) reloadCaddy(before, after);
   });
   await writeOptions(source, configFile, former);
-  rmSync(join(root, getHttpsRecordPath(kind)));
+  rmSync(join(root, getHttpsInstallRecordPath(kind)));
   return Object.keys(former);
 }
 

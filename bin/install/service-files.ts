@@ -1,10 +1,10 @@
 /** The contents and paths of the systemd service files, shared by `service install` and the Debian package. No I/O. */
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import type { CompletionShell } from '../cli/help/completion.js';
-import { serviceErrors } from './errors.js';
+import { serviceInstallErrors } from './errors.js';
 
 export interface SystemdService {
-  kind: FolderKind;
+  kind: DataFolderKind;
   user: string;
   folder: string;
   /** The command that runs the program, without the program's own arguments. */
@@ -13,7 +13,7 @@ export interface SystemdService {
   programsFolder?: string | undefined;
 }
 
-export interface ServiceFile {
+export interface ServiceInstallFile {
   path: string;
   text: string;
   mode: number;
@@ -25,11 +25,11 @@ export type ServiceFileOrigin = 'package' | 'administrator';
 export const GENERATED_UNIT_MARKER =
   '# Part of Distributed Galaxy, and replaced with it. Keep your own changes apart: systemctl edit';
 /** First systemd version that supports DelegateSubgroup. Older ones warn about it, and Delegate alone is of no use. */
-export const JOB_CGROUPS_SYSTEMD_MIN = 254;
+export const JOB_CGROUPS_SYSTEMD_VERSION_MIN = 254;
 export const JOB_CGROUPS_DROP_IN = '# A control group for each job.\n[Service]\nDelegate=yes\nDelegateSubgroup=node\n';
 export const SYSTEMD_DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-export function getProgramName(kind: FolderKind): string {
+export function getProgramName(kind: DataFolderKind): string {
   return `galaxy-${kind}`;
 }
 
@@ -37,11 +37,11 @@ export function getProgramName(kind: FolderKind): string {
  * Returns a service's default user and data folder. The programs have separate users, so that jobs cannot read the
  * coordinator's key.
  */
-export function getServiceDefaults(kind: FolderKind): Pick<SystemdService, 'kind' | 'user' | 'folder'> {
+export function getServiceDefaults(kind: DataFolderKind): Pick<SystemdService, 'kind' | 'user' | 'folder'> {
   return { kind, user: getProgramName(kind), folder: `/var/lib/${getProgramName(kind)}` };
 }
 
-export function getServiceFilePaths(kind: FolderKind, origin: ServiceFileOrigin) {
+export function getServiceFilePaths(kind: DataFolderKind, origin: ServiceFileOrigin) {
   const program = getProgramName(kind);
   const isPackage = origin === 'package';
   const system = isPackage ? '/usr/lib' : '/etc';
@@ -100,7 +100,7 @@ WantedBy=multi-user.target
 `;
 }
 
-const PROGRAM_UNIT_LINES: Record<FolderKind, string> = {
+const PROGRAM_UNIT_LINES: Record<DataFolderKind, string> = {
   node: `# SIGTERM is a temporary stop: active users move to other nodes, and the node exits within two minutes.
 KillSignal=SIGTERM
 TimeoutStopSec=150
@@ -119,11 +119,11 @@ AmbientCapabilities=CAP_NET_BIND_SERVICE`,
  * @throws `service/bad-user`
  */
 export function renderSysusersEntry({ kind, user }: Pick<SystemdService, 'kind' | 'user'>): string {
-  if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw serviceErrors('bad-user', { user });
+  if (!/^[a-z_][\w-]{0,30}$/i.test(user) || user === 'root') throw serviceInstallErrors('bad-user', { user });
   return `u ${user} - "Galaxy ${kind}" /nonexistent\n`;
 }
 
-export function renderEnvironmentFile(kind: FolderKind): string {
+export function renderEnvironmentFile(kind: DataFolderKind): string {
   const program = getProgramName(kind);
   return `# The environment of the service ${program}, as NAME=value. Only root can read this file, so it may hold secrets.
 # The options are in ${program}.yml in the data folder; \`man ${program}\` names the variable that overrides each.
@@ -134,7 +134,7 @@ export function renderEnvironmentFile(kind: FolderKind): string {
 }
 
 function quoteUnitWord(text: string): string {
-  if (/["'\\%$\p{Cc}]/u.test(text)) throw serviceErrors('bad-path', { path: text });
+  if (/["'\\%$\p{Cc}]/u.test(text)) throw serviceInstallErrors('bad-path', { path: text });
   return /\s/.test(text) ? `"${text}"` : text;
 }
 

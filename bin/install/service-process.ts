@@ -5,11 +5,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import type { EffectiveConfig } from '../../protocol/runtime/config/live-options.js';
-import { callControl, callControlWithTimeout } from '../../protocol/runtime/control.js';
+import { sendControlCommand, sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { getErrorMessage } from '../../protocol/runtime/errors.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { serviceErrors } from './errors.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { serviceInstallErrors } from './errors.js';
 import type { OptionValueMap } from './https-settings.js';
 import { getProgramName, type SystemdService } from './service-files.js';
 import { isSystemdUnitActive, runSystemCommand } from './system.js';
@@ -30,7 +30,9 @@ const POLL_MS = 250;
 export async function ensureServiceRunning(service: Target, options: OptionValueMap): Promise<void> {
   const unit = getProgramName(service.kind);
   const queryOptions = () =>
-    callControlWithTimeout(service.folder, 'options').catch(() => undefined) as Promise<EffectiveConfig | undefined>;
+    sendControlCommandWithTimeout(service.folder, 'options').catch(() => undefined) as Promise<
+      EffectiveConfig | undefined
+    >;
   const differing = (effective: EffectiveConfig | undefined) =>
     Object.keys(options).find((option) => !isDeepStrictEqual(effective?.options[option]?.value, options[option]));
   if (isSystemdUnitActive(unit) && differing(await queryOptions()) === undefined) return;
@@ -46,12 +48,12 @@ export async function ensureServiceRunning(service: Target, options: OptionValue
     const reason = isSystemdUnitActive(unit)
       ? 'it is not responding'
       : 'it exited. Another program may be using one of its ports';
-    throw serviceErrors('not-started', { unit, reason });
+    throw serviceInstallErrors('not-started', { unit, reason });
   }
   const option = differing(effective);
   if (option !== undefined) {
     const reason = `the unit overrides it (see \`systemctl cat ${unit}\`)`;
-    throw serviceErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
+    throw serviceInstallErrors('option-conflict', { option, value: JSON.stringify(options[option]), reason });
   }
 }
 
@@ -59,12 +61,14 @@ export async function ensureServiceRunning(service: Target, options: OptionValue
 export async function stopService({ kind, folder }: Target): Promise<void> {
   const hasExited = async () => DataFolder.running(folder) === undefined;
   const send = (command: string) =>
-    within(systemClock, STOP_MS, undefined, (limit) => callControl(folder, command, {}, undefined, limit));
+    runWithTimeout(systemClock, STOP_MS, undefined, (limit) =>
+      sendControlCommand(folder, command, {}, undefined, limit),
+    );
   if (!(await hasExited())) {
     await (kind === 'node' ? send('away').catch(() => send('stop')) : send('stop'));
     await poll(STOP_MS, hasExited);
     if (!(await hasExited()))
-      throw serviceErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
+      throw serviceInstallErrors('failed', { what: `Stopping the ${kind}`, reason: 'it is still running' });
   }
   runSystemCommand(['systemctl', 'stop', `${getProgramName(kind)}.service`], { timeout: STOP_MS });
 }
@@ -74,7 +78,7 @@ export async function findHttpsUrlProblem(url: string): Promise<string | null> {
   let problem: string | null = null;
   await poll(CERTIFICATE_MS, async () => {
     try {
-      const { ok, status } = await within(systemClock, REQUEST_MS, undefined, (signal) =>
+      const { ok, status } = await runWithTimeout(systemClock, REQUEST_MS, undefined, (signal) =>
         fetch(`${url}/healthz`, { signal, redirect: 'manual' }),
       );
       problem = ok ? null : `it responds with status ${status}`;

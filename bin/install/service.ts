@@ -7,13 +7,13 @@ import { dirname, join, resolve } from 'node:path';
 import {
   assertNoUnexpectedFiles,
   DataFolder,
-  type FolderKind,
-  folderErrors,
+  type DataFolderKind,
+  dataFolderErrors,
 } from '../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { COMPLETION_SHELLS, type CompletionShell } from '../cli/help/completion.js';
-import { serviceErrors } from './errors.js';
+import { serviceInstallErrors } from './errors.js';
 import { findInstalledService, tryReadTextFile } from './find-service.js';
 import {
   GENERATED_UNIT_MARKER,
@@ -21,19 +21,19 @@ import {
   getServiceDefaults,
   getServiceFilePaths,
   JOB_CGROUPS_DROP_IN,
-  JOB_CGROUPS_SYSTEMD_MIN,
+  JOB_CGROUPS_SYSTEMD_VERSION_MIN,
   renderEnvironmentFile,
   renderSystemdUnit,
   renderSysusersEntry,
-  type ServiceFile,
   type ServiceFileOrigin,
+  type ServiceInstallFile,
   SYSTEMD_DEFAULT_PATH,
   type SystemdService,
 } from './service-files.js';
 import { findSystemUser, getSystemdVersion, isSystemdRunning, runSystemCommand, trySystemCommand } from './system.js';
 
 export interface ServiceInstallRequest {
-  kind: FolderKind;
+  kind: DataFolderKind;
   root: string;
   data?: string | undefined;
   user?: string | undefined;
@@ -42,7 +42,7 @@ export interface ServiceInstallRequest {
 
 export interface ServiceInstallPlan extends SystemdService {
   root: string;
-  files: ServiceFile[];
+  files: ServiceInstallFile[];
 }
 
 /** Uid of `nobody`, used to test file access for a service user that does not exist yet. */
@@ -77,8 +77,8 @@ export function planService(
   if (request.domain !== undefined && isServiceFromDebPackage(kind, root) && isUnitUnchanged)
     return { ...service, root, files: [] };
   const paths = getServiceFilePaths(kind, 'administrator');
-  const file = (path: string, text: string, mode = 0o644): ServiceFile => ({ path, text, mode });
-  const hasJobGroups = kind === 'node' && (getSystemdVersion() ?? 0) >= JOB_CGROUPS_SYSTEMD_MIN;
+  const file = (path: string, text: string, mode = 0o644): ServiceInstallFile => ({ path, text, mode });
+  const hasJobGroups = kind === 'node' && (getSystemdVersion() ?? 0) >= JOB_CGROUPS_SYSTEMD_VERSION_MIN;
   const user = renderSysusersEntry(service);
   const isUserNew = findSystemUser(service.user, root) === undefined;
   const files = [
@@ -93,7 +93,7 @@ export function planService(
 }
 
 /** Whether the service's unit is the one of the Debian package. */
-export function isServiceFromDebPackage(kind: FolderKind, root: string): boolean {
+export function isServiceFromDebPackage(kind: DataFolderKind, root: string): boolean {
   const has = (origin: ServiceFileOrigin) => existsSync(join(root, getServiceFilePaths(kind, origin).unit));
   return has('package') && !has('administrator');
 }
@@ -113,20 +113,20 @@ export function installService(plan: ServiceInstallPlan): void {
   const folder = join(root, plan.folder);
   assertCanManageService(kind, root);
   const known = findSystemUser(user, root);
-  if (known?.uid === 0) throw serviceErrors('bad-user', { user });
+  if (known?.uid === 0) throw serviceInstallErrors('bad-user', { user });
   // The folder is chowned recursively, so reject one with unrelated content: the path may be mistyped.
   if (DataFolder.exists(folder)) DataFolder.open(folder, kind);
   else assertNoUnexpectedFiles(folder, [KEY_FILES[kind], `${getProgramName(kind)}.yml`], kind);
   const running = DataFolder.running(folder);
   if (running !== undefined && statSync(folder).uid !== known?.uid) {
-    throw folderErrors('in-use', { folder, pid: running.pid, kind });
+    throw dataFolderErrors('in-use', { folder, pid: running.pid, kind });
   }
   const { problem } = trySystemCommand([...command, '--version'], {
     uid: known?.uid ?? NOBODY,
     gid: known?.gid ?? NOBODY,
     cwd: '/',
   });
-  if (problem !== undefined) throw serviceErrors('unusable', { user, path: command.join(' '), reason: problem });
+  if (problem !== undefined) throw serviceInstallErrors('unusable', { user, path: command.join(' '), reason: problem });
 
   wrapServiceFileErrors(() => {
     // New folders must be accessible to systemd, man and all users' shells, whatever root's umask is.
@@ -136,7 +136,10 @@ export function installService(plan: ServiceInstallPlan): void {
       runSystemCommand(['systemd-sysusers', ...(root === '/' ? [] : [`--root=${root}`]), join(root, paths.user)]);
     const account = findSystemUser(user, root);
     if (account === undefined)
-      throw serviceErrors('failed', { what: `Creating the user ${user}`, reason: 'the user still does not exist' });
+      throw serviceInstallErrors('failed', {
+        what: `Creating the user ${user}`,
+        reason: 'the user still does not exist',
+      });
     mkdirSync(dirname(folder), { recursive: true });
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     // The folder itself may be a link to another disk; links in it are not followed.
@@ -152,14 +155,14 @@ export function installService(plan: ServiceInstallPlan): void {
  * Lists the existing files that `uninstall` removes. The data, the system user and the environment file are not
  * removed.
  */
-export function listInstalledServiceFiles(kind: FolderKind, root: string): string[] {
+export function listInstalledServiceFiles(kind: DataFolderKind, root: string): string[] {
   const { unit, jobGroups, user, manual, completion } = getServiceFilePaths(kind, 'administrator');
-  if (!existsSync(join(root, unit))) throw serviceErrors('not-installed', { file: join(root, unit) });
+  if (!existsSync(join(root, unit))) throw serviceInstallErrors('not-installed', { file: join(root, unit) });
   // Remove the unit last, so that an interrupted uninstall can be re-run.
   return [jobGroups, user, manual, ...Object.values(completion), unit].filter((path) => existsSync(join(root, path)));
 }
 
-export function uninstallService(kind: FolderKind, root: string, paths: readonly string[]): void {
+export function uninstallService(kind: DataFolderKind, root: string, paths: readonly string[]): void {
   assertCanManageService(kind, root);
   const unit = `${getProgramName(kind)}.service`;
   if (isSystemdRunning(root)) runSystemCommand(['systemctl', 'disable', '--now', unit], { timeout: STOP_MS });
@@ -174,14 +177,14 @@ export function uninstallService(kind: FolderKind, root: string, paths: readonly
  * Requires root, and a unit that is missing or was written by `service install`.
  * @throws `service/not-root`, `service/foreign-unit`
  */
-export function assertCanManageService(kind: FolderKind, root: string): void {
-  if (process.getuid?.() !== 0) throw serviceErrors('not-root');
+export function assertCanManageService(kind: DataFolderKind, root: string): void {
+  if (process.getuid?.() !== 0) throw serviceInstallErrors('not-root');
   const file = join(root, getServiceFilePaths(kind, 'administrator').unit);
   if (tryReadTextFile(file)?.startsWith(GENERATED_UNIT_MARKER) === false)
-    throw serviceErrors('foreign-unit', { file, program: getProgramName(kind) });
+    throw serviceInstallErrors('foreign-unit', { file, program: getProgramName(kind) });
 }
 
-export function writeServiceFile(root: string, { path, text, mode }: ServiceFile): void {
+export function writeServiceFile(root: string, { path, text, mode }: ServiceInstallFile): void {
   const file = join(root, path);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, text, { mode });
@@ -194,7 +197,7 @@ export function wrapServiceFileErrors<T>(work: () => T): T {
     return work();
   } catch (cause) {
     if (isDomainError(cause)) throw cause;
-    throw serviceErrors(
+    throw serviceInstallErrors(
       'failed',
       { what: 'Changing the files of the service', reason: describeError(cause) },
       { cause },

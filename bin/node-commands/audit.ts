@@ -4,11 +4,11 @@ import { AUDIT_TYPES, type AuditRecord } from '../../node/accounts/audit-log.js'
 import type { AuditReport } from '../../node/commands/audit.js';
 import type { NodeOptions } from '../../node/options.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { runOnlineOrOffline } from './user.js';
 
-interface AuditFlags extends CommonFlags {
+interface AuditFlags extends CommonCliFlags {
   type?: string[];
   user?: string;
   since?: number;
@@ -26,7 +26,7 @@ export function addAuditCommand(program: Command, optionsOf: OptionsResolver<Nod
     .option('--limit <count>', 'how many of the newest events to show, at most 10000', parseCount, 100)
     .addHelpText('after', '\nExample:\n  $ galaxy-node audit --user ada@example.org --type read permission\n')
     .action((flags: AuditFlags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const { type, user, since, before, limit } = flags;
         const report = (await runOnlineOrOffline(optionsOf(flags), 'audit', {
           type,

@@ -1,19 +1,19 @@
 /** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
 import { type Command, InvalidArgumentError } from 'commander';
-import type { BundleListing, BundleResult } from '../../node/network/bundles/bundles.js';
+import type { BundleCommandResult, BundleListing } from '../../node/network/bundles/bundles.js';
 import { shortenBundleId } from '../../node/network/bundles/names.js';
 import type { SubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
 import type { NodeOptions } from '../../node/options.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 
-type Flags = CommonFlags &
+type Flags = CommonCliFlags &
   Partial<Record<'all' | 'dryRun' | 'allowCode' | 'allowShadowing' | 'programs' | 'from' | 'budget', unknown>>;
-type Results = { bundles?: BundleResult[] };
+type Results = { bundles?: BundleCommandResult[] };
 
 const ALLOW_CODE = 'consent to installing tools, which then run on this node';
 const PROGRAMS = 'also create the conda environments of the tools';
@@ -32,7 +32,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsResolver<N
     args: Record<string, unknown>,
     text: (result: T) => string[],
   ) =>
-    runCommand(async () => {
+    runCommandAndExit(async () => {
       const result = (await withProgress(optionsOf(flags).folder, `bundle-${verb}`, args)) as T;
       printResult(flags, result, () => text(result));
       return result.bundles?.some(({ state }) => state === 'failed') ? 1 : 0;
@@ -109,7 +109,7 @@ export function addBundleCommands(program: Command, optionsOf: OptionsResolver<N
 /** Sends a command to the running node, and shows a progress bar for each bundle. */
 function withProgress(folder: string, command: string, args: Record<string, unknown>): Promise<unknown> {
   let shown = { name: '', bar: createProgressBar('') };
-  return callControl(folder, command, args, ({ name, doneBytes, totalBytes }) => {
+  return sendControlCommand(folder, command, args, ({ name, doneBytes, totalBytes }) => {
     if (name !== shown.name) {
       shown.bar.end();
       shown = { name: String(name), bar: createProgressBar(String(name)) };

@@ -1,10 +1,10 @@
 /** `galaxy-node config validate`: validates the options and the job routing files. The node need not be running. */
 import type { Command } from 'commander';
-import { formatRoutingProblem, type RoutingProblem } from '../../node/jobs/routing/problems.js';
+import { formatRoutingProblem, type RoutingConfigProblem } from '../../node/jobs/routing/problems.js';
 import type { NodeOptions } from '../../node/options.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 const LEVELS = ['note', 'waits', 'error'] as const;
 
@@ -14,8 +14,8 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
       'Validate the options, job_conf and the TPV files. Exits with 1 on errors, and on unsupported rules that make jobs wait.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node config validate --set jobs.conf=/srv/galaxy/job_conf.yml\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { options } = optionsOf(flags);
         const { loadRouting } = await import('../../node/jobs/routing/load.js');
         const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
@@ -33,7 +33,7 @@ export function addConfigValidateCommand(config: Command, optionsOf: OptionsReso
 }
 
 /** Formats the problems with the most severe last, so that they stay on screen. */
-function lines(problems: readonly RoutingProblem[]): string[] {
+function lines(problems: readonly RoutingConfigProblem[]): string[] {
   const [notes = [], waits = [], errors = []] = LEVELS.map((level) => problems.filter((one) => one.level === level));
   return [
     ...[...notes, ...waits, ...errors].map((problem) => `${problem.level}: ${formatRoutingProblem(problem)}`),

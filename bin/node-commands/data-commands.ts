@@ -11,8 +11,8 @@ import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 const dataCommandErrors = defineErrors('data-command', {
   'bad-column': {
@@ -49,8 +49,8 @@ Example:
       --column name="Human (hg38)" --column path=/srv/genomes/hg38/hg38.fa
 `,
     )
-    .action((table: string, flags: CommonFlags & { column: string[] }) =>
-      runCommand(async () => {
+    .action((table: string, flags: CommonCliFlags & { column: string[] }) =>
+      runCommandAndExit(async () => {
         const { folder, adopted } = getTableLocations(optionsOf(flags));
         const row = parseColumns(flags.column);
         const { addDataTableRow } = await import('../../node/toolbox/data-tables/data-table-row.js');
@@ -69,16 +69,18 @@ Example:
     .description('List all data tables with their columns, or the rows of one table.')
     .argument('[table]', 'the name of a table')
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n  $ galaxy-node data list bwa_mem_indexes --json\n')
-    .action((table: string | undefined, flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((table: string | undefined, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { folder, adopted } = getTableLocations(optionsOf(flags));
-        const { listTable, listTables } = await import('../../node/toolbox/data-tables/data-table-list.js');
+        const { readDataTableContents, listDataTables } = await import(
+          '../../node/toolbox/data-tables/data-table-list.js'
+        );
         if (table !== undefined) {
-          const listed = listTable(folder, table, adopted);
+          const listed = readDataTableContents(folder, table, adopted);
           printResult(flags, listed, () => [...rowsText(listed), ...problemsText(listed.problems)]);
           return 0;
         }
-        const listed = listTables(folder, adopted);
+        const listed = listDataTables(folder, adopted);
         printResult(flags, listed, () => [
           ...listed.tables.map(
             ({ name, rows, columns }) => `${name}: ${pluralise(rows, 'row')} (${columns.join(', ')})`,

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import type { JobExplanation } from '../../node/commands/jobs.js';
 import type { NodeOptions } from '../../node/options.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 const EXAMPLE = '\nExample:\n  $ galaxy-node job explain 0a1b2c3d4e5f6071\n';
 
@@ -16,9 +16,9 @@ export function addJobCommands(program: Command, optionsOf: OptionsResolver<Node
     .description("Show a job's destination, the routing rules that chose it, and why the job is waiting.")
     .argument('<id>', "the job's id, as the API and a dataset's details show it")
     .addHelpText('after', EXAMPLE)
-    .action((id: string, flags: CommonFlags) =>
-      runCommand(async () => {
-        const { text, ...result } = (await callControl(optionsOf(flags).folder, 'job-explain', {
+    .action((id: string, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const { text, ...result } = (await sendControlCommand(optionsOf(flags).folder, 'job-explain', {
           job: id,
         })) as JobExplanation;
         printResult(flags, result, () => text.map(sanitiseForDisplay));

@@ -2,18 +2,18 @@
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import {
   addCommonFlags,
-  type CommonFlags,
+  type CommonCliFlags,
   getInvocationCommand,
   type OptionsResolver,
   printResult,
 } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { importNodeModule } from './load-node.js';
 
 interface JoinResponse {
@@ -29,8 +29,8 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
     .description('Join a network with an invitation from its coordinator. The node may be running or stopped.')
     .argument('<line>', 'the invitation, galaxy-invite:…')
     .addHelpText('after', "\nExample:\n  $ galaxy-node join 'galaxy-invite:eyJhbGciOi…'\n")
-    .action((line: string, flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((line: string, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         const bar = createProgressBar('joining', 'steps');
         let steps = 0;
@@ -41,7 +41,7 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
         };
         try {
           const joined = DataFolder.running(folder)
-            ? ((await callControl(folder, 'join', { line }, onProgress)) as JoinResponse)
+            ? ((await sendControlCommand(folder, 'join', { line }, onProgress)) as JoinResponse)
             : await joinStopped(options, folder, line, onProgress);
           bar.update(steps, steps, 'joined');
           bar.end();
@@ -67,8 +67,8 @@ export function addJoinCommands(program: Command, optionsOf: OptionsResolver<Nod
       'after',
       '\nExample:\n  $ galaxy-node rejoin --data /srv/galaxy && galaxy-node start --data /srv/galaxy\n',
     )
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
         const data = DataFolder.open(folder, 'node').lock(new Date().toISOString());
         try {

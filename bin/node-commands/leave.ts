@@ -1,14 +1,14 @@
 /** `galaxy-node drain`, `away`, `can-stop` and `stop`: the ways to shut down a running node. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 
-interface DrainFlags extends CommonFlags {
+interface DrainFlags extends CommonCliFlags {
   dryRun?: boolean;
   acceptCopies?: number;
   now?: boolean;
@@ -31,11 +31,11 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<No
     .option('--abandon', 'exit at the deadline even if some data is not safe (exit code 1)')
     .addHelpText('after', '\nExample:\n  $ galaxy-node drain --dry-run\n  $ galaxy-node drain\n')
     .action((flags: DrainFlags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
         const bar = createProgressBar('draining');
         let step = '';
-        const response = (await callControl(
+        const response = (await sendControlCommand(
           folder,
           'drain',
           {
@@ -72,11 +72,11 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<No
       parseDurationFlag,
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node away --for 20m\n')
-    .action((flags: CommonFlags & { for?: number }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { for?: number }) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
         let lastMessage = '';
-        const response = (await callControl(
+        const response = (await sendControlCommand(
           folder,
           'away',
           flags.for === undefined ? {} : { forMs: flags.for },
@@ -96,10 +96,10 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<No
       'Check whether this machine can be switched off now, which data exists only on it, and how long leaving would take.',
     )
     .addHelpText('after', '\nExample:\n  $ galaxy-node can-stop && systemctl poweroff\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
-        const response = (await callControl(folder, 'can-stop', {})) as { text: string[]; may: boolean };
+        const response = (await sendControlCommand(folder, 'can-stop', {})) as { text: string[]; may: boolean };
         printResult(flags, response, () => response.text);
         return response.may ? 0 : 1;
       }, flags),
@@ -108,10 +108,10 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<No
   addCommonFlags(program.command('stop'))
     .description('Stop the node without draining. It keeps its data and resumes at the next start.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node stop\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
-        await callControl(folder, 'stop', {});
+        await sendControlCommand(folder, 'stop', {});
         printResult(flags, { stopped: true }, () => ['The node is stopping.']);
         return 0;
       }, flags),

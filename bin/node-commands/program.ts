@@ -6,7 +6,7 @@
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { type CommonFlags, readOptions, useOneLineUsageErrors } from '../cli/options.js';
+import { type CommonCliFlags, readOptions, useOneLineUsageErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addInstallCommands } from '../install/commands.js';
 import { addBackupCommands } from '../shared-commands/backup-commands.js';
@@ -27,7 +27,7 @@ import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
-export function readNodeOptions(flags: CommonFlags): {
+export function readNodeOptions(flags: CommonCliFlags): {
   options: NodeOptions;
   folder: string;
   configFile: string | undefined;

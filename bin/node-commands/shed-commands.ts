@@ -6,34 +6,34 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import type { NodeFolder, ShedInstallOutcome } from '../../node/commands/tool-admin/shed-offline.js';
+import type { NodeOptionsAndDataFolder, ShedInstallOutcome } from '../../node/commands/tool-admin/shed-offline.js';
 import type { NodeOptions } from '../../node/options.js';
 import { shedErrors } from '../../node/toolbox/shed/errors.js';
-import type { Installer, RepositoryInstallRequest } from '../../node/toolbox/shed/installer.js';
+import type { ToolShedInstaller, ToolShedInstallRequest } from '../../node/toolbox/shed/installer.js';
 import {
   formatRepositoryLabel,
   getShedRepositoryKey,
   MAIN_TOOL_SHED_URL,
-  parseRepositoryName,
   parseShedOrigin,
+  parseShedRepositoryName,
   requireAllowedShed,
   shedHost,
   toolIdToRevisionSelector,
 } from '../../node/toolbox/shed/names.js';
-import type { ToolListEntry } from '../../node/toolbox/shed/tool-list-file.js';
+import type { EphemerisToolListEntry } from '../../node/toolbox/shed/tool-list-file.js';
 import type { Toolbox } from '../../node/toolbox/tool.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand, runInterruptible } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 
-export interface ToolInstallFlags extends CommonFlags {
+export interface ToolInstallFlags extends CommonCliFlags {
   shed?: string;
   section?: string;
   list?: boolean;
@@ -58,7 +58,7 @@ export function isToolShedReference(target: string, flags: ToolInstallFlags): bo
   if (target === TUTORIALS) return true;
   if (toolIdToRevisionSelector(target) !== undefined || /^[^/]+\/[^/]+@/.test(target)) return true;
   return (
-    parseRepositoryName(target) !== undefined &&
+    parseShedRepositoryName(target) !== undefined &&
     !/\.(?:xml|ya?ml|lock)$/.test(target) &&
     !existsSync(target.split('/')[0] ?? '')
   );
@@ -90,7 +90,7 @@ export function installFromShed(
       if (flags.list) return installAll(installer, await readListFile(target, defaults), { place, flags, signal });
       const byId = toolIdToRevisionSelector(target);
       // The tool id may come from an untrusted workflow, so its Tool Shed must be one of the configured ones.
-      const named = byId ? { ...byId, shed: requireAllowedShed(byId.shed, sheds) } : parseRepositoryName(target);
+      const named = byId ? { ...byId, shed: requireAllowedShed(byId.shed, sheds) } : parseShedRepositoryName(target);
       if (named === undefined) throw shedErrors('bad-name', { text: target });
       const { wanted, added } = await installer.install({ ...defaults, ...named }, createDownloadProgress(signal));
       const state = added.length > 0 ? 'installed' : 'already-installed';
@@ -132,8 +132,8 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
     .option('--shed <url>', 'the Tool Shed that the repository came from')
     .option('--all', 'remove all revisions of the repository')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool remove devteam/fastqc --all\n')
-    .action((name: string, flags: CommonFlags & { shed?: string; all?: boolean }) =>
-      runCommand(async () => {
+    .action((name: string, flags: CommonCliFlags & { shed?: string; all?: boolean }) =>
+      runCommandAndExit(async () => {
         const { place, installer } = await openShedInstaller(optionsOf(flags));
         const all = await installer.folder.all();
         const removed = (await loadAdmin()).findInstalledRevisions(all, name, flags.shed);
@@ -163,8 +163,8 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
     .description('List all installed Tool Shed repositories and revisions.')
     .option('--yaml', 'print a tool list for `tool install --list` and Ephemeris')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool repositories --yaml > tool_list.yaml.lock\n')
-    .action((flags: CommonFlags & { yaml?: boolean }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { yaml?: boolean }) =>
+      runCommandAndExit(async () => {
         const { installer } = await openShedInstaller(optionsOf(flags));
         const repositories = await installer.folder.all((file, error) =>
           printProgress(`${file}: ${describeError(error)}`),
@@ -185,7 +185,9 @@ export function addShedCommands(tool: Command, optionsOf: OptionsResolver<NodeOp
     );
 }
 
-export async function openShedInstaller(place: NodeFolder): Promise<{ place: NodeFolder; installer: Installer }> {
+export async function openShedInstaller(
+  place: NodeOptionsAndDataFolder,
+): Promise<{ place: NodeOptionsAndDataFolder; installer: ToolShedInstaller }> {
   DataFolder.open(place.folder, 'node');
   return { place, installer: (await loadAdmin()).createOfflineShedInstaller(systemClock, place) };
 }
@@ -196,8 +198,8 @@ export async function openShedInstaller(place: NodeFolder): Promise<{ place: Nod
  */
 async function readListFile(
   file: string,
-  defaults: Pick<RepositoryInstallRequest, 'shed' | 'section' | 'withDependencies'>,
-): Promise<ToolListEntry[]> {
+  defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
+): Promise<EphemerisToolListEntry[]> {
   const { readToolList } = await import('../../node/toolbox/shed/tool-list-file.js');
   const { decodeSource } = await import('../../node/toolbox/wrapper/xml-bytes.js');
   let bytes: Buffer;
@@ -214,12 +216,12 @@ async function readListFile(
 }
 
 async function installAll(
-  installer: Installer,
-  entries: readonly ToolListEntry[],
-  { place, flags, signal }: { place: NodeFolder; flags: ToolInstallFlags; signal: AbortSignal },
+  installer: ToolShedInstaller,
+  entries: readonly EphemerisToolListEntry[],
+  { place, flags, signal }: { place: NodeOptionsAndDataFolder; flags: ToolInstallFlags; signal: AbortSignal },
 ): Promise<number> {
-  const { installRepositories } = await loadAdmin();
-  const outcomes = await installRepositories(installer, entries, createDownloadProgress(signal)).catch(
+  const { installShedRepositories } = await loadAdmin();
+  const outcomes = await installShedRepositories(installer, entries, createDownloadProgress(signal)).catch(
     async (error: unknown) => {
       await reloadToolsIfRunning(place.folder);
       throw error;
@@ -230,29 +232,30 @@ async function installAll(
 
 async function finishAndReport(
   outcomes: ShedInstallOutcome[],
-  place: NodeFolder,
+  place: NodeOptionsAndDataFolder,
   flags: ToolInstallFlags,
   signal: AbortSignal,
 ): Promise<number> {
-  const { formatCondaOutcomes, installPrograms, buildInstallReport, formatInstallReport } = await loadAdmin();
+  const { formatCondaOutcomes, installToolCondaEnvironments, buildShedInstallReport, formatShedInstallReport } =
+    await loadAdmin();
   const labels = new Set(
     outcomes.flatMap(({ repository, added }) => [repository, ...added.map(formatRepositoryLabel)]),
   );
   const chosen = (toolbox: Toolbox) =>
     toolbox.tools().filter(({ repository }) => repository && labels.has(formatRepositoryLabel(repository)));
   const environments = flags.programs
-    ? await installPrograms(systemClock, place, chosen, createDownloadProgress(signal))
+    ? await installToolCondaEnvironments(systemClock, place, chosen, createDownloadProgress(signal))
     : [];
   // Reload even if nothing new was installed: an earlier command may have exited before notifying the node.
   const reloaded = await reloadToolsIfRunning(place.folder);
-  const report = await buildInstallReport(outcomes, place);
+  const report = await buildShedInstallReport(outcomes, place);
   const when = reloaded
     ? 'The running node has loaded the new tools.'
     : 'The node will load the new tools at its next start.';
   printResult(flags, { ...report, environments, reloaded }, () => [
     ...(outcomes.length === 0
       ? ['There is nothing to install.']
-      : formatInstallReport(report).map(withoutControlCharacters)),
+      : formatShedInstallReport(report).map(withoutControlCharacters)),
     ...formatCondaOutcomes(environments).map(withoutControlCharacters),
     ...(report.tools.length > 0 ? [when] : []),
   ]);
@@ -260,9 +263,9 @@ async function finishAndReport(
 }
 
 async function checkUpdates(
-  installer: Installer,
-  requests: readonly RepositoryInstallRequest[],
-  flags: CommonFlags,
+  installer: ToolShedInstaller,
+  requests: readonly ToolShedInstallRequest[],
+  flags: CommonCliFlags,
   signal: AbortSignal,
 ): Promise<number> {
   const newer: string[] = [];
@@ -288,7 +291,7 @@ async function checkUpdates(
 /** Makes a running node reload its tools. Returns false if the node is stopped. */
 export async function reloadToolsIfRunning(folder: string): Promise<boolean> {
   if (DataFolder.running(folder) === undefined) return false;
-  await callControl(folder, 'reload-tools', {});
+  await sendControlCommand(folder, 'reload-tools', {});
   return true;
 }
 

@@ -6,14 +6,14 @@ import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import {
   addCommonFlags,
-  type CommonFlags,
+  type CommonCliFlags,
   getInvocationCommand,
   type OptionsResolver,
   printResult,
   readValidOptions,
-  renderOptions,
+  renderConfigFile,
 } from '../cli/options.js';
-import { runCommand, runUntilStopped } from '../cli/run.js';
+import { runCommandAndExit, runUntilStopped } from '../cli/run.js';
 import { importNodeModule } from './load-node.js';
 import { NODE_OPTION_SOURCE } from './node-source.js';
 
@@ -23,8 +23,8 @@ export function addStartCommands(program: Command, optionsOf: OptionsResolver<No
     .option('--name <name>', "the institution's name")
     .option('--listen <host:port>', 'where the web interface listens')
     .addHelpText('after', '\nExample:\n  $ galaxy-node init --name "Uppsala University" --data /srv/galaxy\n')
-    .action((flags: CommonFlags & { name?: string; listen?: string }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { name?: string; listen?: string }) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf({ ...flags, overrides: { name: flags.name, listen: flags.listen } });
         const created = await init(folder, flags, { name: flags.name, listen: flags.listen });
         printResult(flags, { folder, peerId: created.peerId, config: created.configFile }, () => [
@@ -56,7 +56,13 @@ Example:
     )
     .action(
       (
-        flags: CommonFlags & { init?: boolean; name?: string; listen?: string; publicUrl?: string; logLevel?: string },
+        flags: CommonCliFlags & {
+          init?: boolean;
+          name?: string;
+          listen?: string;
+          publicUrl?: string;
+          logLevel?: string;
+        },
       ) =>
         runUntilStopped(async () => {
           const overrides = {
@@ -105,7 +111,7 @@ Example:
     );
 }
 
-function init(folder: string, flags: CommonFlags, overrides: Record<string, unknown>) {
-  const config = { name: NODE_OPTION_SOURCE.configName, text: renderOptions(NODE_OPTION_SOURCE, flags, overrides) };
+function init(folder: string, flags: CommonCliFlags, overrides: Record<string, unknown>) {
+  const config = { name: NODE_OPTION_SOURCE.configName, text: renderConfigFile(NODE_OPTION_SOURCE, flags, overrides) };
   return initFolder('node', folder, config, new Date());
 }

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import type { AdminOverviewReport } from '../../node/status/overview.js';
-import { callControl, callControlWithTimeout } from '../../protocol/runtime/control.js';
+import { sendControlCommand, sendControlCommandWithTimeout } from '../../protocol/runtime/control.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { pollAndPrint } from '../cli/watch.js';
 
 interface NodeStatusText {
@@ -17,17 +17,17 @@ export function addStatusCommand(program: Command, optionsOf: OptionsResolver<No
     .description("Show the node's status: users, jobs, safe and at-risk data, and any drain in progress.")
     .option('--watch', 'add a health summary, and refresh every second until Ctrl+C')
     .addHelpText('after', '\nExample:\n  $ galaxy-node status --json\n')
-    .action((flags: CommonFlags & { watch?: boolean }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { watch?: boolean }) =>
+      runCommandAndExit(async () => {
         const { folder } = optionsOf(flags);
         if (flags.watch) {
           const both = async () => ({
-            ...((await callControlWithTimeout(folder, 'status')) as NodeStatusText),
-            overview: (await callControlWithTimeout(folder, 'overview')) as AdminOverviewReport,
+            ...((await sendControlCommandWithTimeout(folder, 'status')) as NodeStatusText),
+            overview: (await sendControlCommandWithTimeout(folder, 'overview')) as AdminOverviewReport,
           });
           return pollAndPrint(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
         }
-        const status = (await callControl(folder, 'status', {})) as NodeStatusText;
+        const status = (await sendControlCommand(folder, 'status', {})) as NodeStatusText;
         printResult(flags, status, () => status.text);
         return 0;
       }, flags),

@@ -6,13 +6,13 @@ import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { TOOL_FOLDERS } from '../../node/toolbox/tool-folders.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { collectRepeatedFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand, runInterruptible } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { addShedCommands, installFromShed, isToolShedReference, type ToolInstallFlags } from './shed-commands.js';
 
 const toolCommandErrors = defineErrors('tool-command', {
@@ -33,8 +33,8 @@ export function addToolCommands(program: Command, optionsOf: OptionsResolver<Nod
   addCommonFlags(tool.command('list'))
     .description('List all tools: bundled, installed, and from tools.folders.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool list\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         const { openToolbox } = await import('../../node/commands/tool-admin/toolbox-offline.js');
         const { listTools, formatToolList } = await import('../../node/commands/tool-admin/tool-list.js');
@@ -50,8 +50,8 @@ export function addToolCommands(program: Command, optionsOf: OptionsResolver<Nod
     .argument('<id>', 'the id of the tool, as `tool list` prints it')
     .option('--tool-version <version>', 'the version to show (default: the newest)')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool show samtools_sort\n')
-    .action((id: string, flags: CommonFlags & { toolVersion?: string }) =>
-      runCommand(async () => {
+    .action((id: string, flags: CommonCliFlags & { toolVersion?: string }) =>
+      runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         const { openToolbox } = await import('../../node/commands/tool-admin/toolbox-offline.js');
         const { buildToolShowReport, formatToolShowReport } = await import(
@@ -88,7 +88,7 @@ Example:
     )
     .action((path: string, flags: ToolInstallFlags) => {
       if (isToolShedReference(path, flags)) return installFromShed(path, flags, optionsOf);
-      return runCommand(async () => {
+      return runCommandAndExit(async () => {
         const { options, folder } = optionsOf(flags);
         DataFolder.open(folder, 'node');
         const { installLocalWrappers } = await import('../../node/commands/tool-admin/toolbox-offline.js');
@@ -104,7 +104,7 @@ Example:
           throw error;
         });
         const reloaded = DataFolder.running(folder) !== undefined;
-        if (reloaded) await callControl(folder, 'reload-tools', {});
+        if (reloaded) await sendControlCommand(folder, 'reload-tools', {});
         printResult(flags, { ...installed, reloaded }, () => [
           ...installed.tools.map(
             ({ id, version, section }) => `${id} ${version} is in the section "${section}" of the tool panel.`,
@@ -185,10 +185,10 @@ Example:
       '\nExit code 1 when there is an error.\n\nExample:\n  $ galaxy-node tool lint tools/seqtk/seqtk_seq.xml\n',
     )
     .action((paths: string[], flags: { json?: boolean }) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         assertPathsExist(paths);
-        const { lintPaths, formatLintReport } = await import('../../node/commands/tool-admin/lint-report.js');
-        const report = await lintPaths(paths);
+        const { lintToolWrappers, formatLintReport } = await import('../../node/commands/tool-admin/lint-report.js');
+        const report = await lintToolWrappers(paths);
         printResult(flags, { ...report.counts, findings: report.findings }, () =>
           formatLintReport(report, process.cwd()),
         );

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { formatTestResult, getToolTestExitCode, type TestResult } from '../../node/commands/tool-test/result.js';
+import { formatTestResult, getToolTestExitCode, type ToolTestResult } from '../../node/commands/tool-test/result.js';
 import { ToolTestRunner, type ToolTestSelection } from '../../node/commands/tool-test/runner.js';
 import { installTestDataTables } from '../../node/commands/tool-test/test-tables.js';
 import { createNode, type GalaxyNode } from '../../node/node.js';
@@ -28,7 +28,7 @@ export interface ToolTestCommandOptions {
 }
 
 export interface ToolTestSummary {
-  results: TestResult[];
+  results: ToolTestResult[];
   exitCode: 0 | 1 | 2;
   seconds: number;
 }
@@ -95,10 +95,10 @@ async function testOn(
     return [{ tool, root, tests }];
   });
   const total = candidates.reduce((sum, { tests }) => sum + tests.length, 0);
-  const results: TestResult[] = [];
+  const results: ToolTestResult[] = [];
   let done = 0;
   const startedAt = clock.monotonic();
-  const report = (result: TestResult, progress: string) => {
+  const report = (result: ToolTestResult, progress: string) => {
     results.push(result);
     for (const line of formatTestResult(result, progress)) request.print(line);
   };

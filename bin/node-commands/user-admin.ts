@@ -7,12 +7,12 @@ import type { UserAdminCommands, UserDetails } from '../../node/commands/user-ad
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatGalaxySize, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 type CommandResult<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
 type SendCommand = (
-  flags: CommonFlags,
+  flags: CommonCliFlags,
   command: keyof UserAdminCommands,
   args: Record<string, unknown>,
 ) => Promise<unknown>;
@@ -21,12 +21,12 @@ const LOGIN = 'e-mail address or public name';
 
 export function addUserAdminCommands(user: Command, send: SendCommand): void {
   const run = <K extends keyof UserAdminCommands>(
-    flags: CommonFlags,
+    flags: CommonCliFlags,
     command: K,
     args: Record<string, unknown>,
     text: (response: CommandResult<K>) => string[],
   ) =>
-    runCommand(async () => {
+    runCommandAndExit(async () => {
       const response = (await send(flags, command, args)) as CommandResult<K>;
       printResult(flags, response, () => text(response));
       return 0;
@@ -37,7 +37,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .argument('[search]', 'only users whose e-mail address or name contains this text')
     .option('--all', 'include deleted users')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user list\n')
-    .action((search: string | undefined, flags: CommonFlags & { all?: boolean }) =>
+    .action((search: string | undefined, flags: CommonCliFlags & { all?: boolean }) =>
       run(flags, 'user-list', { search: search ?? null, all: flags.all ?? false }, listText),
     );
 
@@ -45,14 +45,14 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .description("Show a user's state, disk usage, quota, histories, jobs, roles and groups.")
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user show ada@example.org\n')
-    .action((login: string, flags: CommonFlags) => run(flags, 'user-show', { login }, detailsText));
+    .action((login: string, flags: CommonCliFlags) => run(flags, 'user-show', { login }, detailsText));
 
   addCommonFlags(user.command('revoke'))
     .description('Revoke all API keys and sessions of a user. The user can sign in again.')
     .argument('<email>', LOGIN)
     .option('--identities', "also disconnect the user's identities at sign-in providers")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user revoke ada@example.org\n')
-    .action((login: string, flags: CommonFlags & { identities?: boolean }) =>
+    .action((login: string, flags: CommonCliFlags & { identities?: boolean }) =>
       run(
         flags,
         'user-revoke',
@@ -70,7 +70,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .description("Confirm a user's e-mail address without the mailed link.")
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user verify ada@example.org\n')
-    .action((login: string, flags: CommonFlags) =>
+    .action((login: string, flags: CommonCliFlags) =>
       run(flags, 'user-verify', { login }, ({ email }) => [`The address ${sanitiseForDisplay(email)} is confirmed.`]),
     );
 
@@ -78,7 +78,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .description('Disable a user: sign-ins and API keys stop working immediately. All data is kept.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user disable ada@example.org\n')
-    .action((login: string, flags: CommonFlags) =>
+    .action((login: string, flags: CommonCliFlags) =>
       run(flags, 'user-disable', { login, disabled: true }, ({ email, state }) => [
         state === 'deleted'
           ? `${sanitiseForDisplay(email)} has already been deleted.`
@@ -90,7 +90,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .description('Re-enable a disabled user.')
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user enable ada@example.org\n')
-    .action((login: string, flags: CommonFlags) =>
+    .action((login: string, flags: CommonCliFlags) =>
       run(flags, 'user-disable', { login, disabled: false }, ({ email }) => [
         `${sanitiseForDisplay(email)} may sign in.`,
       ]),
@@ -101,7 +101,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .argument('<email>', LOGIN)
     .option('--yes', 'confirm the deletion')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user delete ada@example.org --yes\n')
-    .action((login: string, flags: CommonFlags & { yes?: boolean }) =>
+    .action((login: string, flags: CommonCliFlags & { yes?: boolean }) =>
       run(flags, 'user-delete', { login, yes: flags.yes ?? false }, ({ email }) => [
         `${sanitiseForDisplay(email)} is deleted. The files are removed from disk after storage.graceDays.`,
       ]),
@@ -112,7 +112,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .argument('<email>', LOGIN)
     .argument('[amount]', 'a size such as 50GB or 2TB, "unlimited", or "default" for the default quota')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user quota ada@example.org 50GB\n')
-    .action((login: string, amount: string | undefined, flags: CommonFlags) =>
+    .action((login: string, amount: string | undefined, flags: CommonCliFlags) =>
       run(flags, 'user-quota', { login, amount: amount ?? null }, ({ email, bytes, quotaBytes }) => [
         `${sanitiseForDisplay(email)} uses ${formatGalaxySize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
       ]),
@@ -122,7 +122,7 @@ export function addUserAdminCommands(user: Command, send: SendCommand): void {
     .description('Show or set the quota of users who have none of their own.')
     .argument('[amount]', '50GB, 2TB or "unlimited"')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user default-quota 250GB\n')
-    .action((amount: string | undefined, flags: CommonFlags) =>
+    .action((amount: string | undefined, flags: CommonCliFlags) =>
       run(flags, 'default-quota', { amount: amount ?? null }, ({ quotaBytes }) => [
         `The default quota is ${quotaText(quotaBytes)}.`,
       ]),

@@ -8,10 +8,10 @@ import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
-type Flags = CommonFlags & { yes?: boolean; librariesTo?: string };
+type Flags = CommonCliFlags & { yes?: boolean; librariesTo?: string };
 
 const STATE_TEXT: Record<HolderErasureStatus['state'], string> = {
   erased: 'confirmed',
@@ -24,7 +24,7 @@ const STATE_TEXT: Record<HolderErasureStatus['state'], string> = {
 
 export function addUserEraseCommand(
   user: Command,
-  ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
+  ask: (flags: CommonCliFlags, args: Record<string, unknown>) => Promise<unknown>,
 ): void {
   addCommonFlags(user.command('erase'))
     .description("Erase a user's account and data at every holder. Run it again with the id to see who has confirmed.")
@@ -33,7 +33,7 @@ export function addUserEraseCommand(
     .option('--libraries-to <user>', "the new owner of the user's data libraries")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user erase ada@example.org --yes\n')
     .action((login: string, flags: Flags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         const { yes, librariesTo } = flags;
         const report = (await ask(flags, { login, yes, librariesTo, wait: yes })) as ErasureReport;
         printResult(flags, report, () => reportText(report));

@@ -1,12 +1,12 @@
 /** `galaxy-node user local-only`: keeps an account's data inside the institution, and lists the copies outside. */
 import { Argument, type Command } from 'commander';
-import type { PlacementReport } from '../../node/commands/user-placement.js';
+import type { UserDataPlacementReport } from '../../node/commands/user-placement.js';
 import type { OutsideHolderErasureStatus } from '../../node/network/placement/outside-copies.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 
 const STATE_TEXT: Record<OutsideHolderErasureStatus['state'], string> = {
   erased: 'erased',
@@ -18,23 +18,23 @@ const STATE_TEXT: Record<OutsideHolderErasureStatus['state'], string> = {
 
 export function addLocalOnlyCommand(
   user: Command,
-  ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
+  ask: (flags: CommonCliFlags, args: Record<string, unknown>) => Promise<unknown>,
 ): void {
   addCommonFlags(user.command('local-only'))
     .description("Keep a user's data inside this institution, and erase its copies elsewhere.")
     .argument('<user>', 'e-mail address or public name')
     .addArgument(new Argument('[state]', 'omit to show the current state').choices(['on', 'off']))
     .addHelpText('after', '\nExample:\n  $ galaxy-node user local-only ada@example.org on\n')
-    .action((login: string, state: string | undefined, flags: CommonFlags) =>
-      runCommand(async () => {
-        const report = (await ask(flags, { login, localOnly: state && state === 'on' })) as PlacementReport;
+    .action((login: string, state: string | undefined, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const report = (await ask(flags, { login, localOnly: state && state === 'on' })) as UserDataPlacementReport;
         printResult(flags, report, () => reportText(sanitiseForDisplay(login), report));
         return 0;
       }, flags),
     );
 }
 
-function reportText(login: string, { localOnly, explanation, outside }: PlacementReport): string[] {
+function reportText(login: string, { localOnly, explanation, outside }: UserDataPlacementReport): string[] {
   const lines = [`${login} is ${localOnly ? '' : 'not '}local-only. The user sees:`];
   lines.push(...explanation.split(/(?<=\.) /).map((sentence) => `  ${sanitiseForDisplay(sentence)}`));
   if (outside === null)

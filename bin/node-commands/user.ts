@@ -2,11 +2,11 @@
 import type { Command } from 'commander';
 import type { OfflineNode } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { promptPassword } from '../cli/prompt.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { importNodeModule } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 import { addUserEraseCommand } from './user-erase.js';
@@ -32,8 +32,8 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .option('--admin', 'give admin rights on this node (also to a user who exists already)')
     .option('--password-stdin', 'read the password from standard input instead of asking')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
-    .action((flags: CommonFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
+      runCommandAndExit(async () => {
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
         const result = (await runOnlineOrOffline(optionsOf(flags), 'user-create', args)) as CreatedUser;
@@ -46,8 +46,8 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .description('Create a password reset link for a user. It can be used once, within a day.')
     .argument('<email>', 'e-mail address or public name')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user link ada@example.org\n')
-    .action((login: string, flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((login: string, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const result = (await runOnlineOrOffline(optionsOf(flags), 'user-link', { login })) as {
           url: string;
           hours: number;
@@ -65,8 +65,8 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     .argument('<email>', 'e-mail address or public name')
     .option('--password-stdin', 'read the password from standard input instead of asking')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user passwd ada@example.org\n')
-    .action((login: string, flags: CommonFlags & { passwordStdin?: boolean }) =>
-      runCommand(async () => {
+    .action((login: string, flags: CommonCliFlags & { passwordStdin?: boolean }) =>
+      runCommandAndExit(async () => {
         const password = await promptPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
         await runOnlineOrOffline(optionsOf(flags), 'user-passwd', { login, password });
         printResult(flags, { changed: true }, () => [
@@ -77,8 +77,8 @@ export function addUserCommands(program: Command, optionsOf: OptionsResolver<Nod
     );
 
   addUserAdminCommands(user, (flags, command, args) => runOnlineOrOffline(optionsOf(flags), command, args));
-  addLocalOnlyCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-local-only', args));
-  addUserEraseCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-erase', args));
+  addLocalOnlyCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-local-only', args));
+  addUserEraseCommand(user, (flags, args) => sendControlCommand(optionsOf(flags).folder, 'user-erase', args));
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {
@@ -98,7 +98,7 @@ export async function runOnlineOrOffline(
   command: keyof OfflineNode['commands'],
   args: Record<string, unknown>,
 ): Promise<unknown> {
-  if (DataFolder.running(folder)) return callControl(folder, command, args);
+  if (DataFolder.running(folder)) return sendControlCommand(folder, command, args);
   const { openCore } = await importNodeModule();
   const core = await openCore(options, DataFolder.open(folder, 'node'));
   try {

@@ -6,21 +6,21 @@ import type { MissingTool, WorkflowToolAvailability } from '../../node/commands/
 import type { NodeOptions } from '../../node/options.js';
 import { buildToolInstallHint } from '../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../node/workflows/definition.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { sanitiseForDisplay, sanitiseListForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { collectRepeatedFlag } from '../cli/arguments.js';
 import { formatColumns } from '../cli/columns.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
-import { runCommand, runInterruptible } from '../cli/run.js';
+import { runCommandAndExit, runInterruptible } from '../cli/run.js';
 import { INSTALL_INTERRUPTED_MESSAGE } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
-import type { InputFileSystem } from './workflow/inputs.js';
+import type { WorkflowInputFileSystem } from './workflow/inputs.js';
 import type { WorkflowInstallFlags } from './workflow/install.js';
 import type { WorkflowRunResult } from './workflow/run.js';
 
-interface RunFlags extends CommonFlags {
+interface RunFlags extends CommonCliFlags {
   input: string[];
   datatype: string[];
   output?: string;
@@ -106,8 +106,8 @@ Example:
     .action((file: string, flags: WorkflowInstallFlags) =>
       runInterruptible(
         async (signal) => {
-          const { installWorkflow } = await import('./workflow/install.js');
-          return installWorkflow(await read(file, signal), optionsOf(flags), flags, signal);
+          const { runWorkflowToolsInstallCommand } = await import('./workflow/install.js');
+          return runWorkflowToolsInstallCommand(await read(file, signal), optionsOf(flags), flags, signal);
         },
         { ...flags, interrupted: INSTALL_INTERRUPTED_MESSAGE },
       ),
@@ -116,9 +116,9 @@ Example:
   addCommonFlags(workflow.command('missing'))
     .description("List the tools that the users' workflows need and the running node lacks.")
     .addHelpText('after', '\nExample:\n  $ galaxy-node workflow missing\n')
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
-        const found = (await callControl(optionsOf(flags).folder, 'missing-tools', {})) as {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const found = (await sendControlCommand(optionsOf(flags).folder, 'missing-tools', {})) as {
           tools: MissingTool[];
           total: number;
         };
@@ -146,8 +146,8 @@ Example:
       'after',
       '\nExit code 1 when tools are missing.\n\nExample:\n  $ galaxy-node workflow check variants.ga\n',
     )
-    .action((file: string, flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((file: string, flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const place = optionsOf(flags);
         const definition = await read(file);
         const { summarizeWorkflowIo, formatWorkflowCheck } = await import('./workflow/needs.js');
@@ -165,7 +165,7 @@ Example:
     );
 }
 
-export const localInputFileSystem: InputFileSystem = {
+export const localInputFileSystem: WorkflowInputFileSystem = {
   kindOf(path) {
     const found = statSync(path, { throwIfNoEntry: false });
     return found && (found.isDirectory() ? 'folder' : 'file');
@@ -209,7 +209,7 @@ async function queryToolAvailability(
       missing,
       changes,
       missingPrograms = [],
-    } = (await callControl(folder, 'tools-there', request)) as WorkflowToolAvailability;
+    } = (await sendControlCommand(folder, 'tools-there', request)) as WorkflowToolAvailability;
     all.missing.push(...missing);
     all.changes.push(...changes);
     all.missingPrograms.push(...missingPrograms);

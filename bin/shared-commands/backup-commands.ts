@@ -5,10 +5,10 @@ import type { Command } from 'commander';
 import type { Bucket } from '../../protocol/blobs/bucket-storage.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonFlags, getInvocationCommand, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, getInvocationCommand, printResult } from '../cli/options.js';
 import { createProgressBar } from '../cli/progress.js';
 import { runInterruptible } from '../cli/run.js';
 import {
@@ -23,13 +23,13 @@ import {
 } from './backup-text.js';
 
 export interface BackupCommandOptions<T> {
-  kind: FolderKind;
-  optionsOf: (flags: CommonFlags) => { options: T; folder: string; configFile: string | undefined };
+  kind: DataFolderKind;
+  optionsOf: (flags: CommonCliFlags) => { options: T; folder: string; configFile: string | undefined };
   /** Opens the repository's S3 bucket. Only the coordinator provides this. */
   openBucket?: (options: T) => Promise<Bucket | undefined>;
 }
 
-interface Flags extends CommonFlags {
+interface Flags extends CommonCliFlags {
   keep?: number;
   snapshot?: number;
   sharedFolder?: string;

@@ -4,8 +4,8 @@ import type { BackupPruneResult } from '../../protocol/ops/backup/prune.js';
 import type { BackupRestoreResult } from '../../protocol/ops/backup/restore.js';
 import type { BackupSnapshot } from '../../protocol/ops/backup/snapshot.js';
 import type { BackupResult } from '../../protocol/ops/backup/take.js';
-import type { BackupVerifyResult, ListedSnapshot } from '../../protocol/ops/backup/verify.js';
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { BackupSnapshotListItem, BackupVerifyResult } from '../../protocol/ops/backup/verify.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatBytes, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../cli/columns.js';
@@ -48,11 +48,11 @@ export function formatBackupResult({ snapshot, lacking, isGood, pruned, notes }:
   ];
 }
 
-export function listedSnapshotToJson(listed: ListedSnapshot) {
+export function listedSnapshotToJson(listed: BackupSnapshotListItem) {
   return listed.damage === undefined ? summarizeBackupSnapshot(listed.snapshot) : listed;
 }
 
-export function formatSnapshotList(listed: readonly ListedSnapshot[]): string[] {
+export function formatSnapshotList(listed: readonly BackupSnapshotListItem[]): string[] {
   if (listed.length === 0) return ['There is no finished backup yet.'];
   const rows = listed.map((one) => {
     if (one.damage !== undefined) return [String(one.id), '', '', '', '', '', `damaged: ${one.damage.reason}`];
@@ -88,7 +88,7 @@ export function formatPruneResult({ removed, kept, freed }: BackupPruneResult): 
   return `Removed ${pluralise(removed.length, 'snapshot')} and freed ${formatBytes(freed.bytes)}; ${kept.length} left.`;
 }
 
-const AFTER_RESTORE_NOTES: Record<FolderKind, string> = {
+const AFTER_RESTORE_NOTES: Record<DataFolderKind, string> = {
   node: 'In a network, the node fetches newer data from the other nodes automatically. Never start the old folder again.',
   coordinator:
     'The coordinator starts a new term and fetches newer data from the nodes. Unused invitations are withdrawn. Never start the old folder again.',
@@ -96,7 +96,7 @@ const AFTER_RESTORE_NOTES: Record<FolderKind, string> = {
 
 export function formatRestoreResult(
   { folder, snapshot, leftOut, notes }: BackupRestoreResult,
-  kind: FolderKind,
+  kind: DataFolderKind,
 ): string[] {
   return [
     `Restored the ${kind} to ${folder} as of ${formatUtcDateTime(snapshot.takenAt)} (snapshot ${snapshot.id}).`,

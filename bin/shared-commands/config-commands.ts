@@ -7,22 +7,22 @@ import type {
   EffectiveConfig,
   OptionChangeResult,
 } from '../../protocol/runtime/config/live-options.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import {
   addCommonFlags,
-  type CommonFlags,
-  type OptionSource,
+  type CommonCliFlags,
+  type ProgramConfigSpec,
   parseOptionValue,
   printResult,
   resolveOptionsWithProblems,
 } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { formatConfigAsJson, formatConfigAsYaml } from './config-text.js';
 
 export interface ConfigCommandOptions {
-  source: OptionSource<OptionSpecs>;
+  source: ProgramConfigSpec<OptionSpecs>;
   kind: 'node' | 'coordinator';
   /** An example option and value for the help text. */
   example: string;
@@ -42,23 +42,23 @@ export function addCommonConfigCommands(program: Command, configured: ConfigComm
     )
     .option('--origins', 'always show where each value comes from, even with --json or while stopped')
     .addHelpText('after', help('show'))
-    .action((flags: CommonFlags & { origins?: boolean }) => runCommand(() => show(configured, flags), flags));
+    .action((flags: CommonCliFlags & { origins?: boolean }) => runCommandAndExit(() => show(configured, flags), flags));
 
   addCommonFlags(config.command('set'))
     .description(`Set an option in the configuration file. A running ${kind} applies it immediately if possible.`)
     .argument('<option>', "the option's name, from `config show`")
     .argument('<value>', 'the new value, as YAML')
     .addHelpText('after', help(`set ${example}`))
-    .action((name: string, text: string, flags: CommonFlags) =>
-      runCommand(() => set(configured, name, text, flags), flags),
+    .action((name: string, text: string, flags: CommonCliFlags) =>
+      runCommandAndExit(() => set(configured, name, text, flags), flags),
     );
 
   addCommonFlags(config.command('reload'))
     .description(`Make the running ${kind} reload its configuration, as SIGHUP does, and show what changed.`)
     .addHelpText('after', help('reload'))
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
-        const reloaded = (await callControl(
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
+        const reloaded = (await sendControlCommand(
           resolveOptionsWithProblems(source, flags).folder,
           'reload',
           {},
@@ -72,7 +72,7 @@ export function addCommonConfigCommands(program: Command, configured: ConfigComm
 
 async function show(
   { source, kind }: ConfigCommandOptions,
-  flags: CommonFlags & { origins?: boolean },
+  flags: CommonCliFlags & { origins?: boolean },
 ): Promise<number> {
   const found = resolveOptionsWithProblems(source, flags);
   const effective = flags.set?.length ? undefined : await queryEffectiveOptions(found.folder);
@@ -103,14 +103,14 @@ async function set(
   { source, kind }: ConfigCommandOptions,
   name: string,
   text: string,
-  flags: CommonFlags,
+  flags: CommonCliFlags,
 ): Promise<number> {
   const value = parseOptionValue(source, name, text);
   const { folder, fileToWrite, sources, problems } = resolveOptionsWithProblems(source, flags);
   // Tolerate invalid values, which this command may be fixing, but not an unreadable file such as a mistyped --config.
   if (problems[0]?.code === 'config/unreadable') throw problems[0];
   const send = async (how: string) =>
-    (await callControl(folder, 'option', { name, value, how })) as Partial<OptionChangeResult>;
+    (await sendControlCommand(folder, 'option', { name, value, how })) as Partial<OptionChangeResult>;
   const running = await queryEffectiveOptions(folder);
   let file = fileToWrite;
   let response: Partial<OptionChangeResult> = {};
@@ -154,7 +154,7 @@ function reloadedText({ changed, needRestart, overruled }: ConfigReloadResult): 
 /** Returns the running server's effective options, or undefined if it is not running or too old to report them. */
 async function queryEffectiveOptions(folder: string): Promise<EffectiveConfig | undefined> {
   if (DataFolder.running(folder) === undefined) return undefined;
-  return (await callControl(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as
+  return (await sendControlCommand(folder, 'options', {}).catch(fallbackIfUnavailable(undefined))) as
     | EffectiveConfig
     | undefined;
 }

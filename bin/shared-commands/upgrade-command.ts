@@ -4,18 +4,18 @@
  */
 import { type Command, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { DataFolder, FOLDER_FORMAT, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
 import { upgradeErrors } from '../../protocol/runtime/store/migrations/errors.js';
 import type { Migration } from '../../protocol/runtime/store/migrations/migration.js';
 import type { RollbackCopy } from '../../protocol/runtime/store/migrations/rollback-copy.js';
 import type { UpgradeDeps, UpgradeProgress } from '../../protocol/runtime/store/migrations/upgrade.js';
 import { formatBytes, formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
 import { createProgressBar, type ProgressBar } from '../cli/progress.js';
-import { runCommand } from '../cli/run.js';
+import { runCommandAndExit } from '../cli/run.js';
 
-interface UpgradeFlags extends CommonFlags {
+interface UpgradeFlags extends CommonCliFlags {
   check?: boolean;
   undo?: boolean;
   fromCopy?: boolean;
@@ -40,7 +40,7 @@ async function load() {
 
 export function addUpgradeCommand<T>(
   program: Command,
-  kind: FolderKind,
+  kind: DataFolderKind,
   optionsOf: OptionsResolver<T>,
   migrationsOf: (options: T) => Promise<readonly Migration[]>,
 ): void {
@@ -58,7 +58,7 @@ export function addUpgradeCommand<T>(
     .option('--clean', 'delete the copies of the store saved by earlier upgrades')
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} upgrade --check\n  $ galaxy-${kind} upgrade --undo\n`)
     .action((flags: UpgradeFlags) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         if (flags.fromCopy && !flags.undo) throw upgradeErrors('flags', { reason: '--from-copy requires --undo' });
         const { options, folder: path } = optionsOf(flags);
         const folder = DataFolder.open(path, kind);
@@ -74,19 +74,27 @@ export function addUpgradeCommand<T>(
 async function check(folder: DataFolder, migrations: readonly Migration[]): Promise<CommandOutput> {
   const { getPendingMigrations, listRollbackCopies, getStoreSizeBytes, STORE_FOLDER_NAME } = await load();
   const pending = getPendingMigrations({ folder, migrations });
-  const format = (pending[0]?.to ?? FOLDER_FORMAT + 1) - 1;
+  const format = (pending[0]?.to ?? DATA_FOLDER_FORMAT_VERSION + 1) - 1;
   const steps = pending.flatMap(({ forward }) => forward.map(({ doing }) => doing));
   const bytes = getStoreSizeBytes(folder.file(STORE_FOLDER_NAME));
   const copies = listRollbackCopies(folder);
   const pid = DataFolder.running(folder.path)?.pid ?? null;
   const due = [
-    `${folder.path} has format ${format}. This version will upgrade it to format ${FOLDER_FORMAT} at its next start:`,
+    `${folder.path} has format ${format}. This version will upgrade it to format ${DATA_FOLDER_FORMAT_VERSION} at its next start:`,
     ...[`copying the store (${formatBytes(bytes)} at most)`, ...steps].map((step) => `  ${step}`),
     ...(pid === null ? [] : [`Process ${pid} is using the folder. Nothing changes until it has stopped.`]),
   ];
   const current = [`${folder.path} has format ${format}, which is up to date.`];
   return {
-    result: { format, programFormat: FOLDER_FORMAT, isDue: pending.length > 0, steps, storeBytes: bytes, pid, copies },
+    result: {
+      format,
+      programFormat: DATA_FOLDER_FORMAT_VERSION,
+      isDue: pending.length > 0,
+      steps,
+      storeBytes: bytes,
+      pid,
+      copies,
+    },
     lines: [...(pending.length > 0 ? due : current), ...copies.map(copyText)],
   };
 }
@@ -99,7 +107,7 @@ async function clean(folder: DataFolder): Promise<CommandOutput> {
   if (
     formats.store !== formats.folder ||
     isRollbackInProgress(folder) ||
-    (isRunning && formats.folder < FOLDER_FORMAT)
+    (isRunning && formats.folder < DATA_FOLDER_FORMAT_VERSION)
   ) {
     throw upgradeErrors('unfinished', { folder: folder.path });
   }

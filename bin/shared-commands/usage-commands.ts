@@ -3,28 +3,33 @@
  * child of the command, so a heavy query does not block the server and Ctrl+C cancels it.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { createDuckDbProcessRunner, QUERY_LIMITS, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
+import { createDuckDbProcessRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { buildUsageReportQuery, listUsageReports } from '../../protocol/ops/usage/named-reports.js';
 import { queryUsageTables, type UsageQueryResult } from '../../protocol/ops/usage/query.js';
-import type { Table } from '../../protocol/ops/usage/report.js';
-import { firstDayOfRecentPeriod, getUsageColumns, TABLE_NAMES, USAGE_TABLES } from '../../protocol/ops/usage/tables.js';
+import type { QueryResultTable } from '../../protocol/ops/usage/report.js';
+import {
+  firstDayOfRecentPeriod,
+  getUsageColumns,
+  USAGE_TABLE_NAMES,
+  USAGE_TABLES,
+} from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { parseDurationFlag, parsePositiveIntegerFlag } from '../cli/arguments.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { formatUsageCsv, formatUsageReport, formatUsageTable, toTerminalSafeJson } from './usage-text.js';
 
 const REPORT_DAYS = 30;
 const REFRESH_WITHIN_MS = 15_000;
 const TIMEOUT_MS_MAX = 86_400_000;
 
-interface Flags extends CommonFlags {
+interface Flags extends CommonCliFlags {
   csv?: boolean;
   table?: boolean;
   timeout?: number;
@@ -34,7 +39,7 @@ interface Flags extends CommonFlags {
 
 type Source = OptionsResolver<{ 'usage.keepDays': number | null }>;
 
-export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: Source): void {
+export function addUsageCommands(program: Command, kind: DataFolderKind, optionsOf: Source): void {
   const name = `galaxy-${kind}`;
   const query = addQueryFlags(program.command('query'))
     .description('Run one SQL SELECT on the usage tables, which record jobs and storage.')
@@ -46,7 +51,7 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
     )
     .action((sql: string | undefined, flags: Flags & { schema?: boolean }) => {
       if ((sql === undefined) !== (flags.schema ?? false)) query.error('error: give either a statement or --schema.');
-      return runCommand(async () => {
+      return runCommandAndExit(async () => {
         if (sql === undefined) return print(flags, schema(), {}, schemaLines);
         const { options, folder } = optionsOf(flags);
         const from = firstDayOfRecentPeriod(clock.now(), options['usage.keepDays']);
@@ -62,7 +67,7 @@ export function addUsageCommands(program: Command, kind: FolderKind, optionsOf: 
     .addOption(new Option('--all', 'cover all days').conflicts('days'))
     .addHelpText('after', `\nExample:\n  $ ${name} report tools --days 90\n`)
     .action((report: string | undefined, flags: Flags & { days: number; all?: boolean }) =>
-      runCommand(async () => {
+      runCommandAndExit(async () => {
         if (report === undefined) {
           const rows = listUsageReports().map((one) => [one.name, one.about]);
           return print(flags, { columns: ['report', 'question'], rows, isCut: false }, {}, formatUsageTable);
@@ -101,15 +106,19 @@ function addQueryFlags(command: Command): Command {
   return addCommonFlags(command)
     .addOption(new Option('--csv', 'print comma-separated values').conflicts(['json', 'table']))
     .addOption(new Option('--table', 'print a plain table').conflicts('json'))
-    .option('--timeout <time>', `stop the query after this time (default: ${QUERY_LIMITS.timeMs / 1000}s)`, timeout)
-    .option('--memory-mb <size>', 'memory limit of the query', between(128, 2 ** 20), QUERY_LIMITS.memoryMb)
-    .option('--rows <count>', 'maximum number of rows to print', between(1, 1_000_000), QUERY_LIMITS.rowsMax);
+    .option(
+      '--timeout <time>',
+      `stop the query after this time (default: ${USAGE_QUERY_LIMITS.timeMs / 1000}s)`,
+      timeout,
+    )
+    .option('--memory-mb <size>', 'memory limit of the query', between(128, 2 ** 20), USAGE_QUERY_LIMITS.memoryMb)
+    .option('--rows <count>', 'maximum number of rows to print', between(1, 1_000_000), USAGE_QUERY_LIMITS.rowsMax);
 }
 
 /** Runs a query on the usage tables. The result's `lacking` explains why recent records may be missing. */
 async function executeQuery(folder: DataFolder, work: { sql: string; from: string }, flags: Flags) {
   const refreshed = DataFolder.running(folder.path) ? await refresh(folder) : undefined;
-  const limits = { timeMs: flags.timeout ?? QUERY_LIMITS.timeMs, memoryMb: flags.memoryMb, rowsMax: flags.rows };
+  const limits = { timeMs: flags.timeout ?? USAGE_QUERY_LIMITS.timeMs, memoryMb: flags.memoryMb, rowsMax: flags.rows };
   const result = await queryUsageTables(new UsageQueryEngine(createDuckDbProcessRunner(clock)), {
     ...work,
     folder: folder.file(USAGE_FOLDER),
@@ -124,8 +133,8 @@ async function executeQuery(folder: DataFolder, work: { sql: string; from: strin
 
 async function refresh(folder: DataFolder): Promise<string | null> {
   try {
-    const refreshed = await within(clock, REFRESH_WITHIN_MS, undefined, (limit) =>
-      raceWithAbortSignal(callControl(folder.path, 'usage-refresh', {}), limit),
+    const refreshed = await runWithTimeout(clock, REFRESH_WITHIN_MS, undefined, (limit) =>
+      raceWithAbortSignal(sendControlCommand(folder.path, 'usage-refresh', {}), limit),
     );
     return (refreshed as { lacking: string | null }).lacking;
   } catch (error) {
@@ -141,9 +150,9 @@ function lackingWhenStopped({ info }: DataFolder, { state }: UsageQueryResult): 
 /** Prints a query result. Warnings go to standard error, so that a file or pipe receives only the rows. */
 function print(
   flags: Flags,
-  table: Table,
+  table: QueryResultTable,
   more: { lacking?: string | null; [field: string]: unknown },
-  text: (table: Table) => string[],
+  text: (table: QueryResultTable) => string[],
 ): number {
   const lines = flags.json
     ? [toTerminalSafeJson({ ...table, ...more })]
@@ -159,15 +168,15 @@ function print(
   return 0;
 }
 
-function schema(): Table {
-  const rows = TABLE_NAMES.flatMap((table) =>
+function schema(): QueryResultTable {
+  const rows = USAGE_TABLE_NAMES.flatMap((table) =>
     getUsageColumns(table).map(({ name, type, about }) => [table, name, type, about]),
   );
   return { columns: ['table', 'column', 'type', 'meaning'], rows, isCut: false };
 }
 
-function schemaLines({ columns, rows }: Table): string[] {
-  const lines = TABLE_NAMES.flatMap((table) => {
+function schemaLines({ columns, rows }: QueryResultTable): string[] {
+  const lines = USAGE_TABLE_NAMES.flatMap((table) => {
     const own = rows.filter(([name]) => name === table).map((row) => row.slice(1));
     const [, ...body] = formatUsageTable({ columns: columns.slice(1), rows: own, isCut: false });
     return [`${table}: ${USAGE_TABLES[table].about}`, ...body.map((line) => `  ${line}`), ''];

@@ -2,7 +2,7 @@
  * Formats usage query results. Cells are sanitised against terminal control codes and spreadsheet formula injection.
  */
 
-import type { Cell, ReportInfo, Table } from '../../protocol/ops/usage/report.js';
+import type { QueryResultCell, QueryResultTable, UsageReportInfo } from '../../protocol/ops/usage/report.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { replaceControlCharacters } from '../../protocol/runtime/text/text.js';
 
@@ -16,15 +16,15 @@ function sanitize(text: string, keep = ''): string {
   return replaceControlCharacters(text, '\ufffd', keep).replace(BIDI_CONTROLS, '\ufffd');
 }
 
-function formatCell(cell: Cell): string {
+function formatCell(cell: QueryResultCell): string {
   const text = sanitize(cell === null ? 'NULL' : String(cell));
   return text.length > CELL_CHARS_MAX ? `${text.slice(0, CELL_CHARS_MAX - 1)}…` : text;
 }
 
 /** Formats an aligned table with numeric columns right-aligned. `show` formats one cell. */
 export function formatUsageTable(
-  { columns, rows }: Table,
-  show: (cell: Cell, column: number) => string = formatCell,
+  { columns, rows }: QueryResultTable,
+  show: (cell: QueryResultCell, column: number) => string = formatCell,
 ): string[] {
   const lines = [columns.map(formatCell), ...rows.map((row) => row.map(show))];
   const layout = columns.map((_, column) => ({
@@ -40,11 +40,11 @@ export function formatUsageTable(
 }
 
 /** Formats a table as CSV. NULL becomes an empty field, and an empty string becomes `""`. */
-export function formatUsageCsv({ columns, rows }: Table): string[] {
+export function formatUsageCsv({ columns, rows }: QueryResultTable): string[] {
   return [columns, ...rows].map((row) => row.map(csvField).join(','));
 }
 
-function csvField(cell: Cell): string {
+function csvField(cell: QueryResultCell): string {
   if (typeof cell !== 'string') return cell === null ? '' : String(cell);
   const clean = sanitize(cell, '\n\t');
   // Escape text that a spreadsheet would run as a formula. Exempt negative integers, which are strings if too large for
@@ -64,7 +64,7 @@ export function toTerminalSafeJson(value: object): string {
 }
 
 /** Formats a report's table with human-readable sizes and a bar chart of its first plotted column. */
-export function formatUsageReport({ plot }: ReportInfo, table: Table): string[] {
+export function formatUsageReport({ plot }: UsageReportInfo, table: QueryResultTable): string[] {
   const drawn = table.columns.indexOf(plot.y[0] ?? '');
   const values = table.rows.map((row) => Math.max(0, Number(row[drawn] ?? 0)));
   const most = values.reduce((a, b) => Math.max(a, b), 0);

@@ -6,14 +6,14 @@ import type { Command } from 'commander';
 import { z } from 'zod';
 import { formatVersionMismatch } from '../../node/status/version-text.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { DataFolder, FOLDER_FORMAT, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { DATA_FOLDER_FORMAT_VERSION, DataFolder, type DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { describeError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { compareVersions, FIRST_VERSION, OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import { addCommonFlags, type CommonFlags, type OptionsResolver, printResult } from '../cli/options.js';
-import { runCommand } from '../cli/run.js';
+import { addCommonFlags, type CommonCliFlags, type OptionsResolver, printResult } from '../cli/options.js';
+import { runCommandAndExit } from '../cli/run.js';
 import { formatPeerVersionSkew } from './peers-behind.js';
 
 const RESPONSE_TIMEOUT_MS = 5000;
@@ -34,12 +34,12 @@ interface RunningVersion {
   lines: string[];
 }
 
-export function addVersionCommand(program: Command, kind: FolderKind, optionsOf: OptionsResolver<unknown>): void {
+export function addVersionCommand(program: Command, kind: DataFolderKind, optionsOf: OptionsResolver<unknown>): void {
   addCommonFlags(program.command('version'))
     .description('Show the installed and running versions, and version differences in the network.')
     .addHelpText('after', `\nExample:\n  $ galaxy-${kind} version --json\n`)
-    .action((flags: CommonFlags) =>
-      runCommand(async () => {
+    .action((flags: CommonCliFlags) =>
+      runCommandAndExit(async () => {
         const { result, lines } = await versions(kind, optionsOf(flags).folder);
         printResult(flags, result, () => [`galaxy-${kind} ${packageVersion()}`, ...lines]);
         return 0;
@@ -48,11 +48,14 @@ export function addVersionCommand(program: Command, kind: FolderKind, optionsOf:
 }
 
 /** Handles `--version` on a terminal by printing the details and exiting. Call this before parsing the command line. */
-export async function printVersionIfInteractive(kind: FolderKind, optionsOf: OptionsResolver<unknown>): Promise<void> {
+export async function printVersionIfInteractive(
+  kind: DataFolderKind,
+  optionsOf: OptionsResolver<unknown>,
+): Promise<void> {
   const [flag, ...others] = process.argv.slice(2);
   const isAsked = (flag === '--version' || flag === '-V') && others.length === 0;
   if (!isAsked || !process.stdout.isTTY || !process.stderr.isTTY) return;
-  await runCommand(async () => {
+  await runCommandAndExit(async () => {
     process.stdout.write(`${packageVersion()}\n`);
     try {
       process.stderr.write(`${(await versions(kind, optionsOf({}).folder)).lines.join('\n')}\n`);
@@ -64,19 +67,22 @@ export async function printVersionIfInteractive(kind: FolderKind, optionsOf: Opt
   });
 }
 
-async function versions(kind: FolderKind, folder: string): Promise<{ result: object; lines: string[] }> {
+async function versions(kind: DataFolderKind, folder: string): Promise<{ result: object; lines: string[] }> {
   const version = packageVersion();
   const format = DataFolder.exists(folder) ? DataFolder.open(folder, kind).info.format : null;
   const running =
     DataFolder.running(folder)?.control === undefined ? undefined : await queryRunningVersion(kind, folder);
   const lines = [
-    `This version writes data format ${FOLDER_FORMAT} and works with peers of version ${OLDEST_PEER_VERSION} or later.`,
+    `This version writes data format ${DATA_FOLDER_FORMAT_VERSION} and works with peers of version ${OLDEST_PEER_VERSION} or later.`,
   ];
   if (format === null)
     lines.push(
       `There is no ${kind} in ${folder}. To check another folder, use \`galaxy-${kind} version --data FOLDER\`.`,
     );
-  else lines.push(`${folder} has format ${format}${format < FOLDER_FORMAT ? '; this version would upgrade it' : ''}.`);
+  else
+    lines.push(
+      `${folder} has format ${format}${format < DATA_FOLDER_FORMAT_VERSION ? '; this version would upgrade it' : ''}.`,
+    );
   if (running !== undefined) {
     const restart =
       compareVersions(running.version, version) < 0 ? ' Restart it to use the newer installed version.' : '';
@@ -85,7 +91,7 @@ async function versions(kind: FolderKind, folder: string): Promise<{ result: obj
   const result = {
     version,
     oldestPeerVersion: OLDEST_PEER_VERSION,
-    programFormat: FOLDER_FORMAT,
+    programFormat: DATA_FOLDER_FORMAT_VERSION,
     folder,
     format,
     runningVersion: running?.version ?? null,
@@ -94,10 +100,10 @@ async function versions(kind: FolderKind, folder: string): Promise<{ result: obj
   return { result, lines };
 }
 
-function queryRunningVersion(kind: FolderKind, folder: string): Promise<RunningVersion> {
-  return within(systemClock, RESPONSE_TIMEOUT_MS, undefined, async (limit) => {
+function queryRunningVersion(kind: DataFolderKind, folder: string): Promise<RunningVersion> {
+  return runWithTimeout(systemClock, RESPONSE_TIMEOUT_MS, undefined, async (limit) => {
     const timeoutError = () => new Error(`The running ${kind} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s.`);
-    const call = (command: string) => raceWithAbortSignal(callControl(folder, command, {}), limit, timeoutError);
+    const call = (command: string) => raceWithAbortSignal(sendControlCommand(folder, command, {}), limit, timeoutError);
     if (kind === 'node') {
       const { node, network } = nodeStatus.parse(await call('status'));
       const coordinatorVersion = network?.coordinatorVersion;

@@ -4,9 +4,9 @@
  */
 
 import type { Server } from 'node:http';
-import type { Reports } from '../../protocol/ops/usage/report.js';
-import { ProxyRules } from '../../protocol/placement/proxies.js';
-import type { Lifecycle, LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
+import { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
+import type { LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { acceptTunnel, KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
@@ -19,24 +19,24 @@ import {
   type CoordinatorHttpServerDeps,
   type CoordinatorHttpServerOptions,
 } from '../http/server.js';
-import { serveCatalog } from '../peers/catalog.js';
-import { serveDeletion } from '../peers/deletion.js';
-import { serveDirectory } from '../peers/directory.js';
+import { serveToolCatalogRpc } from '../peers/catalog.js';
+import { serveBlobDeletionRpc } from '../peers/deletion.js';
+import { serveAccountDirectoryRpc } from '../peers/directory.js';
 import { createErasureCallHandlers } from '../peers/erasure.js';
 import { relayHeartbeats, relayMembershipChanges } from '../peers/gossip.js';
-import { serveHandover } from '../peers/handover.js';
-import { serveLobby } from '../peers/lobby.js';
+import { serveHandoverRpc } from '../peers/handover.js';
+import { serveJoinRequests } from '../peers/lobby.js';
 import { MissingMemberDialer } from '../peers/member-search.js';
-import { serveMembers } from '../peers/members.js';
-import { createRuleExchange } from '../peers/placement.js';
-import { Registrations } from '../peers/registration.js';
-import { serveSharing } from '../peers/sharing.js';
-import { serveStandby } from '../peers/standby.js';
+import { serveMemberListRpc } from '../peers/members.js';
+import { createPlacementRuleExchange } from '../peers/placement.js';
+import { NodeRegistrationServer } from '../peers/registration.js';
+import { serveSharingRpc } from '../peers/sharing.js';
+import { serveStandbyReplicationRpc } from '../peers/standby.js';
 import { listNodesWithStrandedChanges } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorDashboard, type OperatorDashboard } from './operator-page.js';
 import { createCoordinatorListHooks, createStandbySyncService } from './standby-services.js';
-import { type AdapterStatusSource, buildPeerListing, getCoordinatorStatus } from './status.js';
+import { buildPeerListing, type CoordinatorAdapterStatusSource, getCoordinatorStatus } from './status.js';
 
 const WAITING_PER_NODE_MAX = 1024;
 
@@ -48,16 +48,16 @@ export type CreateCoordinatorHttpServer = (
 export interface CoordinatorAdaptersDeps {
   core: CoordinatorCore;
   /** The lifecycle to which the adapters and libp2p hosts are added. */
-  lifecycle: Lifecycle;
+  lifecycle: ServiceLifecycleManager;
   createDoor?: CreateCoordinatorHttpServer | undefined;
   monitor?: CoordinatorHttpServerDeps['monitor'];
   /** The usage reports shown on the operator dashboard. */
-  reports?: Reports | undefined;
+  reports?: UsageReportRunner | undefined;
 }
 
-export interface CoordinatorAdapters extends AdapterStatusSource {
+export interface CoordinatorAdapters extends CoordinatorAdapterStatusSource {
   http: ReturnType<CreateCoordinatorHttpServer>;
-  registrations: Registrations;
+  registrations: NodeRegistrationServer;
   page: OperatorDashboard;
 }
 
@@ -74,12 +74,12 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
   });
   const networkUrl = (): string =>
     options.publicUrl?.replace(/\/$/, '') ?? httpServer.address ?? `http://${options.listen}`;
-  const statusSource: AdapterStatusSource = {
+  const statusSource: CoordinatorAdapterStatusSource = {
     networkUrl,
     problemOf: (peer, audience) => registrations.problemOf(peer, audience),
   };
   const page = createOperatorDashboard({ core, facts: statusSource, lifecycle, reports: deps.reports });
-  const proxies = new ProxyRules(core);
+  const proxies = new ProxyPermissionPolicy(core);
   const usesDbIp = () => core.geoStatus().state === 'ready';
   const firstVisits = new LatencyProbePages({ homes, registry, locate: core.locate, usesDbIp }, { networkUrl });
   const gateway = new Gateway(
@@ -120,7 +120,7 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
     },
     { listen: options.listen, trustedProxies },
   );
-  const registrations = new Registrations(
+  const registrations = new NodeRegistrationServer(
     {
       host,
       terms,
@@ -147,7 +147,7 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
 
   lifecycle.add('standby', createStandbySyncService(core));
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl, registrations) });
-  lifecycle.add('placement rules', createRuleExchange(core));
+  lifecycle.add('placement rules', createPlacementRuleExchange(core));
   lifecycle.add('registrations', registrations);
   // Start HTTP before the libp2p host, because the welcome message to nodes includes the HTTP port.
   lifecycle.add('http', httpServer);
@@ -188,15 +188,15 @@ export function createCoordinatorAdapters(deps: CoordinatorAdaptersDeps): Coordi
 async function serveCalls(
   core: CoordinatorCore,
   networkUrl: () => string,
-  registrations: Registrations,
+  registrations: NodeRegistrationServer,
 ): Promise<void> {
   const { seat, authority, secondMachine } = core;
   const { log, clock, host, lobby, members, invitations, reachability, networkKey } = core;
   const { directory, registry, homes, sessions, signIn, reminders, repository, judges, drains } = core;
   const network = core.options.networkName;
-  await serveMembers({ host, members, clock, log });
+  await serveMemberListRpc({ host, members, clock, log });
   const logs = () => repository.accounts;
-  await serveDirectory({
+  await serveAccountDirectoryRpc({
     host,
     members,
     directory,
@@ -214,11 +214,11 @@ async function serveCalls(
     clock,
     log,
   });
-  await serveDeletion({ host, judges, calls: createErasureCallHandlers(core), clock, log });
-  await serveCatalog(core);
-  await serveSharing(core);
-  await serveStandby(core);
-  await serveHandover({
+  await serveBlobDeletionRpc({ host, judges, calls: createErasureCallHandlers(core), clock, log });
+  await serveToolCatalogRpc(core);
+  await serveSharingRpc(core);
+  await serveStandbyReplicationRpc(core);
+  await serveHandoverRpc({
     host,
     authority,
     secondMachine,
@@ -230,7 +230,7 @@ async function serveCalls(
     clock,
     log,
   });
-  await serveLobby(
+  await serveJoinRequests(
     {
       lobby,
       host,

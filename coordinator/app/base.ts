@@ -4,30 +4,30 @@
  */
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import { Tombstones } from '../../protocol/erasure/tombstones.js';
+import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import { EvictedLogs } from '../../protocol/placement/eviction.js';
+import { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
 import { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { PlacementRules } from '../../protocol/placement/rules.js';
 import { parseCidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
-import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { isCounterWrite } from '../directory/counters.js';
-import { NetworkKey } from '../directory/network-key.js';
-import { CoordinatorMachine } from '../directory/seat.js';
-import { DefaultGeoDatabase, type GeoSource, type GeoStatus } from '../members/default-geo.js';
+import { SharedNetworkEncryptionKey } from '../directory/network-key.js';
+import { CoordinatorMachineState } from '../directory/seat.js';
+import { DefaultGeoDatabase, type GeoDatabaseSource, type GeoDatabaseStatus } from '../members/default-geo.js';
 import { openIpLocator } from '../members/location.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { openBucket } from '../repository/bucket.js';
-import type { Election } from '../standby/election.js';
-import { StandbyFeeds } from '../standby/feed.js';
+import type { CoordinatorElection } from '../standby/election.js';
+import { StandbyChangeFeeds } from '../standby/feed.js';
 import { ensureCoordinatorIdentity } from './identity.js';
 
 export interface CoordinatorCoreDeps {
@@ -44,35 +44,35 @@ export interface CoordinatorCoreDeps {
   opened: Store;
   storeFolder: string;
   /** The lifecycle to which the services are added. */
-  lifecycle: Lifecycle;
+  lifecycle: ServiceLifecycleManager;
   followsUsage?: boolean;
-  geoSource?: GeoSource;
+  geoSource?: GeoDatabaseSource;
   /**
    * This machine's entry in the coordinator list. Programs that build the core directly omit `seat` and `feeds`, and
    * have no standby.
    */
-  seat?: CoordinatorMachine;
-  feeds?: StandbyFeeds;
+  seat?: CoordinatorMachineState;
+  feeds?: StandbyChangeFeeds;
   /** The leader election, or undefined if etcd is not configured. */
-  election?: Pick<Election, 'status'> | undefined;
+  election?: Pick<CoordinatorElection, 'status'> | undefined;
   /** Called when every node must register again; never before the coordinator has started. */
   onRenewed: () => void;
 }
 
-export type CoordinatorBase = Awaited<ReturnType<typeof openCoordinatorBase>>;
+export type CoordinatorSharedResources = Awaited<ReturnType<typeof openCoordinatorSharedResources>>;
 
-export async function openCoordinatorBase(options: CoordinatorOptions, deps: CoordinatorCoreDeps) {
+export async function openCoordinatorSharedResources(options: CoordinatorOptions, deps: CoordinatorCoreDeps) {
   const { folder, key, clock, random, opened, lifecycle, live } = deps;
   const network = options.networkName;
 
   const lineage = lifecycle.add(
     'lineage',
-    await DataFolderLineage.open(opened, clock, randomHex(random, 16), isCounterWrite),
+    await DataFolderStartHistory.open(opened, clock, randomHex(random, 16), isCounterWrite),
   );
   const { store } = lineage;
   const isFromKey = folder.info.fromKey ?? false;
   const knownKey = await ensureCoordinatorIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
-  const networkKey = new NetworkKey({ signer: key, random }, knownKey);
+  const networkKey = new SharedNetworkEncryptionKey({ signer: key, random }, knownKey);
   const bucket = await openBucket(options, { clock, environment: process.env });
   const source = options['geo.useDefault'] ? deps.geoSource : undefined;
   const defaultGeo =
@@ -88,13 +88,13 @@ export async function openCoordinatorBase(options: CoordinatorOptions, deps: Coo
   // The adapters keep a reference to this array, so it is updated in place.
   live.onChange(['trustedProxies'], () => trustedProxies.splice(0, Infinity, ...options.trustedProxies.map(parseCidr)));
 
-  const tombstones = await Tombstones.open(store);
+  const tombstones = await AccountTombstoneStore.open(store);
   const rules = await PlacementRules.open(store);
   const placement = new PlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
   return {
     ...deps,
-    seat: deps.seat ?? (await CoordinatorMachine.open({ store: opened, signer: key, clock, random }, folder.info)),
-    feeds: deps.feeds ?? new StandbyFeeds(deps),
+    seat: deps.seat ?? (await CoordinatorMachineState.open({ store: opened, signer: key, clock, random }, folder.info)),
+    feeds: deps.feeds ?? new StandbyChangeFeeds(deps),
     options,
     network,
     lineage,
@@ -102,13 +102,13 @@ export async function openCoordinatorBase(options: CoordinatorOptions, deps: Coo
     tombstones,
     placement,
     blobRules: new BlobPlacementRules({ policy: placement, store }),
-    evicted: await EvictedLogs.open(store, placement),
+    evicted: await EvictedLocalOnlyLogs.open(store, placement),
     isFromKey,
     networkKey,
     bucket,
     trustedProxies,
     locate: (address: string) => locate(address),
-    geoStatus: (): GeoStatus =>
+    geoStatus: (): GeoDatabaseStatus =>
       options['geo.database'] === null ? (defaultGeo?.status ?? { state: 'off' }) : { state: 'own' },
   };
 }

@@ -5,38 +5,38 @@
 
 import type { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import type { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
-import type { Tombstones } from '../../protocol/erasure/tombstones.js';
-import type { Usage } from '../../protocol/ops/usage/usage.js';
+import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
+import type { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { EvictedLogs, LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
+import type { EvictedLocalOnlyLogs, LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import type { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import type { CoordinatorCounters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import type { Invitations } from '../directory/invitations.js';
-import type { NetworkKey } from '../directory/network-key.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
-import type { Sessions } from '../directory/sessions.js';
+import type { SharedNetworkEncryptionKey } from '../directory/network-key.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { GatewaySessions } from '../directory/sessions.js';
 import type { SignInVerifier } from '../directory/sign-in.js';
-import type { CoordinatorTerms } from '../directory/terms.js';
-import type { Drains } from '../drains/drains.js';
-import type { AccountRequirementsStore } from '../homes/demands.js';
-import type { Homes } from '../homes/homes.js';
+import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { NodeDrainManager } from '../drains/drains.js';
+import type { AccountRunRequirementsStore } from '../homes/demands.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
 import type { MemberToolCatalogs } from '../members/catalogs.js';
-import type { GeoStatus } from '../members/default-geo.js';
+import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import type { GeolocationResult } from '../members/location.js';
-import type { Registry } from '../members/registry.js';
-import type { IndirectProber } from '../members/witnesses.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
-import type { ReachabilityCheck } from '../peers/reachability.js';
+import type { NodeReachabilityChecker } from '../peers/reachability.js';
 import type { MemberDataClient } from '../peers/sources.js';
 import type { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
-import type { DirectoryRecovery } from '../repository/directory-recovery.js';
+import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
 import type { LogEntryForwarder } from '../repository/forwarding.js';
 import type { ReportedLogHeads } from '../repository/heads.js';
@@ -44,20 +44,20 @@ import type { RepositoryRebuilder } from '../repository/rebuild.js';
 import type { MemberLogDeliveryReports } from '../repository/reports.js';
 import type { Repository } from '../repository/repository.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
-import type { StandbyFeeds } from '../standby/feed.js';
+import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { DirectoryChangeReplicator } from '../standby/second-machine.js';
-import { type CoordinatorCoreDeps, openCoordinatorBase } from './base.js';
+import { type CoordinatorCoreDeps, openCoordinatorSharedResources } from './base.js';
 import {
-  createAccessServices,
-  createCoordinatorHosts,
-  createHomeServices,
+  createCoordinatorLibp2pHosts,
+  createHomeAssignmentServices,
+  createMemberRegistryServices,
   createMemberSupervision,
-  createRegistryServices,
+  createSignInAndInvitationServices,
 } from './member-services.js';
 import {
   createCoordinatorErasure,
-  createCoordinatorUsage,
-  createRepositoryEviction,
+  createCoordinatorUsageTables,
+  createLocalOnlyAccountEviction,
   createRepositoryMaintenance,
   createRepositoryRecovery,
   createRepositoryStorage,
@@ -75,50 +75,50 @@ export interface CoordinatorCore
   locationOf: (address: string) => GeolocationResult['location'];
   /** The location of an IP address, with an explanation of how it was found. */
   locate: (address: string) => GeolocationResult;
-  geoStatus: () => GeoStatus;
-  lineage: DataFolderLineage;
-  networkKey: NetworkKey;
+  geoStatus: () => GeoDatabaseStatus;
+  lineage: DataFolderStartHistory;
+  networkKey: SharedNetworkEncryptionKey;
   counters: CoordinatorCounters;
   members: MemberList;
   directory: Directory;
-  registry: Registry;
+  registry: MemberNodeRegistry;
   heads: ReportedLogHeads;
   /** Asks other nodes whether they can reach a lost node. */
-  witnesses: IndirectProber;
-  homes: Homes;
+  witnesses: IndirectNodeProber;
+  homes: HomeNodeAssigner;
   catalogs: MemberToolCatalogs;
   /** The tools and reference data that each account requires. */
-  demands: AccountRequirementsStore;
+  demands: AccountRunRequirementsStore;
   moves: AccountMover;
-  sessions: Sessions;
+  sessions: GatewaySessions;
   signIn: SignInVerifier;
   invitations: Invitations;
-  terms: CoordinatorTerms;
-  host: Host;
-  lobby: Host;
+  terms: CoordinatorTermTracker;
+  host: P2pHost;
+  lobby: P2pHost;
   forwarding: LogEntryForwarder;
   repository: Repository;
   /** The usage tables, and the named reports on them. */
-  usage: Usage;
+  usage: UsageStatisticsService;
   /** Recovers the account directory's entries from members after the coordinator was restored from a backup. */
-  reminders: DirectoryRecovery;
+  reminders: AccountDirectoryRecovery;
   rebuild: RepositoryRebuilder;
   reports: MemberLogDeliveryReports;
   /** Decides which blobs may be deleted. */
   judges: RepositoryDeletionChecker;
   deletion: BlobGarbageCollector;
   scrub: BlobScrubber;
-  tombstones: Tombstones;
+  tombstones: AccountTombstoneStore;
   erasures: AccountErasureCoordinator;
   placement: PlacementPolicy;
   blobRules: BlobPlacementRules;
   eviction: LocalOnlyDataEvictor;
-  reachability: ReachabilityCheck;
-  drains: Drains;
-  evicted: EvictedLogs;
+  reachability: NodeReachabilityChecker;
+  drains: NodeDrainManager;
+  evicted: EvictedLocalOnlyLogs;
   /** This machine's role and its entry in the coordinator list. */
-  seat: CoordinatorMachine;
-  feeds: StandbyFeeds;
+  seat: CoordinatorMachineState;
+  feeds: StandbyChangeFeeds;
   authority: CoordinatorQuorum;
   /** Replicates directory changes to the standby or, while it is down, to the members. */
   secondMachine: DirectoryChangeReplicator;
@@ -128,21 +128,21 @@ export async function createCoordinatorCore(
   options: CoordinatorOptions,
   deps: CoordinatorCoreDeps,
 ): Promise<CoordinatorCore> {
-  const base = await openCoordinatorBase(options, deps);
+  const base = await openCoordinatorSharedResources(options, deps);
   // Lazy accessors for services that depend on others created after them.
   const later = {
-    host: (): Host => hosts.host,
+    host: (): P2pHost => hosts.host,
     forwarding: (): LogEntryForwarder => storage.forwarding,
     repository: (): Repository => storage.repository,
     sources: (): MemberDataClient => sources,
   };
-  const registries = createRegistryServices(base, later);
-  const homes = createHomeServices(base, registries, later);
-  const access = createAccessServices(base, registries);
-  const hosts = await createCoordinatorHosts(base, registries);
+  const registries = createMemberRegistryServices(base, later);
+  const homes = createHomeAssignmentServices(base, registries, later);
+  const access = createSignInAndInvitationServices(base, registries);
+  const hosts = await createCoordinatorLibp2pHosts(base, registries);
   const services = { ...registries, ...homes, ...access, ...hosts };
   const storage = createRepositoryStorage(base, services, later);
-  const usage = createCoordinatorUsage(base, services, storage);
+  const usage = createCoordinatorUsageTables(base, services, storage);
   const { reminders, sources, rebuild } = createRepositoryRecovery(base, services, storage);
   const maintenance = createRepositoryMaintenance(base, services, storage, rebuild);
   const erasures = createCoordinatorErasure(base, services, { ...storage, ...maintenance, usage });
@@ -178,7 +178,7 @@ export async function createCoordinatorCore(
     tombstones: base.tombstones,
     placement: base.placement,
     blobRules: base.blobRules,
-    eviction: createRepositoryEviction(base, storage, usage),
+    eviction: createLocalOnlyAccountEviction(base, storage, usage),
     erasures,
     evicted: base.evicted,
     createHost: base.createHost,

@@ -10,7 +10,7 @@ import type { Peer } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCore } from './core.js';
 
-export interface EntranceRow {
+export interface EntranceNodeListEntry {
   peerId: string;
   name: string;
   publicUrl: string | null;
@@ -19,14 +19,18 @@ export interface EntranceRow {
 
 type Core = Pick<CoordinatorCore, 'key' | 'clock' | 'members' | 'registry' | 'secondMachine' | 'log'>;
 
-export function listEntrances({ members, registry }: Core): EntranceRow[] {
+export function listEntrances({ members, registry }: Core): EntranceNodeListEntry[] {
   return registry
     .list()
     .filter(({ record }) => members.get(record.peerId)?.credential.entrance)
     .map(toEntranceRow);
 }
 
-export async function setEntrance(core: Core, nameOrPeerId: string, isApproved: boolean): Promise<EntranceRow> {
+export async function setEntranceApproval(
+  core: Core,
+  nameOrPeerId: string,
+  isApproved: boolean,
+): Promise<EntranceNodeListEntry> {
   const { key, clock, members, registry } = core;
   const peer = registry.find(nameOrPeerId);
   const { peerId, name } = peer.record;
@@ -56,6 +60,6 @@ function getIneligibleReason({ record }: Peer): string | undefined {
   return isAtLeastVersion030(record.version) ? undefined : `it runs version ${record.version}`;
 }
 
-function toEntranceRow({ record, routable }: Peer): EntranceRow {
+function toEntranceRow({ record, routable }: Peer): EntranceNodeListEntry {
   return { peerId: record.peerId, name: record.name, publicUrl: record.publicUrl, isServing: routable };
 }

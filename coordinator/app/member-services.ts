@@ -6,7 +6,7 @@
 import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import { indirectProbeCall } from '../../protocol/calls/members.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
-import type { ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { isOrWasCoordinatorMachine } from '../../protocol/trust/coordinator-list.js';
 import { allowAllPeersGate, createMembersOnlyGate } from '../../protocol/trust/gater.js';
 import { MemberList } from '../../protocol/trust/members.js';
@@ -14,39 +14,39 @@ import { callPeer } from '../../protocol/wire/rpc.js';
 import { CoordinatorCounters } from '../directory/counters.js';
 import { Directory } from '../directory/directory.js';
 import { Invitations } from '../directory/invitations.js';
-import { Sessions } from '../directory/sessions.js';
+import { GatewaySessions } from '../directory/sessions.js';
 import { SignInVerifier } from '../directory/sign-in.js';
-import { CoordinatorTerms } from '../directory/terms.js';
-import { Drains } from '../drains/drains.js';
-import { AccountRequirementsStore } from '../homes/demands.js';
-import { createRequirementGapCounter } from '../homes/fit.js';
-import { Homes } from '../homes/homes.js';
+import { CoordinatorTermTracker } from '../directory/terms.js';
+import { NodeDrainManager } from '../drains/drains.js';
+import { AccountRunRequirementsStore } from '../homes/demands.js';
+import { createUnmetRequirementCounter } from '../homes/fit.js';
+import { HomeNodeAssigner } from '../homes/homes.js';
 import { LostNodeFailover } from '../homes/lost-homes.js';
 import { MisplacedAccountMover } from '../homes/misplaced.js';
 import { AccountMover } from '../homes/moves.js';
 import { MemberToolCatalogs } from '../members/catalogs.js';
 import { locateNode } from '../members/location.js';
-import { Registry } from '../members/registry.js';
-import { IndirectProber } from '../members/witnesses.js';
+import { MemberNodeRegistry } from '../members/registry.js';
+import { IndirectNodeProber } from '../members/witnesses.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { HolderQueryClient } from '../peers/holders.js';
-import { ReachabilityCheck } from '../peers/reachability.js';
+import { NodeReachabilityChecker } from '../peers/reachability.js';
 import type { LogEntryForwarder } from '../repository/forwarding.js';
 import { ReportedLogHeads } from '../repository/heads.js';
 import { countRepositoryLogEntries, countStrandedChanges } from '../repository/log-gaps.js';
 import type { Repository } from '../repository/repository.js';
 import { CoordinatorQuorum } from '../standby/authority.js';
-import type { CoordinatorBase } from './base.js';
+import type { CoordinatorSharedResources } from './base.js';
 
-export type RegistryServices = ReturnType<typeof createRegistryServices>;
-export type HomeServices = ReturnType<typeof createHomeServices>;
-export type AccessServices = ReturnType<typeof createAccessServices>;
-export type CoordinatorHosts = Awaited<ReturnType<typeof createCoordinatorHosts>>;
+export type MemberRegistryServices = ReturnType<typeof createMemberRegistryServices>;
+export type HomeAssignmentServices = ReturnType<typeof createHomeAssignmentServices>;
+export type SignInAndInvitationServices = ReturnType<typeof createSignInAndInvitationServices>;
+export type CoordinatorLibp2pHosts = Awaited<ReturnType<typeof createCoordinatorLibp2pHosts>>;
 
 /** Creates the persistent registries of members and accounts. */
-export function createRegistryServices(
-  base: CoordinatorBase,
-  later: { forwarding(): LogEntryForwarder; host(): Host },
+export function createMemberRegistryServices(
+  base: CoordinatorSharedResources,
+  later: { forwarding(): LogEntryForwarder; host(): P2pHost },
 ) {
   const { options, live, lifecycle, network, key, store, lineage, seat, isFromKey, clock, log } = base;
   const counters = lifecycle.add('counters', new CoordinatorCounters({ store, seat }, { isFromKey }));
@@ -75,7 +75,7 @@ export function createRegistryServices(
   );
   const registry = lifecycle.add(
     'registry',
-    new Registry(
+    new MemberNodeRegistry(
       {
         store,
         uncounted: lineage.uncounted,
@@ -104,16 +104,16 @@ export function createRegistryServices(
 }
 
 /** Creates the services that assign each account its home node. */
-export function createHomeServices(
-  base: CoordinatorBase,
-  { directory, registry }: RegistryServices,
-  later: { host(): Host; repository(): Repository },
+export function createHomeAssignmentServices(
+  base: CoordinatorSharedResources,
+  { directory, registry }: MemberRegistryServices,
+  later: { host(): P2pHost; repository(): Repository },
 ) {
   const { options, live, lifecycle, clock, log } = base;
   const heads = new ReportedLogHeads();
   const witnesses = lifecycle.add(
     'witnesses',
-    new IndirectProber({
+    new IndirectNodeProber({
       ask: async (witness, peer, signal) =>
         (await callPeer(later.host(), witness, indirectProbeCall, { peer }, signal)).reached,
       registry,
@@ -124,15 +124,19 @@ export function createHomeServices(
   const catalogs = new MemberToolCatalogs({ registry });
   // Nodes resend these requirements, so losing them is harmless, and their writes do not advance the counter that
   // detects a restore from backup.
-  const demands = new AccountRequirementsStore({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
-  const homes = new Homes(
+  const demands = new AccountRunRequirementsStore({
+    store: base.lineage.uncounted,
+    isErased: base.tombstones.has,
+    clock,
+  });
+  const homes = new HomeNodeAssigner(
     {
       directory,
       registry,
       witnesses,
       async fit(account) {
         const demand = await demands.of(account);
-        return { demand, gapOf: createRequirementGapCounter(demand, catalogs) };
+        return { demand, gapOf: createUnmetRequirementCounter(demand, catalogs) };
       },
       placement: base.placement,
       // The repository has no log of a local-only account, so the missing entries are unknown.
@@ -163,12 +167,15 @@ export function createHomeServices(
 }
 
 /** Creates the services for user sign-in, node invitations and coordinator terms. */
-export function createAccessServices(
-  base: CoordinatorBase,
-  { counters, members, directory, registry, authority }: RegistryServices,
+export function createSignInAndInvitationServices(
+  base: CoordinatorSharedResources,
+  { counters, members, directory, registry, authority }: MemberRegistryServices,
 ) {
   const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
-  const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
+  const sessions = lifecycle.add(
+    'sessions',
+    new GatewaySessions({ store, clock, random, signer: key, directory }, options),
+  );
   const signIn = new SignInVerifier({ directory, clock });
   const invitations = lifecycle.add(
     'invitations',
@@ -189,7 +196,7 @@ export function createAccessServices(
 
   const terms = lifecycle.add(
     'terms',
-    new CoordinatorTerms(
+    new CoordinatorTermTracker(
       { store, lineage, counters, invitations, networkKey, seat: base.seat, signer: key, clock, log },
       { network, storeId: folder.info.storeId, isRestored: readBackupStatus(folder.path).restoredFrom !== null },
     ),
@@ -201,7 +208,10 @@ export function createAccessServices(
  * Creates two libp2p hosts: one for members, and one (`lobby`) for non-members that ask to join. adapters.ts starts
  * both.
  */
-export async function createCoordinatorHosts(base: CoordinatorBase, { members }: RegistryServices) {
+export async function createCoordinatorLibp2pHosts(
+  base: CoordinatorSharedResources,
+  { members }: MemberRegistryServices,
+) {
   const { options, createHost, key, clock, random, log } = base;
   const hostDeps = { key, log, clock };
   const membersOnly = createMembersOnlyGate({ members, clock });
@@ -229,8 +239,8 @@ export async function createCoordinatorHosts(base: CoordinatorBase, { members }:
 
 /** Creates the services that react when a member is lost, unreachable or draining. */
 export function createMemberSupervision(
-  base: CoordinatorBase,
-  services: RegistryServices & HomeServices & CoordinatorHosts,
+  base: CoordinatorSharedResources,
+  services: MemberRegistryServices & HomeAssignmentServices & CoordinatorLibp2pHosts,
   repository: Repository,
 ) {
   const { options, live, lifecycle, network, key, store, fetch: fetcher, clock, random, log } = base;
@@ -247,10 +257,10 @@ export function createMemberSupervision(
     'misplaced accounts',
     new MisplacedAccountMover({ placement: base.placement, directory, registry, homes, clock, log }),
   );
-  const reachability = new ReachabilityCheck({ clock, random, fetch: fetcher }, options);
+  const reachability = new NodeReachabilityChecker({ clock, random, fetch: fetcher }, options);
   const drains = lifecycle.add(
     'drains',
-    new Drains(
+    new NodeDrainManager(
       {
         registry,
         directory,

@@ -1,8 +1,14 @@
-/** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
+/**
+ * The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/operate/upgrading.md.
+ */
 
-import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
+import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
-import { dropAccountIndexes, findLogDowngradeBlockers, indexAccounts } from '../../protocol/log/format-2.js';
+import {
+  buildAccountIndexesStep,
+  dropAccountIndexesStep,
+  findLogDowngradeBlockers,
+} from '../../protocol/log/format-2.js';
 import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import {
@@ -36,15 +42,15 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
     {
       to: 2,
       versionBefore: '0.1.0',
-      forward: [indexAccounts],
-      back: [writeOutSmallBlobs, dropAccountIndexes],
+      forward: [buildAccountIndexesStep],
+      back: [writeSmallBlobsToFilesStep, dropAccountIndexesStep],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
       obstacles: findLogDowngradeBlockers,
     },
     {
       to: 3,
       versionBefore: '0.2.0',
-      forward: [checkInstitutionLogs, indexAccounts],
+      forward: [checkInstitutionLogs, buildAccountIndexesStep],
       back: [dropAccountRequirements],
       filesAway: async () => [],
       obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),

@@ -3,16 +3,16 @@ import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { countByLabel, msToSeconds } from '../../protocol/ops/monitor/samples.js';
 import type { Directory } from '../directory/directory.js';
 import { PEER_STATES, type Peer } from '../members/peer.js';
-import type { Presence } from '../members/presence.js';
-import type { Registry } from '../members/registry.js';
+import type { PeerPresence } from '../members/presence.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
 export interface NetworkNodeMetricsDeps {
-  registry: Pick<Registry, 'list'>;
+  registry: Pick<MemberNodeRegistry, 'list'>;
   directory: Pick<Directory, 'homes'>;
 }
 
 export const NODES_WITH_METRICS_MAX = 1000;
-const PRESENCES: readonly Presence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
+const PRESENCES: readonly PeerPresence[] = ['alive', 'away', 'unroutable', 'dead', 'left'];
 /** Per-node labels. Nodes of one institution share a name, so the node number distinguishes them. */
 const LABELS = ['node', 'number'];
 

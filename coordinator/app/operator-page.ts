@@ -1,9 +1,9 @@
 /** Builds the operator dashboard from the monitoring services (watch/) and its HTTP adapter (dashboard/). */
 
 import { injectFaultCall } from '../../protocol/calls/fault.js';
-import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
-import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatBytes } from '../../protocol/runtime/text/amounts.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -16,10 +16,10 @@ import { HolderQueryClient } from '../peers/holders.js';
 import { formatStandbyStatus, getStandbyWarnings } from '../standby/status.js';
 import { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
-import { EventLog } from '../watch/event-log.js';
+import { NetworkEventLog } from '../watch/event-log.js';
 import { NetworkEventRecorder } from '../watch/event-recorder.js';
-import { GameDay } from '../watch/game-day.js';
-import { LoadHistory } from '../watch/load-history.js';
+import { GameDayDrillRunner } from '../watch/game-day.js';
+import { NodeLoadHistory } from '../watch/load-history.js';
 import { OperatorSessions } from '../watch/operator-sessions.js';
 import { DrainReceiptReader } from '../watch/receipt-book.js';
 import { explainRouting } from '../watch/routing-view.js';
@@ -27,12 +27,12 @@ import { TrafficFlowCounter } from '../watch/traffic-flows.js';
 import type { CoordinatorCore } from './core.js';
 import { inviteNode, revokeNode } from './operator.js';
 import { getStandbyStatus } from './standby-services.js';
-import { type AdapterStatusSource, buildPeerListing } from './status.js';
+import { buildPeerListing, type CoordinatorAdapterStatusSource } from './status.js';
 
 /** Extra time that each game day check allows on top of the configured thresholds. */
 const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
 
-export interface OperatorAccess {
+export interface DashboardSignInControl {
   /**
    * Creates a single-use sign-in link.
    * @throws `dashboard/off`
@@ -42,20 +42,20 @@ export interface OperatorAccess {
   signOutAll(): Promise<number>;
 }
 
-export interface OperatorDashboard extends OperatorAccess {
+export interface OperatorDashboard extends DashboardSignInControl {
   /** Adds the dashboard's routes to the network's HTTP server. */
   mount: CoordinatorHttpServerDeps['pages'];
   ways: TrafficFlowCounter;
   feed: DashboardFeed;
-  gameDay: GameDay;
+  gameDay: GameDayDrillRunner;
 }
 
 export interface OperatorDashboardDeps {
   core: CoordinatorCore;
-  facts: AdapterStatusSource;
-  lifecycle: Lifecycle;
+  facts: CoordinatorAdapterStatusSource;
+  lifecycle: ServiceLifecycleManager;
   /** The usage reports. If undefined, the dashboard shows that no reports are available. */
-  reports: Reports | undefined;
+  reports: UsageReportRunner | undefined;
 }
 
 export function createOperatorDashboard({ core, facts, lifecycle, reports }: OperatorDashboardDeps): OperatorDashboard {
@@ -64,10 +64,10 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
   const listen = isOn ? options['dashboard.listen'] : null;
   // No node depends on dashboard data, so its writes do not advance the counter that detects a restore from backup.
   const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
-  const events = new EventLog({ store, clock, log });
+  const events = new NetworkEventLog({ store, clock, log });
   const sessions = new OperatorSessions({ store, clock, random });
   const ways = new TrafficFlowCounter(clock);
-  const loads = new LoadHistory();
+  const loads = new NodeLoadHistory();
   const drains = new DrainProgressMonitor(core);
   const gameDay = createGameDay(core, events);
   const feed = new DashboardFeed({
@@ -144,8 +144,8 @@ export function createOperatorDashboard({ core, facts, lifecycle, reports }: Ope
 
 function getDashboardSnapshot(
   core: CoordinatorCore,
-  facts: AdapterStatusSource,
-  events: EventLog,
+  facts: CoordinatorAdapterStatusSource,
+  events: NetworkEventLog,
 ): ReturnType<DashboardFeedDeps['look']> {
   const { network, peers, repository, notice, rebuild } = buildPeerListing(core, facts, 'operator');
   const standby = getStandbyStatus(core);
@@ -173,9 +173,9 @@ function getDashboardSnapshot(
   };
 }
 
-function createGameDay(core: CoordinatorCore, events: EventLog): GameDay {
+function createGameDay(core: CoordinatorCore, events: NetworkEventLog): GameDayDrillRunner {
   const { options, key, host, registry, directory, homes, repository, clock, log } = core;
-  return new GameDay(
+  return new GameDayDrillRunner(
     {
       registry,
       directory,

@@ -5,16 +5,16 @@ import { BlobScrubber } from '../../protocol/blobs/scrub.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
 import { BlobGarbageCollector } from '../../protocol/deletion/deletion.js';
-import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { deriveUsagePseudonymKey } from '../../protocol/ops/usage/rows.js';
-import { Usage } from '../../protocol/ops/usage/usage.js';
+import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { MemberDataClient } from '../peers/sources.js';
 import { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
-import { DirectoryRecovery } from '../repository/directory-recovery.js';
+import { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import { AccountErasureCoordinator } from '../repository/erasures.js';
 import { LogEntryForwarder } from '../repository/forwarding.js';
 import { RepositoryRebuilder } from '../repository/rebuild.js';
@@ -22,8 +22,13 @@ import { MemberLogDeliveryReports } from '../repository/reports.js';
 import type { RepositoryOptions } from '../repository/repository.js';
 import { Repository } from '../repository/repository.js';
 import { formatStandbyName } from '../standby/status.js';
-import type { CoordinatorBase } from './base.js';
-import type { AccessServices, CoordinatorHosts, HomeServices, RegistryServices } from './member-services.js';
+import type { CoordinatorSharedResources } from './base.js';
+import type {
+  CoordinatorLibp2pHosts,
+  HomeAssignmentServices,
+  MemberRegistryServices,
+  SignInAndInvitationServices,
+} from './member-services.js';
 
 /**
  * How long to wait for the standby to confirm that it erased its copy of an account that became local-only. The
@@ -31,7 +36,10 @@ import type { AccessServices, CoordinatorHosts, HomeServices, RegistryServices }
  */
 const STANDBY_EVICTION_MS = 10_000;
 
-type MemberServices = RegistryServices & HomeServices & AccessServices & CoordinatorHosts;
+type MemberServices = MemberRegistryServices &
+  HomeAssignmentServices &
+  SignInAndInvitationServices &
+  CoordinatorLibp2pHosts;
 type Storage = ReturnType<typeof createRepositoryStorage>;
 
 /**
@@ -39,7 +47,7 @@ type Storage = ReturnType<typeof createRepositoryStorage>;
  * repository, so it must not be called during construction.
  */
 export function createRepositoryStorage(
-  base: CoordinatorBase,
+  base: CoordinatorSharedResources,
   services: MemberServices,
   later: { sources(): MemberDataClient },
 ) {
@@ -87,7 +95,7 @@ export function createRepositoryStorage(
 }
 
 export function getRepositoryOptions(
-  { options, live, folder, storeFolder }: CoordinatorBase,
+  { options, live, folder, storeFolder }: CoordinatorSharedResources,
   storeId: () => string,
 ): RepositoryOptions {
   return live.follow(() => ({
@@ -101,15 +109,15 @@ export function getRepositoryOptions(
   }));
 }
 
-export function createCoordinatorUsage(
-  base: CoordinatorBase,
+export function createCoordinatorUsageTables(
+  base: CoordinatorSharedResources,
   { members, terms }: MemberServices,
   { repository }: Storage,
-): Usage {
+): UsageStatisticsService {
   const { options, lifecycle, folder, networkKey, store, lineage, clock, random, log } = base;
   return lifecycle.add(
     'usage tables',
-    new Usage(
+    new UsageStatisticsService(
       {
         folder,
         clock,
@@ -130,13 +138,13 @@ export function createCoordinatorUsage(
 
 /** Creates the services that rebuild the repository from the members' copies. */
 export function createRepositoryRecovery(
-  base: CoordinatorBase,
+  base: CoordinatorSharedResources,
   services: MemberServices,
   { forwarding, repository }: Storage,
 ) {
   const { options, live, lifecycle, key, store, lineage, clock, log } = base;
   const { members, directory, registry, terms, host, fastLane } = services;
-  const reminders = new DirectoryRecovery({
+  const reminders = new AccountDirectoryRecovery({
     directory,
     terms,
     members,
@@ -177,7 +185,7 @@ export function createRepositoryRecovery(
 
 /** Creates the services that delete unneeded blobs and repair damaged ones. */
 export function createRepositoryMaintenance(
-  base: CoordinatorBase,
+  base: CoordinatorSharedResources,
   services: MemberServices,
   { repository }: Storage,
   rebuild: RepositoryRebuilder,
@@ -208,7 +216,7 @@ export function createRepositoryMaintenance(
 
 /** Creates the blob deletion and scrub services, which also run on a standby. */
 export function createDeletionAndScrub(
-  { options, live, lifecycle, lineage, clock, log }: CoordinatorBase,
+  { options, live, lifecycle, lineage, clock, log }: CoordinatorSharedResources,
   repository: Repository,
   judges: BlobDeletionPolicy,
   repair: Pick<BlobScrubberDeps, 'heal' | 'isElsewhere' | 'isBusy'>,
@@ -246,13 +254,17 @@ export function createDeletionAndScrub(
 
 /** Creates the services that erase accounts, both on the coordinator and throughout the network. */
 export function createCoordinatorErasure(
-  base: CoordinatorBase,
+  base: CoordinatorSharedResources,
   { directory, members, registry, demands, authority }: MemberServices,
-  { repository, reports, usage }: { repository: Repository; reports: MemberLogDeliveryReports; usage: Usage },
+  {
+    repository,
+    reports,
+    usage,
+  }: { repository: Repository; reports: MemberLogDeliveryReports; usage: UsageStatisticsService },
 ): AccountErasureCoordinator {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
   const log = () => repository.accounts;
-  const files = new ErasedFiles({ store, log });
+  const files = new ErasedAccountBlobList({ store, log });
   const erasures = new AccountErasureCoordinator({
     store,
     tombstones,
@@ -291,10 +303,10 @@ export function createCoordinatorErasure(
 }
 
 /** Creates the service that erases the repository's copies of accounts that have become local-only. */
-export function createRepositoryEviction(
-  { lifecycle, blobRules, evicted, store, seat, feeds }: CoordinatorBase,
+export function createLocalOnlyAccountEviction(
+  { lifecycle, blobRules, evicted, store, seat, feeds }: CoordinatorSharedResources,
   { repository }: Storage,
-  usage: Usage,
+  usage: UsageStatisticsService,
 ): LocalOnlyDataEvictor {
   const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
   const isErasedAtStandby = async () =>

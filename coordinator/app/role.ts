@@ -1,18 +1,18 @@
 /** Builds the services for this machine's current role: the active coordinator's core and adapters, or a standby. */
 
 import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
-import { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
-import type { OpenEventLoop } from '../../protocol/runtime/event-loop.js';
-import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { EventLoopProbeFactory } from '../../protocol/runtime/event-loop.js';
+import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import { COORDINATOR_OPTIONS } from '../options.js';
 import type { Repository } from '../repository/repository.js';
-import { StandbyFeeds } from '../standby/feed.js';
+import { StandbyChangeFeeds } from '../standby/feed.js';
 import { createRoleScopedStore } from '../standby/role-store.js';
-import type { RunningRole } from '../standby/roles.js';
+import type { RunningCoordinatorRole } from '../standby/roles.js';
 import type { CoordinatorAdapters, CreateCoordinatorHttpServer } from './adapters.js';
 import { createCoordinatorAdapters } from './adapters.js';
 import type { CoordinatorCoreDeps } from './base.js';
@@ -34,9 +34,9 @@ export interface CoordinatorAddresses {
   network: string[];
 }
 
-export interface CoordinatorRole extends RunningRole {
+export interface CoordinatorRole extends RunningCoordinatorRole {
   live: LiveCoordinatorOptions;
-  monitor: Monitor;
+  monitor: HealthAndMetricsService;
   repository: Repository;
   /** The active coordinator's core and adapters. Undefined on a standby. */
   active: { core: CoordinatorCore; doors: CoordinatorAdapters } | undefined;
@@ -45,9 +45,9 @@ export interface CoordinatorRole extends RunningRole {
 }
 
 export interface CoordinatorRoleDeps extends Omit<CoordinatorCoreDeps, 'live' | 'lifecycle' | 'feeds' | 'onRenewed'> {
-  seat: CoordinatorMachine;
+  seat: CoordinatorMachineState;
   sources?: ConfigSources | undefined;
-  eventLoop?: OpenEventLoop | undefined;
+  eventLoop?: EventLoopProbeFactory | undefined;
   createDoor?: CreateCoordinatorHttpServer | undefined;
 }
 
@@ -60,14 +60,14 @@ export async function createCoordinatorRole(
 ): Promise<CoordinatorRole> {
   const { folder, storeFolder, eventLoop, clock, log } = deps;
   const isStandby = !deps.seat.isActive;
-  const lifecycle = new Lifecycle({ log });
-  const feeds = new StandbyFeeds(deps);
+  const lifecycle = new ServiceLifecycleManager({ log });
+  const feeds = new StandbyChangeFeeds(deps);
   const opened = createRoleScopedStore(deps.opened, storeFolder, (ops) => feeds.record(ops));
   lifecycle.add('use of the store', { stop: () => opened.close() });
   const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
   const monitor = lifecycle.add(
     'monitor',
-    await Monitor.create({ program: 'coordinator', isStandby, clock, log, eventLoop }, options),
+    await HealthAndMetricsService.create({ program: 'coordinator', isStandby, clock, log, eventLoop }, options),
   );
   lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
   if (monitor.metrics) registerBackupMetrics(monitor.metrics, folder.path);
@@ -90,7 +90,7 @@ export async function createCoordinatorRole(
 async function createActiveServices(
   options: CoordinatorOptions,
   deps: ServiceDeps,
-  monitor: Monitor,
+  monitor: HealthAndMetricsService,
 ): Promise<RoleServices> {
   const { lifecycle, createDoor } = deps;
   const core = await createCoordinatorCore(options, {
@@ -119,7 +119,7 @@ async function createActiveServices(
 async function createStandbyServices(
   options: CoordinatorOptions,
   deps: ServiceDeps,
-  monitor: Monitor,
+  monitor: HealthAndMetricsService,
 ): Promise<RoleServices> {
   // Open no port if the embedding program supplies its own HTTP adapter.
   const standby = await createStandbyRole(

@@ -10,17 +10,17 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import type { BlobDeletionPolicy } from '../../protocol/deletion/deletion.js';
-import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import type { ErasureHooks } from '../../protocol/erasure/eraser.js';
 import { AccountEraser, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
-import { MONITOR_PATHS, type Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { type HealthAndMetricsService, MONITOR_PATHS } from '../../protocol/ops/monitor/monitor.js';
 import { MonitorHttpServer } from '../../protocol/ops/monitor/monitor-port.js';
 import { USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
@@ -37,8 +37,8 @@ import { STANDBY_CONTACT_TIMEOUT_MS } from '../standby/feed.js';
 import { StandbyReplicator } from '../standby/follower.js';
 import { StandbyRepositoryReplica } from '../standby/repository-copy.js';
 import type { StandbyStatus } from '../standby/status.js';
-import type { CoordinatorBase, CoordinatorCoreDeps } from './base.js';
-import { openCoordinatorBase } from './base.js';
+import type { CoordinatorCoreDeps, CoordinatorSharedResources } from './base.js';
+import { openCoordinatorSharedResources } from './base.js';
 import { declareStandbyMetrics } from './metrics.js';
 import { createDeletionAndScrub, getRepositoryOptions } from './repository-services.js';
 import type { CoordinatorStatus } from './status.js';
@@ -56,10 +56,10 @@ const NO_USAGE = { refresh: async () => {} };
 export async function createStandbyRole(
   options: CoordinatorOptions,
   deps: CoordinatorCoreDeps,
-  monitor: Monitor,
+  monitor: HealthAndMetricsService,
   servesHttp: boolean,
 ): Promise<StandbyRole> {
-  const base = await openCoordinatorBase(options, deps);
+  const base = await openCoordinatorSharedResources(options, deps);
   const { lifecycle, folder, key, seat, clock, random, log } = base;
   await rm(join(folder.path, USAGE_FOLDER), { recursive: true, force: true });
   const host = await base.createHost(
@@ -121,7 +121,7 @@ export async function createStandbyRole(
   };
 }
 
-function createRepository(base: CoordinatorBase, host: Host, fastLane: FastTransferChannel): Repository {
+function createRepository(base: CoordinatorSharedResources, host: P2pHost, fastLane: FastTransferChannel): Repository {
   const { lifecycle, folder, key, store, tombstones, evicted } = base;
   const deps: RepositoryDeps = {
     ...base,
@@ -147,7 +147,12 @@ function createRepository(base: CoordinatorBase, host: Host, fastLane: FastTrans
   );
 }
 
-function createCleaners(base: CoordinatorBase, host: Host, repository: Repository, sources: MemberDataClient) {
+function createCleaners(
+  base: CoordinatorSharedResources,
+  host: P2pHost,
+  repository: Repository,
+  sources: MemberDataClient,
+) {
   const { options, live, lifecycle, store, tombstones, blobRules, evicted, clock, log: logger } = base;
   const coordinator = base.key.peerId;
   const held = { store, usage: NO_USAGE, log: () => repository.accounts, blobs: () => repository.blobs };
@@ -170,7 +175,7 @@ function createCleaners(base: CoordinatorBase, host: Host, repository: Repositor
     },
     isNeeded,
   };
-  const files = new ErasedFiles(held);
+  const files = new ErasedAccountBlobList(held);
   lifecycle.add('eraser', new AccountEraser({ ...held, tombstones, files, holder, clock, logger }));
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS, busySince: undefined }));
   const judges: BlobDeletionPolicy = {
@@ -204,7 +209,7 @@ function predictLobbyAddresses(options: CoordinatorOptions, hostAddresses: reado
  * Creates an HTTP server that answers health checks, so that a load balancer finds the active machine, and rejects all
  * other requests.
  */
-function createStandbyServer(monitor: Monitor, listen: string): MonitorHttpServer {
+function createStandbyServer(monitor: HealthAndMetricsService, listen: string): MonitorHttpServer {
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'retry-after': '5',
@@ -223,7 +228,7 @@ function createStandbyServer(monitor: Monitor, listen: string): MonitorHttpServe
 }
 
 function getOwnStatus(
-  { seat, election, clock }: CoordinatorBase,
+  { seat, election, clock }: CoordinatorSharedResources,
   { heard, caughtUpAtMs }: StandbyDirectoryReplica,
   { problem }: StandbyReplicator,
 ): StandbyStatus {

@@ -1,9 +1,9 @@
 /** The active coordinator's services and status reporting for its standby. Part of the composition root. */
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
+import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { isAtLeastVersion030, isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
-import type { RegistrationsDeps } from '../peers/registration.js';
+import type { NodeRegistrationServerDeps } from '../peers/registration.js';
 import { requireUpgradedMembers } from '../standby/authority.js';
 import type { StandbyStatus } from '../standby/status.js';
 import { pollCoordinatorLists } from '../standby/survey.js';
@@ -48,7 +48,7 @@ export function createCoordinatorListHooks({
   terms,
   host,
   secondMachine,
-}: CoordinatorCore): NonNullable<RegistrationsDeps['rosters']> {
+}: CoordinatorCore): NonNullable<NodeRegistrationServerDeps['rosters']> {
   return {
     current: () => (seat.isActive ? seat.roster?.token : undefined),
     async hear(peer, name, { roster: token, witness, version }, signal) {
@@ -56,7 +56,8 @@ export function createCoordinatorListHooks({
       if (token !== undefined) await seat.hear(token);
       seat.requireActive();
       if (witness !== undefined) await terms.hear(witness, name, roster);
-      const mayHoldDeposits = !seat.isSole || (roster !== undefined && roster.active !== SINGLE_COORDINATOR_NUMBER);
+      const mayHoldDeposits =
+        !seat.isSole || (roster !== undefined && roster.active !== SOLE_COORDINATOR_MACHINE_NUMBER);
       if (mayHoldDeposits && isAtLeastVersion030(version)) await secondMachine.collect(host, peer, signal);
     },
   };

@@ -1,15 +1,15 @@
 /** Status reports about the coordinator and its nodes, for the operator and for the public. */
 
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
-import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
 import { type BackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { PeerListing } from '../dashboard/pages.js';
 import { formatRestoreNotice } from '../directory/terms.js';
-import type { GeoStatus } from '../members/default-geo.js';
+import type { GeoDatabaseStatus } from '../members/default-geo.js';
 import { hasLeftLongAgo } from '../members/peer.js';
 import type { StatusAudience } from '../peers/commands.js';
-import type { RebuildStatus } from '../repository/rebuild.js';
+import type { RepositoryRebuildStatus } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 import type { StandbyStatus } from '../standby/status.js';
 import type { CoordinatorCore } from './core.js';
@@ -30,27 +30,27 @@ export interface CoordinatorStatus extends Partial<BackupStatus> {
   nodes: number;
   serving: number;
   repository: ReturnType<Repository['usage']>;
-  rebuild: RebuildStatus | null;
+  rebuild: RepositoryRebuildStatus | null;
   /** Results of the repository's integrity checks. Older coordinators omit this field. */
   scrub?: ScrubStatus;
-  deletion: DeletionStatus;
+  deletion: BlobDeletionStatus;
   notice: string | null;
   /** The standby's status, or null if there is no standby. Included only for the operator. */
   standby?: StandbyStatus | null;
   /** Status of the IP location database. Included only for the operator. */
-  geo?: GeoStatus;
+  geo?: GeoDatabaseStatus;
   problems: { name: string; problem: string | null }[];
 }
 
 /** Status information that the adapters provide. */
-export interface AdapterStatusSource {
+export interface CoordinatorAdapterStatusSource {
   networkUrl(): string;
   problemOf(peer: string, audience: StatusAudience): string | null;
 }
 
 export function getCoordinatorStatus(
   core: CoordinatorCore,
-  adapters: AdapterStatusSource,
+  adapters: CoordinatorAdapterStatusSource,
   audience: StatusAudience,
 ): CoordinatorStatus {
   const { options, key, clock, registry, repository, rebuild, scrub, deletion } = core;
@@ -81,7 +81,7 @@ export function getCoordinatorStatus(
 /** Builds the list of nodes. Nodes that left long ago are included only if `all` is set. */
 export function buildPeerListing(
   core: CoordinatorCore,
-  adapters: AdapterStatusSource,
+  adapters: CoordinatorAdapterStatusSource,
   audience: StatusAudience,
   all = false,
 ): PeerListing {
@@ -101,7 +101,7 @@ export function buildPeerListing(
 
 function getPeerRows(
   { registry, directory, clock }: CoordinatorCore,
-  adapters: AdapterStatusSource,
+  adapters: CoordinatorAdapterStatusSource,
   audience: StatusAudience,
   all: boolean,
 ): Pick<PeerListing, 'peers' | 'leftBefore'> {

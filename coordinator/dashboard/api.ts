@@ -3,25 +3,25 @@
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import { injectedFaultSchema } from '../../protocol/calls/fault.js';
-import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { checkJsonText } from '../../protocol/runtime/input/json.js';
 import { InputBudget } from '../../protocol/runtime/input/limits.js';
 import type { Invitations } from '../directory/invitations.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { DrainProgressMonitor } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
-import type { EventLog } from '../watch/event-log.js';
-import type { GameDay } from '../watch/game-day.js';
-import type { LoadHistory } from '../watch/load-history.js';
+import type { NetworkEventLog } from '../watch/event-log.js';
+import type { GameDayDrillRunner } from '../watch/game-day.js';
+import type { NodeLoadHistory } from '../watch/load-history.js';
 import { OPERATOR_SESSION_LIFETIME_MS, type OperatorSessions } from '../watch/operator-sessions.js';
 import type { DrainReceiptReader } from '../watch/receipt-book.js';
 import {
+  type DashboardNodeDetails,
   EVENT_KINDS,
   type InvitationView,
-  type NodeView,
   type OperatorSignInResponse,
-  type RoutingView,
+  type RoutingExplanation,
 } from '../watch/views.js';
 import type { DashboardFeed } from './feed.js';
 import {
@@ -36,17 +36,17 @@ import {
 export interface DashboardApiDeps {
   sessions: OperatorSessions;
   feed: DashboardFeed;
-  events: EventLog;
-  loads: LoadHistory;
+  events: NetworkEventLog;
+  loads: NodeLoadHistory;
   drains: DrainProgressMonitor;
   receipts: DrainReceiptReader;
-  gameDay: GameDay;
-  reports: Reports | undefined;
-  registry: Pick<Registry, 'find'>;
+  gameDay: GameDayDrillRunner;
+  reports: UsageReportRunner | undefined;
+  registry: Pick<MemberNodeRegistry, 'find'>;
   invitations: Pick<Invitations, 'list' | 'withdraw'>;
   invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
   revoke: (who: string, reason: string) => Promise<object>;
-  explain: (address: string) => RoutingView;
+  explain: (address: string) => RoutingExplanation;
   clock: Clock;
   isSecure: () => boolean;
   isOwnOrigin: boolean;
@@ -128,7 +128,7 @@ function addMonitoringRoutes(app: FastifyInstance, deps: DashboardApiDeps): void
     feed.add(reply.raw, () => sessions.isValid(session));
   });
   app.get('/events', async (request) => events.find(parseDashboardInput(eventQuery, request.query)));
-  app.get('/nodes/:id', async (request): Promise<NodeView> => {
+  app.get('/nodes/:id', async (request): Promise<DashboardNodeDetails> => {
     const { peerId } = registry.find(parseDashboardInput(idParams, request.params).id).record;
     const { span } = parseDashboardInput(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
     return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId) };

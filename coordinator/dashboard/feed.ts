@@ -8,17 +8,17 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { humaniseDurationInText } from '../watch/event-recorder.js';
-import type { DashboardFeedUpdate, NetworkSummary, NodeRow, TrafficFlow } from '../watch/views.js';
+import type { DashboardFeedUpdate, DashboardNodeRow, NetworkSummary, VisitorTrafficFlow } from '../watch/views.js';
 
-export const FEED_UPDATE_INTERVAL_MS = 1000;
-export const FEED_CLIENTS_MAX = 64;
+export const DASHBOARD_UPDATE_INTERVAL_MS = 1000;
+export const DASHBOARD_CLIENTS_MAX = 64;
 /** A client that has not read its data for this many updates is disconnected. */
-export const STALLED_UPDATES_MAX = 20;
+export const DASHBOARD_UNREAD_UPDATES_MAX = 20;
 const TRAFFIC_INTERVAL_MS = 5000;
 
 export interface DashboardFeedDeps {
-  look: () => { nodes: readonly NodeRow[]; summary: NetworkSummary };
-  ways: () => TrafficFlow[];
+  look: () => { nodes: readonly DashboardNodeRow[]; summary: NetworkSummary };
+  ways: () => VisitorTrafficFlow[];
   clock: Clock;
 }
 
@@ -31,9 +31,9 @@ interface FeedClient {
 
 export class DashboardFeed implements LifecycleService {
   private readonly pages = new Set<FeedClient>();
-  private nodes = new Map<string, NodeRow>();
+  private nodes = new Map<string, DashboardNodeRow>();
   private summary: NetworkSummary | undefined;
-  private ways: TrafficFlow[] = [];
+  private ways: VisitorTrafficFlow[] = [];
   private waysAtMs = Number.NEGATIVE_INFINITY;
   private cancel: Cancel | undefined;
 
@@ -48,7 +48,8 @@ export class DashboardFeed implements LifecycleService {
    * @throws `dashboard/too-many-pages`
    */
   assertRoom(): void {
-    if (this.pages.size >= FEED_CLIENTS_MAX) throw dashboardErrors('too-many-pages', { max: FEED_CLIENTS_MAX });
+    if (this.pages.size >= DASHBOARD_CLIENTS_MAX)
+      throw dashboardErrors('too-many-pages', { max: DASHBOARD_CLIENTS_MAX });
   }
 
   /** Adds a client. `isAllowed` is checked before each update, so the client is dropped when its session ends. */
@@ -56,7 +57,7 @@ export class DashboardFeed implements LifecycleService {
     const page: FeedClient = { line, isAllowed, missed: 1 };
     this.pages.add(page);
     line.once('close', () => this.drop(page));
-    this.cancel ??= this.deps.clock.every(FEED_UPDATE_INTERVAL_MS, () => this.update());
+    this.cancel ??= this.deps.clock.every(DASHBOARD_UPDATE_INTERVAL_MS, () => this.update());
     this.update();
   }
 
@@ -66,7 +67,7 @@ export class DashboardFeed implements LifecycleService {
     const changes = toEventFrame(delta);
     let snapshot: string | undefined;
     for (const page of this.pages) {
-      if (!page.isAllowed() || page.line.destroyed || page.missed > STALLED_UPDATES_MAX) this.drop(page);
+      if (!page.isAllowed() || page.line.destroyed || page.missed > DASHBOARD_UNREAD_UPDATES_MAX) this.drop(page);
       else if (page.line.writableNeedDrain) page.missed += 1;
       else if (page.missed === 0) page.line.write(changes);
       else {
@@ -119,7 +120,7 @@ export class DashboardFeed implements LifecycleService {
 }
 
 /** Rounds or removes the values that change every second, so that they do not cause needless updates. */
-function roundVolatileFields(row: NodeRow): NodeRow {
+function roundVolatileFields(row: DashboardNodeRow): DashboardNodeRow {
   const isHeard = row.presence === 'alive' || row.lastHeardMs === null;
   return {
     ...row,
@@ -129,10 +130,13 @@ function roundVolatileFields(row: NodeRow): NodeRow {
   };
 }
 
-function changedFields(before: NodeRow | undefined, row: NodeRow): DashboardFeedUpdate['nodes'][number] | undefined {
+function changedFields(
+  before: DashboardNodeRow | undefined,
+  row: DashboardNodeRow,
+): DashboardFeedUpdate['nodes'][number] | undefined {
   if (before === undefined) return row;
   let changed: Record<string, unknown> | undefined;
-  for (const field of Object.keys(row) as (keyof NodeRow)[]) {
+  for (const field of Object.keys(row) as (keyof DashboardNodeRow)[]) {
     if (isSame(before[field], row[field])) continue;
     changed ??= {};
     changed[field] = row[field];

@@ -1,4 +1,7 @@
-/** Protects the operator dashboard from unauthorised access, including by pages of the same origin (docs/design/trust.md). */
+/**
+ * Protects the operator dashboard from unauthorised access, including by pages of the same origin
+ * (docs/design/trust.md).
+ */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js';

@@ -5,11 +5,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
-import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
 import { buildContentSecurityPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import type { PeerRow } from '../members/peer.js';
-import type { RebuildStatus } from '../repository/rebuild.js';
+import type { PeerListEntry } from '../members/peer.js';
+import type { RepositoryRebuildStatus } from '../repository/rebuild.js';
 
 export interface PeerListing {
   network: string;
@@ -17,16 +17,16 @@ export interface PeerListing {
   /** The repository's usage. `problem` is the reason why it is not accepting new data. */
   repository: { blobs: number; bytes: number; freeBytes: number; problem?: string | null };
   /** Progress of recovering lost repository data, or null if no rebuild is running. */
-  rebuild?: RebuildStatus | null;
+  rebuild?: RepositoryRebuildStatus | null;
   /** How much unreferenced data is still in the repository, and which nodes are blocking its deletion. */
-  deletion?: DeletionStatus;
+  deletion?: BlobDeletionStatus;
   copies: number;
   /** The coordinator's version. Version 0.1.0 omits this field. */
   version?: string;
   /** A notice about the coordinator itself, such as a recent restore or takeover. */
   notice: string | null;
   /** The nodes. `problem` describes a command that the node failed to carry out; the public page omits account ids. */
-  peers: (PeerRow & { accounts: number; problem: string | null })[];
+  peers: (PeerListEntry & { accounts: number; problem: string | null })[];
   /** Number of nodes omitted from `peers` because they left long ago. */
   leftBefore: number;
 }

@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
-import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
+import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { NODE_NUMBER_MAX } from '../../protocol/trust/credential.js';
 import { composeEpoch } from '../../protocol/trust/epoch.js';
 import { coordinatorErrors } from '../errors.js';
@@ -30,7 +30,7 @@ const KEY = 'counters';
  */
 const SKIPPED = 1000;
 
-export interface AllocatedNumber {
+export interface AllocatedCounterValue {
   number: number;
   op: StoreOp;
 }
@@ -49,13 +49,13 @@ const SEAT_MODULUS = 8;
  * Returns a machine's residue modulo `SEAT_MODULUS`. 0 is reserved for a single coordinator that replaces both
  * machines.
  */
-export function getMachineNumberResidue(seat: number): number {
-  return seat === SINGLE_COORDINATOR_NUMBER ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
+export function getCoordinatorCounterOffset(seat: number): number {
+  return seat === SOLE_COORDINATOR_MACHINE_NUMBER ? 0 : 1 + ((seat - 1) % (SEAT_MODULUS - 1));
 }
 
 /** Returns the lowest number above `last` that the given coordinator machine may issue. */
-export function nextNumberForMachine(last: number, seat: number): number {
-  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getMachineNumberResidue(seat)) % SEAT_MODULUS);
+export function nextCounterValueForMachine(last: number, seat: number): number {
+  return last + SEAT_MODULUS - ((last + SEAT_MODULUS - getCoordinatorCounterOffset(seat)) % SEAT_MODULUS);
 }
 
 /**
@@ -111,11 +111,11 @@ export class CoordinatorCounters {
 
   /** Whether the coordinator has or had a standby. */
   get isSeated(): boolean {
-    return this.seat !== SINGLE_COORDINATOR_NUMBER;
+    return this.seat !== SOLE_COORDINATOR_MACHINE_NUMBER;
   }
 
   get seat(): number {
-    return this.deps.seat?.number ?? SINGLE_COORDINATOR_NUMBER;
+    return this.deps.seat?.number ?? SOLE_COORDINATOR_MACHINE_NUMBER;
   }
 
   /** The last epoch counter issued in this term. */
@@ -158,7 +158,7 @@ export class CoordinatorCounters {
     this.numbers = { ...this.numbers, [kind]: Math.max(this.numbers[kind], number) };
   }
 
-  nextEpoch(): AllocatedNumber {
+  nextEpoch(): AllocatedCounterValue {
     return this.next('epoch', (count, term) => composeEpoch(term, count));
   }
 
@@ -166,22 +166,25 @@ export class CoordinatorCounters {
    * Allocates the next node number.
    * @throws `coordinator/numbers-exhausted`
    */
-  nextNodeNumber(): AllocatedNumber {
+  nextNodeNumber(): AllocatedCounterValue {
     if (this.nextValue('nodeNumber') > NODE_NUMBER_MAX) {
       throw coordinatorErrors('numbers-exhausted', { max: NODE_NUMBER_MAX });
     }
     return this.next('nodeNumber', (count) => count);
   }
 
-  nextRevocation(): AllocatedNumber {
+  nextRevocation(): AllocatedCounterValue {
     return this.next('revocation', (count, term) => composeEpoch(term, count));
   }
 
-  nextReceipt(): AllocatedNumber {
+  nextReceipt(): AllocatedCounterValue {
     return this.next('receipt', (count) => count);
   }
 
-  private next(kind: Exclude<keyof Numbers, 'term'>, make: (count: number, term: number) => number): AllocatedNumber {
+  private next(
+    kind: Exclude<keyof Numbers, 'term'>,
+    make: (count: number, term: number) => number,
+  ): AllocatedCounterValue {
     this.assertHeard();
     this.deps.seat?.requireActive();
     this.numbers = { ...this.numbers, [kind]: this.nextValue(kind) };
@@ -194,7 +197,7 @@ export class CoordinatorCounters {
    */
   private nextValue(kind: keyof Numbers): number {
     const isDivided = this.isSeated && (kind === 'nodeNumber' || kind === 'receipt');
-    return isDivided ? nextNumberForMachine(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
+    return isDivided ? nextCounterValueForMachine(this.numbers[kind], this.seat) : this.numbers[kind] + 1;
   }
 
   private op(): StoreOp {

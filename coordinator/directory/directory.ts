@@ -11,7 +11,7 @@
  */
 
 import type { z } from 'zod';
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { erasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
@@ -41,14 +41,14 @@ import type { CoordinatorCounters } from './counters.js';
 
 export type { Account };
 
-export interface DirectoryAccountClaim {
+export interface DirectoryAccountRegistration {
   account: string;
   email: string;
   username: string;
   passwordHash: string;
 }
 
-export interface HomeChange {
+export interface AccountHomeChange {
   account: string;
   from: string;
   /** The new home node. Equal to `from` if only the lease was renewed. */
@@ -77,7 +77,7 @@ export class Directory {
   private readonly counts = new Map<string, number>();
   /** Accounts whose last write failed with an unknown outcome → the home node that the write would have set. */
   private readonly uncertain = new Map<string, string>();
-  private readonly listeners = new Listeners<HomeChange>();
+  private readonly listeners = new Listeners<AccountHomeChange>();
 
   constructor(private readonly deps: DirectoryDeps) {}
 
@@ -93,8 +93,8 @@ export class Directory {
    * response may have been lost.
    * @throws `directory/email-taken`, `directory/username-taken`, `directory/account-exists`
    */
-  async claim(claim: DirectoryAccountClaim, home: string): Promise<Account> {
-    if (isInstitutionLog(claim.account)) throw directoryErrors('account-exists', { account: claim.account });
+  async claim(claim: DirectoryAccountRegistration, home: string): Promise<Account> {
+    if (isInstitutionLog(claim.account)) throw accountDirectoryErrors('account-exists', { account: claim.account });
     const names = [
       `email/${normaliseLoginName(claim.email)}`,
       `username/${normaliseLoginName(claim.username)}`,
@@ -107,11 +107,12 @@ export class Directory {
           normaliseLoginName(before.email) === normaliseLoginName(claim.email) &&
           normaliseLoginName(before.username) === normaliseLoginName(claim.username);
         if (same && before.home === home) return before;
-        throw directoryErrors('account-exists', { account: claim.account });
+        throw accountDirectoryErrors('account-exists', { account: claim.account });
       }
-      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.emails, claim.email)) throw directoryErrors('email-taken');
+      if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.emails, claim.email))
+        throw accountDirectoryErrors('email-taken');
       if (await this.isTaken(COORDINATOR_STORE_NAMESPACES.usernames, claim.username))
-        throw directoryErrors('username-taken');
+        throw accountDirectoryErrors('username-taken');
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const account: Account = {
         ...claim,
@@ -162,8 +163,8 @@ export class Directory {
   async putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
     await this.locks.take(`key/${key.hash}`, async () => {
       const before = await this.key(key.hash);
-      if (before !== undefined && before.account !== key.account) throw directoryErrors('key-revoked');
-      if (before?.revoked && !key.revoked) throw directoryErrors('key-revoked');
+      if (before !== undefined && before.account !== key.account) throw accountDirectoryErrors('key-revoked');
+      if (before?.revoked && !key.revoked) throw accountDirectoryErrors('key-revoked');
       if (before?.revoked === key.revoked) return;
       const value = JSON.stringify({ account: key.account, revoked: key.revoked });
       await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.keys, key: key.hash, value }]);
@@ -204,7 +205,7 @@ export class Directory {
       [COORDINATOR_STORE_NAMESPACES.usernames, before?.username, after.username, 'username-taken'],
     ] as const) {
       if (was !== undefined && normaliseLoginName(was) === normaliseLoginName(is)) continue;
-      if (await this.isTaken(ns, is)) throw directoryErrors(taken);
+      if (await this.isTaken(ns, is)) throw accountDirectoryErrors(taken);
       // Freeing the old name needs no lock: other claims see it as taken until this batch is on disk.
       if (was !== undefined) ops.push({ ns, key: normaliseLoginName(was), delete: true });
       ops.push({ ns, key: normaliseLoginName(is), value: after.account });
@@ -447,7 +448,7 @@ export class Directory {
     return (this.counts.get(peer) ?? 0) + unsure;
   }
 
-  onRehomed(listener: (change: HomeChange) => void): () => void {
+  onRehomed(listener: (change: AccountHomeChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
@@ -506,7 +507,7 @@ export class Directory {
 
   private async requireAccount(id: string): Promise<Account> {
     const account = await this.byId(id);
-    if (account === undefined) throw directoryErrors('not-found');
+    if (account === undefined) throw accountDirectoryErrors('not-found');
     return account;
   }
 

@@ -45,7 +45,7 @@ export interface RedeemedInvitation {
   again: boolean;
 }
 
-export interface OpenInvitation {
+export interface InvitationListEntry {
   /** A short id: the first 8 hex digits of the secret's hash. */
   id: string;
   name: string;
@@ -184,7 +184,7 @@ export class Invitations implements LifecycleService {
    * Withdraws an unused invitation.
    * @throws `coordinator/unknown-invitation`, `coordinator/invitation-used`
    */
-  async withdraw(id: string): Promise<OpenInvitation> {
+  async withdraw(id: string): Promise<InvitationListEntry> {
     const known = (await this.all()).find(({ open }) => open.id === id);
     if (known === undefined) throw coordinatorErrors('unknown-invitation', { id });
     return this.locks.take([known.key], async () => {
@@ -218,12 +218,12 @@ export class Invitations implements LifecycleService {
   }
 
   /** Lists all invitations, oldest first. */
-  async list(): Promise<OpenInvitation[]> {
+  async list(): Promise<InvitationListEntry[]> {
     return (await this.all()).map(({ open }) => open).sort((a, b) => a.createdAt - b.createdAt);
   }
 
-  private async all(): Promise<{ key: string; open: OpenInvitation }[]> {
-    const all: { key: string; open: OpenInvitation }[] = [];
+  private async all(): Promise<{ key: string; open: InvitationListEntry }[]> {
+    const all: { key: string; open: InvitationListEntry }[] = [];
     for await (const [key, value] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.invitations)) {
       const { name, createdAt, expiresAt, used } = invitationSchema.parse(readJson(value));
       const open = { id: key.slice(0, 8), name, createdAt, expiresAt, ...(used ? { usedBy: used.peerId } : {}) };

@@ -13,7 +13,7 @@ import { decryptForCoordinator, encryptForCoordinator } from './sealing.js';
 const KEY_BYTES = 32;
 const PURPOSE = 'seals the key of the network';
 
-export class NetworkKey {
+export class SharedNetworkEncryptionKey {
   private copy: { of: string; sealed: string } | undefined;
 
   /** `known` is the network key in hex, or undefined if it must be recovered from a member. */

@@ -18,7 +18,10 @@ export function encryptForCoordinator(signer: Signer, purpose: string, plain: Ui
   return Buffer.concat([iv, cipher.getAuthTag(), sealed]).toString('base64url');
 }
 
-/** Decrypts the output of `encryptForCoordinator`. Returns undefined if it was modified, or is for another key or purpose. */
+/**
+ * Decrypts the output of `encryptForCoordinator`. Returns undefined if it was modified, or is for another key or
+ * purpose.
+ */
 export function decryptForCoordinator(signer: Signer, purpose: string, sealed: string): Buffer | undefined {
   const bytes = Buffer.from(sealed, 'base64url');
   try {

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
@@ -26,13 +26,13 @@ import {
   isNewerCoordinatorList,
   issueCoordinatorList,
   REMOVED_STANDBYS_LISTED_MAX,
-  SINGLE_COORDINATOR_NUMBER,
+  SOLE_COORDINATOR_MACHINE_NUMBER,
   verifyCoordinatorList,
 } from '../../protocol/trust/coordinator-list.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { getMachineNumberResidue, nextNumberForMachine } from './counters.js';
+import { getCoordinatorCounterOffset, nextCounterValueForMachine } from './counters.js';
 
 const KEY = 'seat';
 
@@ -51,33 +51,33 @@ const storedSeat = z.object({
 type StoredSeat = z.output<typeof storedSeat>;
 export type CoordinatorMachineAddresses = Pick<CoordinatorListEntry, 'addresses' | 'lobby'>;
 
-export interface CoordinatorMachineDeps {
+export interface CoordinatorMachineStateDeps {
   store: Pick<Store, 'get' | 'commit'>;
   signer: Signer;
   clock: Clock;
   random: Random;
 }
 
-export class CoordinatorMachine {
+export class CoordinatorMachineState {
   roster: SignedCoordinatorList | undefined;
   private readonly mutex = new Semaphore(1);
   private readonly listeners = new Listeners();
 
   private constructor(
-    private readonly deps: CoordinatorMachineDeps,
+    private readonly deps: CoordinatorMachineStateDeps,
     private state: StoredSeat,
   ) {
     this.roster = state.roster === undefined ? undefined : this.check(state.roster);
   }
 
   static async open(
-    deps: CoordinatorMachineDeps,
-    { storeId, enrolment }: Pick<FolderInfo, 'storeId' | 'enrolment'>,
-  ): Promise<CoordinatorMachine> {
+    deps: CoordinatorMachineStateDeps,
+    { storeId, enrolment }: Pick<DataFolderInfo, 'storeId' | 'enrolment'>,
+  ): Promise<CoordinatorMachineState> {
     const found = storedSeat.optional().parse(readJson(await deps.store.get(COORDINATOR_STORE_NAMESPACES.meta, KEY)));
-    const seat = new CoordinatorMachine(
+    const seat = new CoordinatorMachineState(
       deps,
-      found ?? { seat: SINGLE_COORDINATOR_NUMBER, isActive: true, hasCopy: true, storeId },
+      found ?? { seat: SOLE_COORDINATOR_MACHINE_NUMBER, isActive: true, hasCopy: true, storeId },
     );
     if (found === undefined && enrolment !== undefined) {
       const roster = seat.check(enrolment);
@@ -95,7 +95,7 @@ export class CoordinatorMachine {
   }
 
   get isSole(): boolean {
-    return this.number === SINGLE_COORDINATOR_NUMBER;
+    return this.number === SOLE_COORDINATOR_MACHINE_NUMBER;
   }
 
   get isActive(): boolean {
@@ -183,7 +183,7 @@ export class CoordinatorMachine {
     return this.mutex.run(async () => {
       if (!this.isActive) return;
       if (this.roster !== undefined) return this.update(this.number, where ?? {}, Math.max(term, this.term));
-      const seats = [{ seat: SINGLE_COORDINATOR_NUMBER, addresses: [], lobby: [], ...where }];
+      const seats = [{ seat: SOLE_COORDINATOR_MACHINE_NUMBER, addresses: [], lobby: [], ...where }];
       const serial = Math.floor(this.deps.clock.now());
       await this.save(
         {},
@@ -191,7 +191,7 @@ export class CoordinatorMachine {
           network,
           term,
           serial,
-          active: SINGLE_COORDINATOR_NUMBER,
+          active: SOLE_COORDINATOR_MACHINE_NUMBER,
           lastSeat: 0,
           seats,
         }),
@@ -209,7 +209,7 @@ export class CoordinatorMachine {
       if (this.partner !== undefined) throw standbyErrors('exists');
       const active = this.isSole ? 1 : this.number;
       let seat = Math.max(active, this.current.lastSeat) + 1;
-      if (getMachineNumberResidue(seat) === getMachineNumberResidue(active)) seat += 1;
+      if (getCoordinatorCounterOffset(seat) === getCoordinatorCounterOffset(active)) seat += 1;
       const machine = this.state.machine ?? randomHex(this.deps.random, 16);
       const noAddresses = { addresses: [], lobby: [] };
       const seats = [
@@ -250,7 +250,7 @@ export class CoordinatorMachine {
   /** Makes this machine active, in a new term above both `highestTerm` and the term of its coordinator list. */
   promote(highestTerm: number): Promise<void> {
     return this.mutex.run(() => {
-      const term = nextNumberForMachine(Math.max(highestTerm, this.term), this.number);
+      const term = nextCounterValueForMachine(Math.max(highestTerm, this.term), this.number);
       return this.issue({ term, active: this.number }, { isActive: true });
     });
   }

@@ -13,7 +13,7 @@ import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { signToken } from '../../protocol/trust/signed.js';
-import { issueTicket } from '../../protocol/trust/ticket.js';
+import { issueSignInTicket } from '../../protocol/trust/ticket.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { gatewayErrors } from '../errors.js';
@@ -22,7 +22,7 @@ import { SpentTokens } from './spent.js';
 
 const HAND_OFF = 'hand-off';
 const NETWORK_SESSION = 'network-session';
-export const HAND_OFF_TOKEN_LIFETIME_MS = 60_000;
+export const SIGN_IN_HAND_OFF_LIFETIME_MS = 60_000;
 const DAY_MS = 24 * 3600 * 1000;
 
 const session = z.object({
@@ -38,9 +38,9 @@ const session = z.object({
   /** Whether the user signed in with a password. Copied to tickets, because the home node may not accept passwords. */
   byPassword: z.boolean().optional(),
 });
-export type Session = z.output<typeof session>;
+export type GatewaySession = z.output<typeof session>;
 
-export class Sessions {
+export class GatewaySessions {
   /** Hand-off tokens that have already been used. */
   private readonly spent: SpentTokens;
   private readonly handOffs = new VerifiedTokenCache(HAND_OFF, session);
@@ -68,7 +68,7 @@ export class Sessions {
    * `sessionsAfter`.
    */
   issueHandOff(account: string, byPassword?: boolean, cutoff?: number): string {
-    return this.issue(HAND_OFF, account, HAND_OFF_TOKEN_LIFETIME_MS, byPassword, cutoff);
+    return this.issue(HAND_OFF, account, SIGN_IN_HAND_OFF_LIFETIME_MS, byPassword, cutoff);
   }
 
   /**
@@ -105,7 +105,7 @@ export class Sessions {
   issueTicket(account: string, node: string, nonceHash: string, cookie?: string): string {
     const byPassword = cookie === undefined ? undefined : this.open(cookie, this.cookies)?.byPassword;
     const id = randomHex(this.deps.random, 16);
-    return issueTicket(this.deps.signer, { id, account, node, nonceHash, byPassword }, this.deps.clock.now());
+    return issueSignInTicket(this.deps.signer, { id, account, node, nonceHash, byPassword }, this.deps.clock.now());
   }
 
   private issue(
@@ -124,10 +124,10 @@ export class Sessions {
       cutoff,
       expiresAt: now + lifeMs,
       byPassword,
-    } satisfies Session);
+    } satisfies GatewaySession);
   }
 
-  private open(token: string, kind: VerifiedTokenCache<typeof session>): Session | undefined {
+  private open(token: string, kind: VerifiedTokenCache<typeof session>): GatewaySession | undefined {
     const { signer: self, clock } = this.deps;
     try {
       return kind.open(token, ({ payload, signer }) => signer === self.peerId && clock.now() < payload.expiresAt);
@@ -136,7 +136,7 @@ export class Sessions {
     }
   }
 
-  private async accountOf(found: Session): Promise<Account | undefined> {
+  private async accountOf(found: GatewaySession): Promise<Account | undefined> {
     const account = await this.deps.directory.byId(found.account);
     return account !== undefined && (found.cutoff ?? found.issuedAt) >= account.sessionsAfter ? account : undefined;
   }

@@ -3,7 +3,7 @@
  * are limited. An unknown name takes as long as a wrong password, so timing does not reveal which names exist.
  */
 import { hash, parseOptions, verify } from '@node-rs/argon2';
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { PasswordAttemptLimiter } from '../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
@@ -55,7 +55,7 @@ export class SignInVerifier {
   ) {
     this.options = { ...DEFAULTS, ...options };
     const { concurrent, waitingMax } = this.options;
-    const busy = () => directoryErrors('busy');
+    const busy = () => accountDirectoryErrors('busy');
     this.checks = new Semaphore(concurrent, { max: waitingMax, full: busy });
     this.guesses = new PasswordAttemptLimiter(deps, {
       // Concurrency is already limited by `checks` and `slowDown`.
@@ -95,14 +95,14 @@ export class SignInVerifier {
     if (account === undefined || !isCorrect) {
       this.recordFailure(name);
       this.recordFailure(there);
-      throw directoryErrors('wrong-password');
+      throw accountDirectoryErrors('wrong-password');
     }
     this.failures.delete(there);
     return account;
   }
 
   private async slowDown(): Promise<void> {
-    if (this.slowed >= this.options.waitingMax) throw directoryErrors('busy');
+    if (this.slowed >= this.options.waitingMax) throw accountDirectoryErrors('busy');
     this.slowed++;
     try {
       await sleep(this.deps.clock, this.options.slowMs);

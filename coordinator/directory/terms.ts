@@ -5,10 +5,10 @@
  * begins. Epochs and revocation numbers start with the term, so none is issued twice, and node numbers continue well
  * above the highest one reported. The coordinator does not wait for absent members.
  * Members also supply the lost data: the signed member list (registration.ts) and the accounts with their leases
- * (`Directory.restore`). All open invitations are withdrawn, because some may have been used since the backup.
- * A data folder created by `restore` begins a term at its first start, and a coordinator recreated from its key does so
- * at the first progress token, from which it also recovers the network key. Both derive the term from the clock, so that
- * it exceeds all earlier ones.
+ * (`Directory.restore`). All open invitations are withdrawn, because some may have been used since the backup. A data
+ * folder created by `restore` begins a term at its first start, and a coordinator recreated from its key does so at the
+ * first progress token, from which it also recovers the network key. Both derive the term from the clock, so that it
+ * exceeds all earlier ones.
  * A promoted standby begins the term in its coordinator list. A coordinator with a standby never overrides a higher
  * term (seat.ts).
  */
@@ -18,11 +18,11 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { continuesFromStart, type DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
+import { type DataFolderStartHistory, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
-import { SINGLE_COORDINATOR_NUMBER } from '../../protocol/trust/coordinator-list.js';
+import { SOLE_COORDINATOR_MACHINE_NUMBER } from '../../protocol/trust/coordinator-list.js';
 import { composeEpoch, getTermFromEpoch } from '../../protocol/trust/epoch.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import {
@@ -32,10 +32,10 @@ import {
 } from '../../protocol/trust/witness.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorCounters } from './counters.js';
-import { nextNumberForMachine } from './counters.js';
+import { nextCounterValueForMachine } from './counters.js';
 import type { Invitations } from './invitations.js';
-import type { NetworkKey } from './network-key.js';
-import type { CoordinatorMachine } from './seat.js';
+import type { SharedNetworkEncryptionKey } from './network-key.js';
+import type { CoordinatorMachineState } from './seat.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
@@ -71,19 +71,19 @@ export type CoordinatorRestoreRecord = z.output<typeof stored>;
 const SHOWN_MS = 30 * 24 * 3600 * 1000;
 const TAKEOVER_SHOWN_MS = 24 * HOUR_MS;
 
-export interface CoordinatorTermsDeps {
+export interface CoordinatorTermTrackerDeps {
   store: Store;
-  lineage: Pick<DataFolderLineage, 'announce' | 'starts' | 'now' | 'weightyMark'>;
+  lineage: Pick<DataFolderStartHistory, 'announce' | 'starts' | 'now' | 'weightyMark'>;
   counters: CoordinatorCounters;
   invitations: Pick<Invitations, 'withdrawAll'>;
-  networkKey?: NetworkKey;
-  seat?: Pick<CoordinatorMachine, 'term' | 'isActive' | 'publish'> | undefined;
+  networkKey?: SharedNetworkEncryptionKey;
+  seat?: Pick<CoordinatorMachineState, 'term' | 'isActive' | 'publish'> | undefined;
   signer: Signer;
   clock: Clock;
   log: Logger;
 }
 
-export class CoordinatorTerms {
+export class CoordinatorTermTracker {
   private restored: CoordinatorRestoreRecord | undefined;
   private renewed = 0;
   /**
@@ -101,7 +101,7 @@ export class CoordinatorTerms {
   private readonly mutex = new Semaphore(1);
 
   constructor(
-    private readonly deps: CoordinatorTermsDeps,
+    private readonly deps: CoordinatorTermTrackerDeps,
     private readonly options: { network: string; storeId: string; isRestored?: boolean },
   ) {}
 
@@ -204,7 +204,7 @@ export class CoordinatorTerms {
       return;
     }
     await this.mutex.run(async () => {
-      if (roster !== undefined && roster.active !== SINGLE_COORDINATOR_NUMBER) {
+      if (roster !== undefined && roster.active !== SOLE_COORDINATOR_MACHINE_NUMBER) {
         this.knowsOfSeats = true;
         // The list's term can exceed the token's if the member learnt of a takeover only from its peers.
         if (roster.term > this.term) reported.term = Math.max(reported.term, roster.term);
@@ -262,7 +262,8 @@ export class CoordinatorTerms {
     const { counters } = this.deps;
     const above = counters.isUnheard ? this.termByClock : 0;
     const lowest = Math.max(term, above);
-    const next = counters.isSeated || this.knowsOfSeats ? nextNumberForMachine(lowest - 1, counters.seat) : lowest;
+    const next =
+      counters.isSeated || this.knowsOfSeats ? nextCounterValueForMachine(lowest - 1, counters.seat) : lowest;
     return this.write(said, () => counters.beginTerm(next, nodeNumber));
   }
 
@@ -298,7 +299,7 @@ export function hasLostCoordinatorState(
   own: { term: number; starts: readonly { nonce: string; mark: number }[] },
 ): boolean {
   if (reported.term !== own.term) return reported.term > own.term;
-  return !continuesFromStart(reported, own.starts);
+  return !startHistoryIncludes(reported, own.starts);
 }
 
 export function formatRestoreNotice({

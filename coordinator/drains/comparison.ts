@@ -7,21 +7,21 @@
  */
 
 import {
+  AT_RISK_ITEMS_INTERIM_LISTED_MAX,
+  AT_RISK_ITEMS_LISTED_MAX,
   type InventoryComparisonResponse,
-  UNSAFE_ITEMS_INTERIM_LISTED_MAX,
-  UNSAFE_ITEMS_LISTED_MAX,
 } from '../../protocol/calls/handover.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import type { Holder, HolderVerifier } from './holder-verifier.js';
-import type { DrainInventoryStore, DrainRecord, InventoryPageResult } from './inventories.js';
+import type { Holder, HolderCopyVerifier } from './holder-verifier.js';
+import type { DrainInventoryPageCheck, DrainInventoryStore, DrainRecord } from './inventories.js';
 import { checkInventoryCopies } from './receipts.js';
 
-export interface InventoryComparisonDeps {
+export interface DrainInventoryVerifierDeps {
   inventories: Pick<DrainInventoryStore, 'page' | 'save' | 'saveResult' | 'results' | 'unsafe'>;
-  questions: Pick<HolderVerifier, 'ask' | 'isRight'>;
+  questions: Pick<HolderCopyVerifier, 'ask' | 'isRight'>;
   /** Returns the holders that can be queried now, the repository first. */
   holders: () => Holder[];
   /** Returns an institution's serving nodes, which are the only valid holders of its local-only items. */
@@ -43,20 +43,20 @@ export interface InventoryComparisonDeps {
 }
 
 /** Summary of a successful comparison, as recorded in the receipt. */
-export interface InventoryComparisonSummary {
+export interface DrainVerificationSummary {
   copiesLeast: number;
   holders: string[];
   sampled: number;
 }
 
-export class InventoryComparison {
-  private readonly results = new Map<number, InventoryPageResult>();
+export class DrainInventoryVerifier {
+  private readonly results = new Map<number, DrainInventoryPageCheck>();
   private readonly controller = new AbortController();
   private isRunning = false;
   private failure: { error: unknown } | undefined;
 
   constructor(
-    private readonly deps: InventoryComparisonDeps,
+    private readonly deps: DrainInventoryVerifierDeps,
     private readonly peer: string,
     private readonly record: DrainRecord,
   ) {}
@@ -103,7 +103,7 @@ export class InventoryComparison {
     const { accounts, blobs, bytes } = this.record;
     const isFinished = !this.isRunning && this.failure === undefined && this.nextPage() === undefined;
     const first: InventoryComparisonResponse['missing']['first'] = [];
-    const most = isFinished ? UNSAFE_ITEMS_LISTED_MAX : UNSAFE_ITEMS_INTERIM_LISTED_MAX;
+    const most = isFinished ? AT_RISK_ITEMS_LISTED_MAX : AT_RISK_ITEMS_INTERIM_LISTED_MAX;
     for (const page of lacking) {
       if (first.length >= most) break;
       for (const { kind, id, reason } of await this.deps.inventories.unsafe(this.peer, page)) {
@@ -122,7 +122,7 @@ export class InventoryComparison {
    * Returns the summary if every item has enough copies and all their holders are still serving. Synchronous, so the
    * result cannot go stale.
    */
-  safeNow(serves: (peerId: string) => boolean): InventoryComparisonSummary | undefined {
+  safeNow(serves: (peerId: string) => boolean): DrainVerificationSummary | undefined {
     if (this.isRunning || this.failure !== undefined || this.nextPage() !== undefined) return undefined;
     const holders = new Set<string>();
     let copiesLeast = Number.POSITIVE_INFINITY;
@@ -182,7 +182,7 @@ export class InventoryComparison {
       (item) => replies.found.get(item) ?? new Set(),
       copies,
     );
-    const result: InventoryPageResult = {
+    const result: DrainInventoryPageCheck = {
       round,
       copies,
       size: sizeOf(items),
@@ -222,7 +222,7 @@ export class InventoryComparison {
     return undefined;
   }
 
-  private isValid({ copies, round, missing, holders }: InventoryPageResult): boolean {
+  private isValid({ copies, round, missing, holders }: DrainInventoryPageCheck): boolean {
     if (copies !== this.record.copies) return false;
     if (missing.objects > 0 && round !== this.record.round) return false;
     return holders.every((holder) => this.record.wrong[holder.peerId] === undefined && this.deps.counts(holder));

@@ -9,11 +9,11 @@
  */
 import { MerkleTree } from '../../protocol/blobs/inventory.js';
 import {
-  formatInventoryLine,
+  type DrainInventoryItem,
   INVENTORY_ITEMS_MAX,
   INVENTORY_PAGES_MAX,
   type InventoryComparisonResponse,
-  type InventoryItem,
+  toInventoryMerkleLeaf,
 } from '../../protocol/calls/handover.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -28,30 +28,30 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import type { CoordinatorCounters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { InventoryComparison, type InventoryComparisonSummary } from './comparison.js';
-import { type Holder, type HolderQueries, HolderVerifier } from './holder-verifier.js';
+import { DrainInventoryVerifier, type DrainVerificationSummary } from './comparison.js';
+import { type Holder, type HolderContentQueries, HolderCopyVerifier } from './holder-verifier.js';
 import { DrainInventoryStore, type DrainRecord } from './inventories.js';
 import { decideDrainAdmission } from './may-leave.js';
 import { findInventoryOrderError, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
 
 interface Drain {
   readonly record: DrainRecord;
-  comparison: InventoryComparison;
+  comparison: DrainInventoryVerifier;
   /** Merkle tree over the pages received so far. Undefined once the inventory is complete. */
   tree: MerkleTree | undefined;
 }
 
-export interface DrainsDeps {
+export interface NodeDrainManagerDeps {
   registry: Pick<
-    Registry,
+    MemberNodeRegistry,
     'find' | 'get' | 'list' | 'draining' | 'drainCancelled' | 'drainReopened' | 'drainedOp' | 'startedAtMs'
   >;
   directory: Pick<Directory, 'homes'>;
   counters: CoordinatorCounters;
   store: Store;
-  queries: HolderQueries;
+  queries: HolderContentQueries;
   isErased?: (account: string) => boolean;
   signer: Signer;
   clock: Clock;
@@ -59,7 +59,7 @@ export interface DrainsDeps {
   log: Logger;
 }
 
-export interface DrainsOptions {
+export interface NodeDrainManagerOptions {
   network: string;
   copies: number;
   /** Time allowed for holders to reconnect after the coordinator starts, before any comparison runs. */
@@ -71,20 +71,20 @@ const PAGE_CONCURRENCY = 4;
 /** Placeholder store id for the repository, which is queried directly in this process. */
 const OWN_STORE = 'own';
 
-export class Drains implements LifecycleService {
+export class NodeDrainManager implements LifecycleService {
   private readonly drains = new Map<string, Drain>();
   private readonly locks = new KeyedMutex();
   private readonly inventories: DrainInventoryStore;
-  private readonly questions: HolderVerifier;
+  private readonly questions: HolderCopyVerifier;
   private readonly background: BackgroundTasks;
   private readonly pages = new Semaphore(PAGE_CONCURRENCY);
 
   constructor(
-    private readonly deps: DrainsDeps,
-    private readonly options: DrainsOptions,
+    private readonly deps: NodeDrainManagerDeps,
+    private readonly options: NodeDrainManagerOptions,
   ) {
     this.inventories = new DrainInventoryStore(deps);
-    this.questions = new HolderVerifier(deps);
+    this.questions = new HolderCopyVerifier(deps);
     this.background = new BackgroundTasks(deps);
   }
 
@@ -180,7 +180,7 @@ export class Drains implements LifecycleService {
    * Stores an inventory page and returns the number of items so far.
    * @throws `handover/not-draining`, `handover/inventory-order`, `handover/inventory-too-large`
    */
-  addPage(peer: string, page: number, items: readonly InventoryItem[], last: boolean): Promise<number> {
+  addPage(peer: string, page: number, items: readonly DrainInventoryItem[], last: boolean): Promise<number> {
     return this.withLock(peer, async () => {
       const drain = this.requireDrain(peer);
       const { record } = drain;
@@ -249,7 +249,7 @@ export class Drains implements LifecycleService {
     return text;
   }
 
-  private buildReceipt(peer: string, record: DrainRecord, compared: InventoryComparisonSummary) {
+  private buildReceipt(peer: string, record: DrainRecord, compared: DrainVerificationSummary) {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
@@ -290,7 +290,12 @@ export class Drains implements LifecycleService {
     return drain;
   }
 
-  private async addTo(peer: string, drain: Drain, items: readonly InventoryItem[], last: boolean): Promise<number> {
+  private async addTo(
+    peer: string,
+    drain: Drain,
+    items: readonly DrainInventoryItem[],
+    last: boolean,
+  ): Promise<number> {
     const { record, tree } = drain;
     const problem = findInventoryOrderError(record.last, items);
     if (problem !== undefined) throw handoverErrors('inventory-order', { reason: problem });
@@ -312,7 +317,7 @@ export class Drains implements LifecycleService {
       // The order check needs only the last item's kind and id, not its version vector.
       ...(end === undefined ? {} : { last: { kind: end.kind, id: end.id, bytes: 0 } }),
     };
-    for (const item of items) tree.add(formatInventoryLine(item));
+    for (const item of items) tree.add(toInventoryMerkleLeaf(item));
     if (last) next.root = tree.rootHex();
     try {
       await this.inventories.addPage(peer, record.pages, items, next);
@@ -328,13 +333,13 @@ export class Drains implements LifecycleService {
     return total;
   }
 
-  private async isSame(peer: string, page: number, items: readonly InventoryItem[]): Promise<boolean> {
+  private async isSame(peer: string, page: number, items: readonly DrainInventoryItem[]): Promise<boolean> {
     return JSON.stringify(await this.inventories.page(peer, page)) === JSON.stringify(items);
   }
 
   private add(peer: string, record: DrainRecord): Drain {
     const isCurrent = () => this.drains.get(peer) === drain && this.isFromCurrentBoot(peer, drain);
-    const comparison = new InventoryComparison(
+    const comparison = new DrainInventoryVerifier(
       {
         inventories: this.inventories,
         questions: this.questions,

@@ -5,7 +5,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { chunkCount } from '../../protocol/blobs/manifest.js';
-import type { InventoryItem } from '../../protocol/calls/handover.js';
+import type { DrainInventoryItem } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -14,7 +14,7 @@ import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import { versionVectorCovers } from './receipts.js';
 
 /** Queries to a holder, which is either a remote node or the local repository. */
-export interface HolderQueries {
+export interface HolderContentQueries {
   /** Returns the given blobs of which the peer has a complete copy. */
   held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>>;
   /** Reads one whole chunk and checks it against the blob's id; throws when it is wrong. */
@@ -37,8 +37,8 @@ export interface BlobChunkRef {
   chunk: number;
 }
 
-export interface HolderCheckResult {
-  found: ReadonlyMap<InventoryItem, ReadonlySet<string>>;
+export interface HolderCopyCheckResult {
+  found: ReadonlyMap<DrainInventoryItem, ReadonlySet<string>>;
   /** The holders whose confirmations were counted. */
   holders: Holder[];
   sampled: number;
@@ -55,20 +55,20 @@ const QUERY_TIMEOUT_MS = 15_000;
 /** How long an unresponsive holder is skipped. */
 const BACKOFF_MS = 60_000;
 
-export class HolderVerifier {
+export class HolderCopyVerifier {
   /** Unresponsive holder → time until which it is skipped. Has at most one entry per member. */
   private readonly backoffUntil = new Map<string, number>();
 
-  constructor(private readonly deps: { queries: HolderQueries; clock: Clock; random: Random; log: Logger }) {}
+  constructor(private readonly deps: { queries: HolderContentQueries; clock: Clock; random: Random; log: Logger }) {}
 
   async ask(
-    items: readonly InventoryItem[],
+    items: readonly DrainInventoryItem[],
     copies: number,
     holders: readonly Holder[],
     signal: AbortSignal,
-  ): Promise<HolderCheckResult> {
-    const found = new Map<InventoryItem, Set<string>>(items.map((item) => [item, new Set()]));
-    const asked: HolderCheckResult = { found, holders: [], sampled: 0, wrong: new Map() };
+  ): Promise<HolderCopyCheckResult> {
+    const found = new Map<DrainInventoryItem, Set<string>>(items.map((item) => [item, new Set()]));
+    const asked: HolderCopyCheckResult = { found, holders: [], sampled: 0, wrong: new Map() };
     for (const holder of holders) {
       const lacking = items.filter((item) => (found.get(item)?.size ?? 0) < copies);
       if (lacking.length === 0) break;
@@ -113,9 +113,9 @@ export class HolderVerifier {
 
   private async queryHolder(
     { peerId }: Holder,
-    items: readonly InventoryItem[],
+    items: readonly DrainInventoryItem[],
     signal: AbortSignal,
-  ): Promise<{ has: InventoryItem[]; sampled: number }> {
+  ): Promise<{ has: DrainInventoryItem[]; sampled: number }> {
     const { queries, random } = this.deps;
     const blobs = items.filter(({ kind }) => kind === 'blob');
     const ids = blobs.map(({ id }) => id);
@@ -125,7 +125,7 @@ export class HolderVerifier {
     const readable = has.filter(({ localTo }) => localTo === undefined);
     const sampled = Math.min(SAMPLES_PER_PAGE_MAX, Math.ceil(readable.length / BLOBS_PER_SAMPLE));
     for (let sample = 0; sample < sampled; sample++) {
-      const { id, bytes } = readable[Math.floor(random.float() * readable.length)] as InventoryItem;
+      const { id, bytes } = readable[Math.floor(random.float() * readable.length)] as DrainInventoryItem;
       await this.check(peerId, id, Math.floor(random.float() * chunkCount(bytes)), signal);
     }
     has.push(...(await this.accountsOf(peerId, items, signal)));
@@ -134,10 +134,10 @@ export class HolderVerifier {
 
   private async accountsOf(
     peer: string,
-    items: readonly InventoryItem[],
+    items: readonly DrainInventoryItem[],
     signal: AbortSignal,
-  ): Promise<InventoryItem[]> {
-    const has: InventoryItem[] = [];
+  ): Promise<DrainInventoryItem[]> {
+    const has: DrainInventoryItem[] = [];
     const accounts = items.filter(({ kind }) => kind === 'account').values();
     // One timeout aborts the other queries; otherwise an unresponsive holder would cost a timeout per account.
     const silent = new AbortController();

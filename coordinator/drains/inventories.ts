@@ -3,14 +3,14 @@
  * never fully in memory and a restarted coordinator can resume. The namespaces hold JSON:
  * - drains: peer → `DrainRecord`
  * - inventories: peer/page → the page's items
- * - comparisons: peer/page → `InventoryPageResult` and the items that lack copies
+ * - comparisons: peer/page → `DrainInventoryPageCheck` and the items that lack copies
  */
 import { z } from 'zod';
 import {
+  AT_RISK_ITEMS_LISTED_MAX,
+  type DrainInventoryItem,
+  drainInventoryItemSchema,
   INVENTORY_KINDS,
-  type InventoryItem,
-  inventoryItemSchema,
-  UNSAFE_ITEMS_LISTED_MAX,
 } from '../../protocol/calls/handover.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -30,7 +30,7 @@ export const drainRecordSchema = z.object({
   accounts: count,
   blobs: count,
   bytes: count,
-  last: inventoryItemSchema.optional(),
+  last: drainInventoryItemSchema.optional(),
   /** The comparison round. Pages that lacked copies in an earlier round are checked again. */
   round: count,
   /** Holder → the chunk and round of its failed spot check. None of its copies count until it passes. */
@@ -51,10 +51,10 @@ const pageResult = z.object({
   holders: z.array(z.object({ peerId: z.string(), storeId: z.string() })),
   sampled: count,
 });
-export type InventoryPageResult = z.output<typeof pageResult>;
+export type DrainInventoryPageCheck = z.output<typeof pageResult>;
 
 const unsafe = z.object({ kind: z.enum(INVENTORY_KINDS), id: z.string(), bytes: count, reason: z.string() });
-const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(UNSAFE_ITEMS_LISTED_MAX) });
+const storedResult = pageResult.extend({ unsafe: z.array(unsafe).max(AT_RISK_ITEMS_LISTED_MAX) });
 
 const DELETES_PER_BATCH = 1000;
 
@@ -72,7 +72,7 @@ export class DrainInventoryStore {
   }
 
   /** Saves an inventory page and the updated drain record atomically. */
-  async addPage(peer: string, page: number, items: readonly InventoryItem[], record: DrainRecord): Promise<void> {
+  async addPage(peer: string, page: number, items: readonly DrainInventoryItem[], record: DrainRecord): Promise<void> {
     const value = JSON.stringify(items);
     await this.deps.store.commit([
       { ns: COORDINATOR_STORE_NAMESPACES.inventories, key: pageKey(peer, page), value },
@@ -80,25 +80,25 @@ export class DrainInventoryStore {
     ]);
   }
 
-  async page(peer: string, page: number): Promise<InventoryItem[]> {
+  async page(peer: string, page: number): Promise<DrainInventoryItem[]> {
     const found = readJson<unknown>(
       await this.deps.store.get(COORDINATOR_STORE_NAMESPACES.inventories, pageKey(peer, page)),
     );
-    return z.array(inventoryItemSchema).parse(found);
+    return z.array(drainInventoryItemSchema).parse(found);
   }
 
   async saveResult(
     peer: string,
     page: number,
-    result: InventoryPageResult,
+    result: DrainInventoryPageCheck,
     unsafe: readonly UnderReplicatedItem[],
   ): Promise<void> {
-    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, UNSAFE_ITEMS_LISTED_MAX) });
+    const value = JSON.stringify({ ...result, unsafe: unsafe.slice(0, AT_RISK_ITEMS_LISTED_MAX) });
     await this.deps.store.commit([{ ns: COORDINATOR_STORE_NAMESPACES.comparisons, key: pageKey(peer, page), value }]);
   }
 
   /** Iterates over the saved comparison results in page order. */
-  async *results(peer: string): AsyncIterable<[number, InventoryPageResult]> {
+  async *results(peer: string): AsyncIterable<[number, DrainInventoryPageCheck]> {
     for await (const [key, bytes] of this.deps.store.iterate(COORDINATOR_STORE_NAMESPACES.comparisons, rangeOf(peer))) {
       yield [Number(key.slice(peer.length + 1)), pageResult.parse(readJson(bytes))];
     }

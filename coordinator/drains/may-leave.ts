@@ -6,7 +6,7 @@
 import type { Peer } from '../members/peer.js';
 
 /** How long a drain waits for a lost node to return, counted from its loss or from the coordinator's start. */
-export const NODE_RETURN_GRACE_MS = 60_000;
+export const DRAIN_WAIT_FOR_LOST_NODE_MS = 60_000;
 
 export interface DrainAdmissionInput {
   /** The failure domains that are serving now, excluding that of the leaving node. */
@@ -26,7 +26,7 @@ export function decideDrainAdmission({ present, others, copies, nowMs }: DrainAd
     ({ record, lostAtMs, awayUntil }) =>
       (record.state === 'serving' || record.state === 'joining') &&
       !present.has(record.name) &&
-      (awayUntil !== undefined || nowMs - (lostAtMs ?? nowMs) < NODE_RETURN_GRACE_MS),
+      (awayUntil !== undefined || nowMs - (lostAtMs ?? nowMs) < DRAIN_WAIT_FOR_LOST_NODE_MS),
   );
   const names = [...new Set(awaited.map(({ record }) => record.name))].sort();
   return present.size + names.length >= copies ? { may: 'wait', for: names } : { may: 'not' };

@@ -4,10 +4,10 @@
  * starts again.
  */
 import { z } from 'zod';
-import { type InventoryItem, RECEIPT_KIND } from '../../protocol/calls/handover.js';
+import { DRAIN_RECEIPT_TOKEN_KIND, type DrainInventoryItem } from '../../protocol/calls/handover.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { locationSchema, nameSchema, networkSchema } from '../../protocol/trust/credential.js';
+import { locationSchema, nameSchema, networkNameSchema } from '../../protocol/trust/credential.js';
 import { peerIdSchema, type Signer } from '../../protocol/trust/identity.js';
 import { signToken, verifySignedToken } from '../../protocol/trust/signed.js';
 
@@ -15,9 +15,9 @@ const count = z.number().int().nonnegative();
 /** Maximum number of holders listed in a receipt, so that it fits in one message. */
 export const RECEIPT_HOLDERS_MAX = 256;
 
-export const receiptSchema = z.object({
+export const drainReceiptSchema = z.object({
   number: z.number().int().positive(),
-  network: networkSchema,
+  network: networkNameSchema,
   /** PeerId of the drained node. */
   node: peerIdSchema,
   name: nameSchema,
@@ -38,20 +38,20 @@ export const receiptSchema = z.object({
   sampled: count,
   issuedAt: count,
 });
-export type Receipt = z.output<typeof receiptSchema>;
+export type DrainReceipt = z.output<typeof drainReceiptSchema>;
 
-export function signReceipt(signer: Signer, receipt: Receipt): string {
-  return signToken(signer, RECEIPT_KIND, receiptSchema.parse(receipt));
+export function signReceipt(signer: Signer, receipt: DrainReceipt): string {
+  return signToken(signer, DRAIN_RECEIPT_TOKEN_KIND, drainReceiptSchema.parse(receipt));
 }
 
 /**
  * Parses a receipt and verifies its signature. If `coordinator` is given, it must be the signer.
  * @throws `handover/receipt-invalid`
  */
-export function verifyReceipt(text: string, coordinator?: string): { receipt: Receipt; signer: string } {
+export function verifyReceipt(text: string, coordinator?: string): { receipt: DrainReceipt; signer: string } {
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
   try {
-    const { payload, signer } = verifySignedToken(text.trim(), RECEIPT_KIND, receiptSchema);
+    const { payload, signer } = verifySignedToken(text.trim(), DRAIN_RECEIPT_TOKEN_KIND, drainReceiptSchema);
     if (coordinator !== undefined && signer !== coordinator) throw invalid('it is signed by another coordinator');
     return { receipt: payload, signer };
   } catch (error) {
@@ -62,7 +62,7 @@ export function verifyReceipt(text: string, coordinator?: string): { receipt: Re
 }
 
 export interface UnderReplicatedItem {
-  kind: InventoryItem['kind'];
+  kind: DrainInventoryItem['kind'];
   id: string;
   bytes: number;
   reason: string;
@@ -79,8 +79,8 @@ export interface InventoryCopyCheck {
  * item; each counts as one copy.
  */
 export function checkInventoryCopies(
-  items: readonly InventoryItem[],
-  domainsOf: (item: InventoryItem) => ReadonlySet<string>,
+  items: readonly DrainInventoryItem[],
+  domainsOf: (item: DrainInventoryItem) => ReadonlySet<string>,
   copies: number,
 ): InventoryCopyCheck {
   const unsafe: UnderReplicatedItem[] = [];
@@ -101,8 +101,8 @@ export function checkInventoryCopies(
 
 /** Returns an error description unless the items are strictly ascending: accounts before blobs, each by id. */
 export function findInventoryOrderError(
-  before: InventoryItem | undefined,
-  items: readonly InventoryItem[],
+  before: DrainInventoryItem | undefined,
+  items: readonly DrainInventoryItem[],
 ): string | undefined {
   let last = before;
   for (const item of items) {

@@ -4,7 +4,7 @@
  * crashed.
  */
 import { z } from 'zod';
-import { type RequirementFingerprint, stripCodeFingerprint } from '../../protocol/account/catalog.js';
+import { type RequirementFingerprint, withoutToolCodeFingerprint } from '../../protocol/account/catalog.js';
 import { ACCOUNT_REQUIREMENTS_MAX, type AccountRequirementsReport } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
@@ -13,7 +13,7 @@ import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
-export interface AccountRequirements {
+export interface AccountRunRequirements {
   open: RequirementFingerprint[];
   /**
    * The tools and reference data needed by the account's next runnable job or step; see `AccountRequirementsReport`.
@@ -41,7 +41,7 @@ const storedDemand = z.object({
 });
 type Row = z.output<typeof storedDemand>;
 
-export class AccountRequirementsStore {
+export class AccountRunRequirementsStore {
   private readonly locks = new KeyedMutex();
 
   constructor(
@@ -52,7 +52,7 @@ export class AccountRequirementsStore {
     },
   ) {}
 
-  async of(account: string): Promise<AccountRequirements> {
+  async of(account: string): Promise<AccountRunRequirements> {
     const { used, ...row } = await this.row(account);
     // Each list is truncated separately, so `next` may contain requirements that `open` lacks.
     const open = [...new Set([...row.open, ...row.next])];
@@ -68,7 +68,7 @@ export class AccountRequirementsStore {
     return this.locks.take(account, async () => {
       const before = await this.row(account);
       const days = new Map(before.used);
-      for (const need of [...used, ...(replaced.open ?? [])]) days.set(stripCodeFingerprint(need), this.today());
+      for (const need of [...used, ...(replaced.open ?? [])]) days.set(withoutToolCodeFingerprint(need), this.today());
       const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_REQUIREMENTS_MAX);
       const value = JSON.stringify({ ...before, ...replaced, used: latest });
       if (value === JSON.stringify(before) || this.deps.isErased(account)) return;

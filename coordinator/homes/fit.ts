@@ -1,18 +1,18 @@
 /** Pure functions that compare the tools and reference data of nodes with an account's requirements. */
-import { CapabilityCatalog } from '../../protocol/account/catalog.js';
+import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
 import type { MemberToolCatalogs } from '../members/catalogs.js';
 import type { UnmetRequirementCounts } from '../members/routing.js';
-import type { AccountRequirements } from './demands.js';
+import type { AccountRunRequirements } from './demands.js';
 
-export type NodeCatalogLookup = Pick<MemberToolCatalogs, 'of' | 'isOld'>;
+export type NodeToolCatalogLookup = Pick<MemberToolCatalogs, 'of' | 'isOld'>;
 
 /** Returns a function that counts the requirements that a node lacks. A node without a catalog lacks all of them. */
-export function createRequirementGapCounter(
-  demand: Pick<AccountRequirements, 'open' | 'recent'>,
-  catalogs: NodeCatalogLookup,
+export function createUnmetRequirementCounter(
+  demand: Pick<AccountRunRequirements, 'open' | 'recent'>,
+  catalogs: NodeToolCatalogLookup,
 ): (peer: string) => UnmetRequirementCounts {
-  const open = CapabilityCatalog.lacking(demand.open);
-  const recent = CapabilityCatalog.lacking(demand.recent);
+  const open = ToolAndReferenceCatalog.lacking(demand.open);
+  const recent = ToolAndReferenceCatalog.lacking(demand.recent);
   return (peer) => {
     const catalog = catalogs.of(peer);
     return { isOld: catalogs.isOld(peer), open: open(catalog).length, recent: recent(catalog).length };
@@ -24,7 +24,7 @@ export function createRequirementGapCounter(
  * data. Work accepted by an earlier release may return to the preferred node, where it most likely started.
  */
 export function needsReferenceDataChecks(
-  { readsReferences, isPinned }: AccountRequirements,
+  { readsReferences, isPinned }: AccountRunRequirements,
   isPreferred: boolean,
 ): boolean {
   return readsReferences && (isPinned || !isPreferred);
@@ -34,9 +34,9 @@ export type FailbackTiming = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
 export function decideFailbackTiming(
-  { open, next, recent, isPinned }: Omit<AccountRequirements, 'readsReferences'>,
+  { open, next, recent, isPinned }: Omit<AccountRunRequirements, 'readsReferences'>,
   { home, preferred }: { home: string; preferred: string },
-  catalogs: NodeCatalogLookup,
+  catalogs: NodeToolCatalogLookup,
 ): FailbackTiming {
   const homeCatalog = catalogs.of(home);
   const preferredCatalog = catalogs.of(preferred);

@@ -13,24 +13,24 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type Account, type Directory, getPreferredHome } from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   chooseBestNode,
   estimateUserLoad,
   findBlockingPlacementRule,
   type NodeRoutingResult,
-  type RoutingNode,
+  type RoutingCandidateNode,
   type UnmetRequirementCounts,
   withMeasuredLatencies,
 } from '../members/routing.js';
-import type { IndirectProber } from '../members/witnesses.js';
-import type { AccountRequirements } from './demands.js';
+import type { IndirectNodeProber } from '../members/witnesses.js';
+import type { AccountRunRequirements } from './demands.js';
 import { decideFailback, type FailbackDecision } from './failback.js';
 import { needsReferenceDataChecks } from './fit.js';
-import { RecentVisitors } from './recent-visitors.js';
+import { AnonymousVisitorCounter } from './recent-visitors.js';
 import { decideRehome, type RehomeDecisionInput } from './rehome.js';
 
-export interface ResolvedHome {
+export interface ResolvedHomeNode {
   account: Account;
   /** The home node, if it is responding. */
   home: Peer | undefined;
@@ -51,23 +51,23 @@ const UNCHECKED_REFERENCES_REASON =
 /** The tools and reference data that an account needs, and how many of them each node lacks. */
 interface Fit {
   gapOf(peer: string): UnmetRequirementCounts;
-  demand: AccountRequirements;
+  demand: AccountRunRequirements;
 }
 
-export interface HomesOptions {
+export interface HomeNodeAssignerOptions {
   /** How long a node must have been serving before accounts fail back to it. */
   wellMs: number;
   thresholds: RehomeDecisionInput['thresholds'];
 }
 
-export class Homes {
-  private readonly visitors: RecentVisitors;
+export class HomeNodeAssigner {
+  private readonly visitors: AnonymousVisitorCounter;
 
   constructor(
     private readonly deps: {
       directory: Directory;
-      registry: Registry;
-      witnesses: Pick<IndirectProber, 'about'>;
+      registry: MemberNodeRegistry;
+      witnesses: Pick<IndirectNodeProber, 'about'>;
       placement?: Pick<PlacementPolicy, 'whyNotHome'>;
       /** Returns the number of the account's changes that exist only on unreachable nodes, or undefined if unknown. */
       missing: (account: Account) => Promise<number | undefined>;
@@ -81,9 +81,9 @@ export class Homes {
       clock: Clock;
       log: Logger;
     },
-    private readonly options: HomesOptions,
+    private readonly options: HomeNodeAssignerOptions,
   ) {
-    this.visitors = new RecentVisitors(deps.clock);
+    this.visitors = new AnonymousVisitorCounter(deps.clock);
   }
 
   /**
@@ -94,7 +94,7 @@ export class Homes {
     client?: LatLon,
     mayMove: () => boolean = () => true,
     timings?: NodeLatencies,
-  ): Promise<ResolvedHome> {
+  ): Promise<ResolvedHomeNode> {
     const { registry } = this.deps;
     const home = registry.get(account.home);
     // Fast path for most requests: the home node is alive and is not leaving.
@@ -175,7 +175,7 @@ export class Homes {
     }
   }
 
-  private async leaveForbiddenHome(account: Account, rule: string): Promise<ResolvedHome> {
+  private async leaveForbiddenHome(account: Account, rule: string): Promise<ResolvedHomeNode> {
     const nodes = await this.candidates(account);
     const home = nodes.find(({ peerId, gap }) => peerId === getPreferredHome(account) && !gap?.open)?.peerId;
     const { node } = chooseBestNode({ home, exclude: [account.home] }, nodes);
@@ -240,7 +240,7 @@ export class Homes {
   }
 
   /** Returns all nodes, annotated with this account's placement rules and missing requirements. */
-  async candidates(account: Account): Promise<RoutingNode[]> {
+  async candidates(account: Account): Promise<RoutingCandidateNode[]> {
     return this.nodesFor(account, await this.deps.fit?.(account.account));
   }
 
@@ -261,7 +261,11 @@ export class Homes {
    * Moves an account, counting it as load on the new home before any await. Otherwise the users of a dead node, who all
    * reconnect together, would be sent to the same node.
    */
-  private async assignHome({ account, home }: Account, to: string, nodes: readonly RoutingNode[]): Promise<Account> {
+  private async assignHome(
+    { account, home }: Account,
+    to: string,
+    nodes: readonly RoutingCandidateNode[],
+  ): Promise<Account> {
     const { registry, directory } = this.deps;
     registry.assigned(to, account, estimateUserLoad(nodes));
     const moved = await directory.rehome(account, home, to);
@@ -270,7 +274,7 @@ export class Homes {
     return moved;
   }
 
-  private nodesFor(account: Account, fit: Fit | undefined): RoutingNode[] {
+  private nodesFor(account: Account, fit: Fit | undefined): RoutingCandidateNode[] {
     const nodes = this.nodes(account.home);
     for (const node of nodes) {
       node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
@@ -282,7 +286,7 @@ export class Homes {
     return nodes;
   }
 
-  private nodes(partnersOf?: string): RoutingNode[] {
+  private nodes(partnersOf?: string): RoutingCandidateNode[] {
     const { registry, directory } = this.deps;
     const nodes = registry.routingNodes(partnersOf);
     for (const node of nodes) node.users = directory.homes(node.peerId) + this.visitors.at(node.peerId);
@@ -290,6 +294,6 @@ export class Homes {
   }
 }
 
-function blockedByRule(account: Account, rule: string): ResolvedHome {
+function blockedByRule(account: Account, rule: string): ResolvedHomeNode {
   return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_RETRY_MS, hold: rule, isForbidden: true };
 }

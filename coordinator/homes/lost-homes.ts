@@ -9,15 +9,15 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Directory } from '../directory/directory.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
-import type { IndirectProber } from '../members/witnesses.js';
-import type { Homes } from './homes.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { IndirectNodeProber } from '../members/witnesses.js';
+import type { HomeNodeAssigner } from './homes.js';
 
 export interface LostNodeFailoverDeps {
   directory: Pick<Directory, 'homes' | 'homedAt' | 'byId'>;
-  registry: Pick<Registry, 'list' | 'get'>;
-  homes: Pick<Homes, 'resolve'>;
-  witnesses: Pick<IndirectProber, 'about'>;
+  registry: Pick<MemberNodeRegistry, 'list' | 'get'>;
+  homes: Pick<HomeNodeAssigner, 'resolve'>;
+  witnesses: Pick<IndirectNodeProber, 'about'>;
   clock: Clock;
   log: Logger;
 }

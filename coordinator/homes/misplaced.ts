@@ -9,8 +9,8 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Directory } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
-import type { Homes } from './homes.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { HomeNodeAssigner } from './homes.js';
 
 const RETRY_MS = 30_000;
 /** Pause between moves, since each makes a node read a whole account log. */
@@ -19,8 +19,8 @@ const PAUSE_MS = 200;
 export interface MisplacedAccountMoverDeps {
   placement: Pick<PlacementPolicy, 'rules' | 'isUnused'>;
   directory: Pick<Directory, 'homedAt' | 'byId'>;
-  registry: Pick<Registry, 'list'>;
-  homes: Pick<Homes, 'resolve' | 'whyMisplaced'>;
+  registry: Pick<MemberNodeRegistry, 'list'>;
+  homes: Pick<HomeNodeAssigner, 'resolve' | 'whyMisplaced'>;
   clock: Clock;
   log: Logger;
 }

@@ -4,7 +4,7 @@
  * its next job and the home cannot; or the preferred node is gone, the two are equal on the next job, and that node
  * lacks strictly fewer requirements.
  */
-import { CapabilityCatalog, type RequirementFingerprint } from '../../protocol/account/catalog.js';
+import { type RequirementFingerprint, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
 import { REQUIREMENTS_PER_CALL_MAX } from '../../protocol/calls/catalog.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -12,12 +12,12 @@ import { LruCache } from '../../protocol/runtime/lru-cache.js';
 import { type Account, getPreferredHome } from '../directory/directory.js';
 import type { MemberToolCatalogs } from '../members/catalogs.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { chooseBestNode } from '../members/routing.js';
-import type { AccountRequirements, AccountRequirementsStore } from './demands.js';
+import type { AccountRunRequirements, AccountRunRequirementsStore } from './demands.js';
 import type { FailbackDecision } from './failback.js';
-import { createRequirementGapCounter, decideFailbackTiming } from './fit.js';
-import type { Homes } from './homes.js';
+import { createUnmetRequirementCounter, decideFailbackTiming } from './fit.js';
+import type { HomeNodeAssigner } from './homes.js';
 
 /**
  * A decision to move an account. `isUrgent` means that the home lacks a requirement, so the move does not wait for the
@@ -26,9 +26,9 @@ import type { Homes } from './homes.js';
 export type AccountMoveDecision = FailbackDecision & { isUrgent: boolean };
 
 export interface AccountMoverDeps {
-  homes: Pick<Homes, 'homecoming' | 'candidates' | 'move'>;
-  registry: Pick<Registry, 'get'>;
-  demands: Pick<AccountRequirementsStore, 'of' | 'record'>;
+  homes: Pick<HomeNodeAssigner, 'homecoming' | 'candidates' | 'move'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
+  demands: Pick<AccountRunRequirementsStore, 'of' | 'record'>;
   catalogs: Pick<MemberToolCatalogs, 'of' | 'isOld' | 'uniqueTo'>;
   clock: Clock;
 }
@@ -70,7 +70,7 @@ export class AccountMover {
     const homeCatalog = catalogs.of(account.home);
     if (homeCatalog === undefined || (failback.go && failback.isUrgent)) return failback;
     const own = registry.get(getPreferredHome(account) ?? account.home);
-    const lacks = (needs: RequirementFingerprint[]) => CapabilityCatalog.lacking(needs)(homeCatalog).length > 0;
+    const lacks = (needs: RequirementFingerprint[]) => ToolAndReferenceCatalog.lacking(needs)(homeCatalog).length > 0;
     if (lacks(demand.open) && this.isGone(own)) return this.toThirdNode(account, demand, true);
     const changedAtMs = own?.wellSinceMs ?? own?.awaySinceMs ?? own?.lostAtMs ?? Number.NEGATIVE_INFINITY;
     const mayReturnSoon = failback.isUrgent && clock.monotonic() - changedAtMs < RESTART_MS;
@@ -79,7 +79,7 @@ export class AccountMover {
     return onward.go ? onward : failback;
   }
 
-  private toPreferredNode(account: Account, demand: AccountRequirements): AccountMoveDecision {
+  private toPreferredNode(account: Account, demand: AccountRunRequirements): AccountMoveDecision {
     const { homes, catalogs } = this.deps;
     const { home } = account;
     const preferred = getPreferredHome(account) ?? home;
@@ -95,7 +95,7 @@ export class AccountMover {
    */
   async mayBecomeUrgent(account: Account): Promise<boolean> {
     const { registry, demands, catalogs } = this.deps;
-    const gap = createRequirementGapCounter(await demands.of(account.account), catalogs)(account.home);
+    const gap = createUnmetRequirementCounter(await demands.of(account.account), catalogs)(account.home);
     return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(getPreferredHome(account) ?? '')));
   }
 
@@ -135,7 +135,7 @@ export class AccountMover {
       .filter((need) => catalogs.of(account.home)?.has(need))
       .slice(0, REQUIREMENTS_PER_CALL_MAX);
     if (node === undefined) return [];
-    const lost = CapabilityCatalog.lacking(met)(catalogs.of(node));
+    const lost = ToolAndReferenceCatalog.lacking(met)(catalogs.of(node));
     return lost.length > 0 ? lost : undefined;
   }
 
@@ -145,15 +145,15 @@ export class AccountMover {
    */
   private async toThirdNode(
     account: Account,
-    { open, next }: AccountRequirements,
+    { open, next }: AccountRunRequirements,
     takesPartial: boolean,
   ): Promise<AccountMoveDecision> {
     const { homes, registry, catalogs, clock } = this.deps;
-    const lacked = CapabilityCatalog.lacking(open)(catalogs.of(account.home));
+    const lacked = ToolAndReferenceCatalog.lacking(open)(catalogs.of(account.home));
     // Return early if no other node has any tool or reference data that the home lacks. The home may poll for weeks, so
     // avoid ranking the nodes.
     if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
-    const lacking = CapabilityCatalog.lacking(next);
+    const lacking = ToolAndReferenceCatalog.lacking(next);
     const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;
     const runsAtHome = runsNext(account.home);
     const wellBefore = clock.monotonic() - this.urgentWellMs(account);

@@ -1,5 +1,5 @@
 /** Returns the placement rules that prevent a downgrade to 0.2.0, which would ignore them when choosing homes. */
-import { getLatestAccountRule, PlacementRules } from '../../protocol/placement/rules.js';
+import { getLatestAccountPlacementRule, PlacementRules } from '../../protocol/placement/rules.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
@@ -11,7 +11,10 @@ export async function findPlacementDowngradeBlockers(store: Store): Promise<stri
   const obstacles: string[] = [];
   let localOnly = 0;
   for (const [account, signed] of rules.accounts) {
-    if (getLatestAccountRule(signed)?.isLocalOnly && (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account)))
+    if (
+      getLatestAccountPlacementRule(signed)?.isLocalOnly &&
+      (await store.get(COORDINATOR_STORE_NAMESPACES.accounts, account))
+    )
       localOnly += 1;
   }
   if (localOnly > 0) {

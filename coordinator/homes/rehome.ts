@@ -9,8 +9,8 @@
 
 import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../protocol/calls/handover.js';
 import type { PeerState } from '../members/peer.js';
-import type { Presence } from '../members/presence.js';
-import { chooseBestNode, type NodeRoutingRequest, type RoutingNode } from '../members/routing.js';
+import type { PeerPresence } from '../members/presence.js';
+import { chooseBestNode, type NodeRoutingRequest, type RoutingCandidateNode } from '../members/routing.js';
 import type { IndirectProbeReports } from '../members/witnesses.js';
 
 export interface RehomeDecisionInput extends Omit<NodeRoutingRequest, 'home' | 'exclude' | 'institution'> {
@@ -20,12 +20,12 @@ export interface RehomeDecisionInput extends Omit<NodeRoutingRequest, 'home' | '
     peerId: string;
     name: string;
     state: PeerState;
-    presence: Presence;
+    presence: PeerPresence;
     lostAtMs?: number;
     isAway?: boolean;
     awaySinceMs?: number | undefined;
   };
-  nodes: readonly RoutingNode[];
+  nodes: readonly RoutingCandidateNode[];
   /** All serving members, each with the time at which it became unreachable, if it has. */
   servers: readonly { peerId: string; lostAtMs?: number }[];
   /** Other nodes' reports on whether they can reach the home node; see witnesses.ts. */

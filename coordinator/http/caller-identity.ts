@@ -8,9 +8,9 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { VerifiedTokenCache } from '../../protocol/trust/token-cache.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import type { Account, Directory } from '../directory/directory.js';
-import type { Sessions } from '../directory/sessions.js';
+import type { GatewaySessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   computeApiKeyHash,
   extractApiKey,
@@ -27,7 +27,7 @@ export interface GatewayCallerIdentity {
 
 export interface GatewayCallerDeps {
   directory: Pick<Directory, 'byId' | 'byKeyHash' | 'find' | 'isKeyRevoked'>;
-  sessions: Pick<Sessions, 'account'>;
+  sessions: Pick<GatewaySessions, 'account'>;
 }
 
 /**
@@ -63,8 +63,8 @@ export async function identifyCallerByCookie(
 }
 
 /**
- * Finds the account that a node's session cookie names. A client that signed in at an entrance while the coordinator was away
- * has no other cookie. The session only routes the request, and the home checks it.
+ * Finds the account that a node's session cookie names. A client that signed in at an entrance while the coordinator
+ * was away has no other cookie. The session only routes the request, and the home checks it.
  */
 export class NodeSessionCookieResolver {
   private readonly tokens = new VerifiedTokenCache(
@@ -73,7 +73,10 @@ export class NodeSessionCookieResolver {
   );
 
   constructor(
-    private readonly deps: Pick<GatewayCallerDeps, 'directory'> & { registry: Pick<Registry, 'get'>; clock: Clock },
+    private readonly deps: Pick<GatewayCallerDeps, 'directory'> & {
+      registry: Pick<MemberNodeRegistry, 'get'>;
+      clock: Clock;
+    },
   ) {}
 
   async account(token: string | undefined): Promise<Account | undefined> {

@@ -7,7 +7,7 @@ import {
   DEFAULT_HTTP_CONNECTION_LIMITS,
   enforceConnectionLimits,
 } from '../../protocol/runtime/http/web-connections.js';
-import { KEEP_ALIVE_MS } from '../../protocol/runtime/p2p/listen.js';
+import { HTTP_KEEP_ALIVE_TIMEOUT_MS } from '../../protocol/runtime/p2p/listen.js';
 
 export interface ConnectionLimits extends HttpConnectionLimits {
   /** Time allowed for receiving the headers, from the start of the connection or of the next request. */
@@ -19,7 +19,7 @@ export interface ConnectionLimits extends HttpConnectionLimits {
 export const CONNECTION_LIMITS: ConnectionLimits = {
   ...DEFAULT_HTTP_CONNECTION_LIMITS,
   headersTimeoutMs: 10_000,
-  keepAliveMs: KEEP_ALIVE_MS,
+  keepAliveMs: HTTP_KEEP_ALIVE_TIMEOUT_MS,
 };
 
 /**

@@ -10,7 +10,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import {
-  type ForwardedFor,
+  type ForwardedRequestOrigin,
   isSafeToRetryRequest,
   type ProxyDeps,
   type ProxyOutcome,
@@ -21,8 +21,8 @@ import { gatewayErrors } from '../errors.js';
 import type { Peer } from '../members/peer.js';
 
 /** How long the gateway holds a request while its account's home node is being chosen or is offline. */
-export const HOME_WAIT_MS = 10_000;
-export const HOME_POLL_MS = 250;
+export const HOME_NODE_WAIT_MS = 10_000;
+export const HOME_NODE_POLL_MS = 250;
 const ATTEMPTS_MAX = 3;
 
 type Failure = Exclude<ProxyOutcome, { kind: 'answered' }>;
@@ -37,7 +37,7 @@ export interface RequestForwardingOptions {
    * response when the wait for the new home expires.
    */
   takesWord: boolean;
-  forwarded: ForwardedFor;
+  forwarded: ForwardedRequestOrigin;
   /** Returns extra response headers for the given node. */
   headersFrom: (node: Peer) => Record<string, string>;
   /** Aborts when the client disconnects. */
@@ -71,7 +71,7 @@ export class GatewayRequestForwarder {
     const { homeAnew, takesWord, forwarded, signal } = plan;
     const [first, ...others] = plan.nodes;
     let node = first as Peer;
-    const until = this.deps.clock.monotonic() + HOME_WAIT_MS;
+    const until = this.deps.clock.monotonic() + HOME_NODE_WAIT_MS;
     const isLate = () => this.deps.clock.monotonic() >= until;
     for (let attempts = 1; ; attempts++) {
       const { peerId, name } = node.record;
@@ -106,7 +106,7 @@ export class GatewayRequestForwarder {
   ): Promise<Peer | undefined> {
     if (homeAnew === undefined) return undefined;
     // Retry a broken connection immediately. After other failures, wait for the home to be decided.
-    if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_POLL_MS, signal);
+    if (outcome.kind !== 'broken') await sleep(this.deps.clock, HOME_NODE_POLL_MS, signal);
     return homeAnew();
   }
 }

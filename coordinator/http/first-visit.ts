@@ -1,11 +1,11 @@
 /** Decides whether an anonymous user gets the page that measures latency to nodes, and which nodes it measures. */
 import { hash } from 'node:crypto';
 import { renderLatencyProbePage, shouldMeasureLatency } from '../../protocol/runtime/http/timing-page.js';
-import type { Homes } from '../homes/homes.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import { chooseLatencyProbeNodes } from '../members/candidates.js';
 import { type GeolocationResult, isFromLocationTable } from '../members/location.js';
 import { isMixedContent } from '../members/redirects.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { GatewayRequestInfo } from './request-kind.js';
 
 /**
@@ -22,8 +22,8 @@ export const HEALTH_PATH = '/healthz';
 const SCRIPT_PATH = '/static/galaxy-node/follow.js';
 
 export interface LatencyProbePagesDeps {
-  homes: Pick<Homes, 'nearest'>;
-  registry: Pick<Registry, 'get'>;
+  homes: Pick<HomeNodeAssigner, 'nearest'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
   locate(address: string): GeolocationResult;
   /** Whether the DB-IP location database is in use. Its licence requires an attribution link. */
   usesDbIp(): boolean;

@@ -6,7 +6,7 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { ProxyRules } from '../../protocol/placement/proxies.js';
+import type { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
 import { type Cidr, resolveClientAddress } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
@@ -18,16 +18,16 @@ import {
   splitLatencyReportFromUrl,
 } from '../../protocol/runtime/http/timing-page.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { SIGN_IN_HAND_OFF_PATH, verifyReturnUrlToken } from '../../protocol/trust/return-url.js';
 import { getTunnelPeer, type ProxyDeps } from '../../protocol/wire/http-proxy.js';
 import type { Account, Directory } from '../directory/directory.js';
-import type { Sessions } from '../directory/sessions.js';
+import type { GatewaySessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
-import type { Homes, ResolvedHome } from '../homes/homes.js';
+import type { HomeNodeAssigner, ResolvedHomeNode } from '../homes/homes.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { TrafficFlowCounter } from '../watch/traffic-flows.js';
 import {
   type GatewayCallerIdentity,
@@ -36,7 +36,7 @@ import {
   NodeSessionCookieResolver,
 } from './caller-identity.js';
 import { ClientRequestLimiter } from './client-limiter.js';
-import { GatewayRequestForwarder, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
+import { GatewayRequestForwarder, HOME_NODE_POLL_MS, HOME_NODE_WAIT_MS } from './delivery.js';
 import { getClientDisconnectSignal } from './disconnect-signal.js';
 import { sendGatewayError, toGatewayErrorResponse, writeGatewayError } from './error-responses.js';
 import { HEALTH_PATH, type LatencyProbePages, PING_PATH } from './first-visit.js';
@@ -51,18 +51,18 @@ import {
   validateRedirectTarget,
 } from './request-kind.js';
 
-export const NETWORK_COOKIE = 'galaxy_network';
+export const NETWORK_SESSION_COOKIE = 'galaxy_network';
 export const AFFINITY_COOKIE = 'galaxy_network_node';
 const SESSION_COOKIE = 'galaxysession';
 export const NODE_SIGN_IN_PATH = '/galaxy-node/enter';
 
 export interface GatewayDeps extends ProxyDeps {
-  sessions: Sessions;
+  sessions: GatewaySessions;
   directory: Directory;
-  homes: Homes;
-  registry: Registry;
+  homes: HomeNodeAssigner;
+  registry: MemberNodeRegistry;
   /** Rules for which nodes may relay requests. If omitted, none may. */
-  proxies?: ProxyRules;
+  proxies?: ProxyPermissionPolicy;
   /** Returns the geographic location of a client's IP address. */
   locate: (address: string) => LatLon | undefined;
   /** Provides the latency measurement page. If omitted, browsers do not measure the nodes. */
@@ -123,7 +123,7 @@ export class Gateway {
         client,
         location: this.deps.locate(client),
         timings: timingsOf(request),
-        ...(await identifyGatewayCaller(this.deps, facts, request.cookies[NETWORK_COOKIE])),
+        ...(await identifyGatewayCaller(this.deps, facts, request.cookies[NETWORK_SESSION_COOKIE])),
         signal: gone,
       };
       const isEntering = getUrlPath(facts.url) === NODE_SIGN_IN_PATH || getUrlPath(facts.url) === SIGN_IN_HAND_OFF_PATH;
@@ -153,7 +153,7 @@ export class Gateway {
   private async withClientLimit<T>(request: FastifyRequest, work: (visit: RequestContext) => Promise<T>): Promise<T> {
     const release = await this.clientLimiter.take(this.clientOf(request));
     try {
-      return await within(this.deps.clock, HOME_WAIT_MS * 2, undefined, async (limit) =>
+      return await runWithTimeout(this.deps.clock, HOME_NODE_WAIT_MS * 2, undefined, async (limit) =>
         work(await this.visit(request, limit)),
       );
     } finally {
@@ -199,7 +199,7 @@ export class Gateway {
     const { home } = await this.home(visit);
     if (home?.record.peerId !== node) return redirect(reply, `/network/go?to=${encodeURIComponent(to)}`);
     this.deps.registry.assigned(node, visit.account.account);
-    const cookie = reply.request.cookies[NETWORK_COOKIE];
+    const cookie = reply.request.cookies[NETWORK_SESSION_COOKIE];
     const ticket = this.deps.sessions.issueTicket(visit.account.account, node, nonceHash, cookie);
     redirect(reply, `${enterUrl(home, to)}&ticket=${ticket}`);
   }
@@ -367,30 +367,30 @@ export class Gateway {
     return (await this.home(visit)).home;
   }
 
-  private rejectHomeUnavailable(reply: FastifyReply, resolved: ResolvedHome, asPage: boolean): void {
+  private rejectHomeUnavailable(reply: FastifyReply, resolved: ResolvedHomeNode, asPage: boolean): void {
     const error = gatewayErrors(resolved.isForbidden ? 'no-allowed-home' : 'home-away', {
       reason: resolved.hold ?? resolved.reasons[0] ?? 'the reason is unknown',
     });
     this.refuse(reply, error, asPage, resolved.retryAfterMs);
   }
 
-  /** Resolves the account's home, waiting up to `HOME_WAIT_MS` for one to become available. */
-  private async home(visit: RequestContext): Promise<ResolvedHome> {
+  /** Resolves the account's home, waiting up to `HOME_NODE_WAIT_MS` for one to become available. */
+  private async home(visit: RequestContext): Promise<ResolvedHomeNode> {
     const { clock } = this.deps;
-    const until = clock.monotonic() + HOME_WAIT_MS;
+    const until = clock.monotonic() + HOME_NODE_WAIT_MS;
     let account = visit.account as Account;
     for (;;) {
       const resolved = await this.resolve(visit, account);
       account = resolved.account;
       if (resolved.home !== undefined || visit.signal.aborted || clock.monotonic() >= until) return resolved;
-      const waitMs = Math.min(HOME_POLL_MS, Math.max(50, resolved.retryAfterMs));
+      const waitMs = Math.min(HOME_NODE_POLL_MS, Math.max(50, resolved.retryAfterMs));
       await sleep(clock, waitMs, visit.signal);
       account = (await this.deps.directory.byId(account.account)) ?? account;
     }
   }
 
   /** Resolves the home once. Moves triggered by unauthenticated callers are rate-limited. */
-  private resolve(visit: RequestContext, account: Account): Promise<ResolvedHome> {
+  private resolve(visit: RequestContext, account: Account): Promise<ResolvedHomeNode> {
     const mayMove = () => visit.isShown || this.moves.take(account.account, visit.client);
     return this.deps.homes.resolve(account, visit.location, mayMove, visit.timings);
   }
@@ -414,7 +414,7 @@ export class Gateway {
       client,
       location: this.deps.locate(client),
       timings: timingsOf(request),
-      ...(await identifyCallerByCookie(this.deps, request.cookies[NETWORK_COOKIE])),
+      ...(await identifyCallerByCookie(this.deps, request.cookies[NETWORK_SESSION_COOKIE])),
       signal,
     };
   }

@@ -7,7 +7,7 @@ import { MONITOR_PATHS, type MonitorHttpHooks } from '../../protocol/ops/monitor
  * Adds the monitoring routes and hooks. Call it before adding other hooks, or the requests that they reject are not
  * counted.
  */
-export function installMonitor(app: FastifyInstance, monitor: MonitorHttpHooks): void {
+export function addHealthAndMetricsRoutes(app: FastifyInstance, monitor: MonitorHttpHooks): void {
   const own = new Set<string>();
   for (const path of MONITOR_PATHS) {
     // Match every method and a trailing slash, or the gateway would forward such requests, with the metrics token, to a

@@ -1,21 +1,27 @@
-/** The checks for requests that a node relays to the network's address through the tunnel. See docs/design/protocol/entrances.md. */
+/**
+ * The checks for requests that a node relays to the network's address through the tunnel. See
+ * docs/design/protocol/entrances.md.
+ */
 import type { IncomingMessage } from 'node:http';
-import { entranceErrors, type ProxyRules } from '../../protocol/placement/proxies.js';
+import { entranceErrors, type ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
 import { parseAddress } from '../../protocol/runtime/addresses.js';
 import { getTunnelPeer } from '../../protocol/wire/http-proxy.js';
 import type { Account } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
-export interface RelayDeps {
-  proxies?: ProxyRules | undefined;
-  registry: Pick<Registry, 'get'>;
+export interface RelayedRequestCheckDeps {
+  proxies?: ProxyPermissionPolicy | undefined;
+  registry: Pick<MemberNodeRegistry, 'get'>;
 }
 
 /**
  * Returns the client address of a relayed request. Only approved entrances are trusted to state it; all clients of any
  * other node count as one.
  */
-export function getRelayedClientAddress({ proxies }: RelayDeps, request: IncomingMessage): string | undefined {
+export function getRelayedClientAddress(
+  { proxies }: RelayedRequestCheckDeps,
+  request: IncomingMessage,
+): string | undefined {
   const peer = getTunnelPeer(request);
   if (peer === undefined) return undefined;
   const stated = String(request.headers['x-forwarded-for']);
@@ -27,7 +33,7 @@ export function getRelayedClientAddress({ proxies }: RelayDeps, request: Incomin
  * @throws `entrance/not-approved`
  */
 export function requireApprovedProxy(
-  { proxies, registry }: RelayDeps,
+  { proxies, registry }: RelayedRequestCheckDeps,
   request: IncomingMessage,
   account?: Account,
 ): void {
@@ -41,7 +47,7 @@ export function requireApprovedProxy(
  * @throws `entrance/interactive-tool`, `entrance/forbidden`
  */
 export function enforceEntranceRestrictions(
-  { proxies, registry }: RelayDeps,
+  { proxies, registry }: RelayedRequestCheckDeps,
   request: IncomingMessage,
   account?: Account,
 ) {

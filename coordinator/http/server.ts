@@ -21,27 +21,27 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import type { Sessions } from '../directory/sessions.js';
+import type { GatewaySessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import {
   applyGatewayConnectionLimits,
   CONNECTION_LIMITS,
   type ConnectionLimits,
   getGatewayServerOptions,
 } from './connections.js';
-import { formatGatewayCookie, type Gateway, NETWORK_COOKIE, redirect } from './gateway.js';
-import { installMonitor } from './monitor.js';
-import { type RelayDeps, requireApprovedProxy } from './relayed.js';
+import { formatGatewayCookie, type Gateway, NETWORK_SESSION_COOKIE, redirect } from './gateway.js';
+import { addHealthAndMetricsRoutes } from './monitor.js';
+import { type RelayedRequestCheckDeps, requireApprovedProxy } from './relayed.js';
 import { validateRedirectTarget } from './request-kind.js';
 
 export interface CoordinatorHttpServerDeps {
   gateway: Gateway;
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: MonitorHttpHooks | undefined;
-  sessions: Sessions;
-  registry: Registry;
-  proxies?: RelayDeps['proxies'];
+  sessions: GatewaySessions;
+  registry: MemberNodeRegistry;
+  proxies?: RelayedRequestCheckDeps['proxies'];
   random: Random;
   clock: Clock;
   /** Returns the body of `/api/network/status`. */
@@ -110,7 +110,7 @@ export function buildCoordinatorHttpApp(
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   app.addHook('onSend', addDefaultCspHeader);
-  if (deps.monitor) installMonitor(app, deps.monitor);
+  if (deps.monitor) addHealthAndMetricsRoutes(app, deps.monitor);
   app.register(cookiePlugin);
 
   app.get('/network/go', async (request, reply) => {
@@ -137,14 +137,14 @@ export function buildCoordinatorHttpApp(
     const accepted = await sessions.acceptHandOff(token);
     reply.header(
       'set-cookie',
-      formatGatewayCookie(NETWORK_COOKIE, accepted.cookie, gateway.isSecure(), accepted.maxAgeSeconds),
+      formatGatewayCookie(NETWORK_SESSION_COOKIE, accepted.cookie, gateway.isSecure(), accepted.maxAgeSeconds),
     );
     redirect(reply, `/network/go?to=${encodeURIComponent(next)}`);
     return reply;
   });
   app.get('/network/signed-out', async (request, reply) => {
     const next = target(parse(goQuery, request.query).to);
-    reply.header('set-cookie', formatGatewayCookie(NETWORK_COOKIE, '', gateway.isSecure(), 0));
+    reply.header('set-cookie', formatGatewayCookie(NETWORK_SESSION_COOKIE, '', gateway.isSecure(), 0));
     redirect(reply, next);
     return reply;
   });
@@ -222,7 +222,7 @@ export class CoordinatorHttpServer implements LifecycleService {
 }
 
 /** Sets CORS headers that allow only the verified origins of member nodes. */
-function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: Registry): void {
+function allowNodes(request: FastifyRequest, reply: FastifyReply, registry: MemberNodeRegistry): void {
   const origin = request.headers.origin;
   reply.header('vary', 'origin').header('cache-control', 'no-store');
   if (origin === undefined) return;

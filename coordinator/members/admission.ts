@@ -1,16 +1,16 @@
 /**
- * Pure decision on whether a node may register. Rejections use the codes of `registerErrors`.
+ * Pure decision on whether a node may register. Rejections use the codes of `nodeRegistrationErrors`.
  * At every start, a node fsyncs a higher boot number and draws a random nonce. The pair distinguishes a reconnecting
  * process (same pair) from a copied data folder (a used number, or the original is still alive). Repeated start
  * attempts also raise a copy's number, so the folder must also contain the last registered start and have progressed as
  * far in it. Only a new store id, set by `rejoin`, resets this check.
  */
 import type { ErrorData } from '../../protocol/runtime/errors.js';
-import { continuesFromStart, type ProcessStartMarker } from '../../protocol/runtime/store/lineage.js';
+import { type ProcessStartMarker, startHistoryIncludes } from '../../protocol/runtime/store/lineage.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { findVersionIncompatibility, type MemberVersion } from './versions.js';
 
-export interface AdmissionRequest {
+export interface NodeAdmissionRequest {
   peerId: string;
   boot: number;
   bootNonce: string;
@@ -35,7 +35,7 @@ export interface LastRegisteredBoot {
   mark?: number | undefined;
 }
 
-export interface AdmissionRecord {
+export interface NodeAdmissionRecord {
   revoked: boolean;
   credentialExpiresAtMs: number;
   /** The node's last admitted process start. Undefined if it has never registered. */
@@ -47,7 +47,7 @@ export interface AdmissionRecord {
   reachableReason: string;
 }
 
-export interface AdmissionRules {
+export interface NodeAdmissionRules {
   nowMs: number;
   /** How long after expiry a credential can still be renewed. */
   graceMs: number;
@@ -59,7 +59,7 @@ export interface AdmissionRules {
   requireReachableUrl: boolean;
 }
 
-export type AdmissionCode =
+export type NodeAdmissionRejectionCode =
   | 'not-a-member'
   | 'revoked'
   | 'credential-expired'
@@ -82,12 +82,12 @@ export type NodeAdmissionDecision =
       isNewStore: boolean;
       reasons: string[];
     }
-  | { admitted: false; code: AdmissionCode; data: ErrorData; reasons: string[] };
+  | { admitted: false; code: NodeAdmissionRejectionCode; data: ErrorData; reasons: string[] };
 
 export function decideNodeAdmission(
-  request: AdmissionRequest,
-  record: AdmissionRecord | undefined,
-  rules: AdmissionRules,
+  request: NodeAdmissionRequest,
+  record: NodeAdmissionRecord | undefined,
+  rules: NodeAdmissionRules,
 ): NodeAdmissionDecision {
   if (record === undefined) return reject('not-a-member', {}, 'no credential was issued to this PeerId');
   if (record.revoked) return reject('revoked', {}, 'its credential was revoked');
@@ -117,7 +117,7 @@ export function decideNodeAdmission(
     if (record.live) return reject('second-boot', {}, 'another process with this key is registered and alive');
     const { bootNonce: nonce, mark, storeId } = last;
     const hasHistory = request.starts !== undefined && mark !== undefined;
-    if (hasHistory && storeId === request.storeId && !continuesFromStart({ nonce, mark }, request.starts ?? [])) {
+    if (hasHistory && storeId === request.storeId && !startHistoryIncludes({ nonce, mark }, request.starts ?? [])) {
       // Include the nonce of the process start on record. A node sends only part of its start history, so it can retry
       // with that start if it has it.
       return reject(
@@ -139,6 +139,6 @@ export function decideNodeAdmission(
   return { admitted: true, resumed, isNewStore, reasons };
 }
 
-function reject(code: AdmissionCode, data: ErrorData, reason: string): NodeAdmissionDecision {
+function reject(code: NodeAdmissionRejectionCode, data: ErrorData, reason: string): NodeAdmissionDecision {
   return { admitted: false, code, data, reasons: [reason] };
 }

@@ -1,21 +1,21 @@
 /**
  * Each member's catalog of tools and reference data. Held only in memory, because nodes resend it at each registration.
  */
-import { CapabilityCatalog, type RequirementFingerprint } from '../../protocol/account/catalog.js';
+import { type RequirementFingerprint, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
-import type { Registry } from './registry.js';
+import type { MemberNodeRegistry } from './registry.js';
 
 export class MemberToolCatalogs {
-  private readonly byPeer = new Map<string, CapabilityCatalog>();
+  private readonly byPeer = new Map<string, ToolAndReferenceCatalog>();
 
-  constructor(private readonly deps: { registry: Pick<Registry, 'get' | 'list'> }) {}
+  constructor(private readonly deps: { registry: Pick<MemberNodeRegistry, 'get' | 'list'> }) {}
 
-  set(peer: string, catalog: CapabilityCatalog): void {
+  set(peer: string, catalog: ToolAndReferenceCatalog): void {
     this.byPeer.set(peer, catalog);
   }
 
   /** Returns a node's catalog. Undefined if the node has not advertised one or has been downgraded. */
-  of(peer: string): CapabilityCatalog | undefined {
+  of(peer: string): ToolAndReferenceCatalog | undefined {
     return this.isOld(peer) ? undefined : this.byPeer.get(peer);
   }
 
@@ -25,7 +25,7 @@ export class MemberToolCatalogs {
   }
 
   nodesWith(needs: readonly RequirementFingerprint[], except: string): string[] {
-    const lacking = CapabilityCatalog.lacking(needs);
+    const lacking = ToolAndReferenceCatalog.lacking(needs);
     return this.serving(except).filter((peer) => lacking(this.of(peer)).length === 0);
   }
 
@@ -36,7 +36,7 @@ export class MemberToolCatalogs {
   uniqueTo(peer: string, needs: RequirementFingerprint[]): { needs: RequirementFingerprint[]; unknown: number } {
     const others = this.serving(peer).map((other) => this.of(other));
     const isUnique = (need: RequirementFingerprint) => {
-      const lacking = CapabilityCatalog.lacking([need]);
+      const lacking = ToolAndReferenceCatalog.lacking([need]);
       return others.every((catalog) => lacking(catalog).length > 0);
     };
     return { needs: needs.filter(isUnique), unknown: others.filter((catalog) => catalog === undefined).length };

@@ -14,18 +14,18 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { type GeoDatabase, type LatLon, parseGeoDatabase } from './location.js';
 
-export interface GeoFiles {
+export interface GeoDatabasePaths {
   ipv4: string;
   ipv6: string;
 }
 
-export interface GeoSource {
+export interface GeoDatabaseSource {
   /** Returns the database files if they are already installed. */
-  find(): Promise<GeoFiles | undefined>;
-  fetch(signal: AbortSignal): Promise<GeoFiles>;
+  find(): Promise<GeoDatabasePaths | undefined>;
+  fetch(signal: AbortSignal): Promise<GeoDatabasePaths>;
 }
 
-export interface GeoStatus {
+export interface GeoDatabaseStatus {
   /** The location database's state. `own` means that `geo.database` is used, and `off` that there is none. */
   state: 'absent' | 'fetching' | 'ready' | 'failed' | 'damaged' | 'own' | 'off';
   problem?: string;
@@ -34,13 +34,13 @@ export interface GeoStatus {
 const RETRY = { firstMs: 60_000, mostMs: 6 * 3_600_000 };
 
 export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
-  status: GeoStatus = { state: 'absent' };
-  private files: GeoFiles | undefined;
+  status: GeoDatabaseStatus = { state: 'absent' };
+  private files: GeoDatabasePaths | undefined;
   /** File path → opened database. Null marks a damaged file, which is not read again. */
   private readonly opened = new Map<string, GeoDatabase | null>();
   private readonly background: BackgroundTasks;
 
-  constructor(private readonly deps: { source: GeoSource; clock: Clock; log: Logger }) {
+  constructor(private readonly deps: { source: GeoDatabaseSource; clock: Clock; log: Logger }) {
     this.background = new BackgroundTasks(deps);
   }
 
@@ -87,7 +87,7 @@ export class DefaultGeoDatabase implements GeoDatabase, LifecycleService {
     }
   }
 
-  private transition(status: GeoStatus): void {
+  private transition(status: GeoDatabaseStatus): void {
     this.status = status;
     this.deps.log[status.problem ? 'warn' : 'info']({ ...status }, 'location database state changed');
   }

@@ -20,7 +20,7 @@ export interface LatLon {
   lon: number;
 }
 
-export interface LocationRule {
+export interface IpRangeLocation {
   cidr: Cidr;
   text: string;
   location: LatLon;
@@ -60,7 +60,7 @@ export function parseLocation(text: string): LatLon {
   return { lat, lon };
 }
 
-export function parseLocationTable(table: Record<string, string>): LocationRule[] {
+export function parseLocationTable(table: Record<string, string>): IpRangeLocation[] {
   return Object.entries(table).map(([text, location]) => ({
     cidr: parseCidr(text),
     text,
@@ -84,12 +84,12 @@ export async function openIpLocator(
 /** Locates an IP address by the table's longest matching range, or else by the database, and reports the source. */
 export function locateIpAddress(
   address: string,
-  rules: readonly LocationRule[],
+  rules: readonly IpRangeLocation[],
   database: GeoDatabase | undefined,
 ): GeolocationResult {
   const parsed = parseAddress(address);
   if (parsed === undefined) return { location: undefined, reason: 'the address is not an IP address' };
-  let best: LocationRule | undefined;
+  let best: IpRangeLocation | undefined;
   for (const rule of rules) {
     if (cidrContains(rule.cidr, parsed) && (best === undefined || rule.cidr.prefix > best.cidr.prefix)) best = rule;
   }

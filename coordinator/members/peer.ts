@@ -1,6 +1,6 @@
 /**
- * Types and pure helpers for the coordinator's view of a member; registry.ts holds the state.
- * A member has one of these states (`PEER_STATE_TRANSITIONS` lists the transitions; reachability is separate, see presence.ts):
+ * Types and pure helpers for the coordinator's view of a member; registry.ts holds the state. A member has one of these
+ * states (`PEER_STATE_TRANSITIONS` lists the transitions; reachability is separate, see presence.ts):
  * - joined: has a credential, but has never registered
  * - joining: registered after a start, but not yet accepting users
  * - serving: accepts users
@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { LatLon } from './location.js';
-import type { Presence } from './presence.js';
+import type { PeerPresence } from './presence.js';
 
 export const PEER_STATES = ['joined', 'joining', 'serving', 'draining', 'drained', 'revoked'] as const;
 export type PeerState = (typeof PEER_STATES)[number];
@@ -77,7 +77,7 @@ export const peerRecordSchema = z.object({
 });
 export type PeerRecord = z.output<typeof peerRecordSchema>;
 
-export interface UrlCheck {
+export interface PublicUrlCheckResult {
   verified: boolean;
   reason: string;
   /** Monotonic time of the check. */
@@ -87,7 +87,7 @@ export interface UrlCheck {
 export interface Peer {
   readonly record: PeerRecord;
   readonly location: LatLon | undefined;
-  readonly presence: Presence;
+  readonly presence: PeerPresence;
   readonly presenceReason: string;
   /** Monotonic time at which the node became unreachable. */
   readonly lostAtMs: number | undefined;
@@ -96,7 +96,7 @@ export interface Peer {
   /** Wall-clock time of the last heartbeat, for display. */
   readonly lastHeardAt: number | undefined;
   readonly load: PeerLoad | undefined;
-  readonly url: UrlCheck;
+  readonly url: PublicUrlCheckResult;
   /** Announced end of a temporary absence, in Unix milliseconds. Undefined once that time has passed. */
   readonly awayUntil?: number | undefined;
   /** Monotonic time at which the node announced its absence to this process. */
@@ -108,12 +108,12 @@ export interface Peer {
 }
 
 /** One row of the node list shown to operators. */
-export interface PeerRow {
+export interface PeerListEntry {
   peerId: string;
   name: string;
   nodeNumber: number;
   state: PeerState;
-  presence: Presence;
+  presence: PeerPresence;
   reason: string;
   location: LatLon | null;
   publicUrl: string | null;
@@ -139,7 +139,10 @@ export interface PeerRow {
 /** How long nodes that have left remain in the list. */
 export const DEPARTED_PEER_LISTED_MS = 30 * 24 * 3600 * 1000;
 
-export function hasLeftLongAgo({ presence, leftAtMs }: Pick<PeerRow, 'presence' | 'leftAtMs'>, now: number): boolean {
+export function hasLeftLongAgo(
+  { presence, leftAtMs }: Pick<PeerListEntry, 'presence' | 'leftAtMs'>,
+  now: number,
+): boolean {
   return presence === 'left' && now - (leftAtMs ?? 0) >= DEPARTED_PEER_LISTED_MS;
 }
 
@@ -191,12 +194,12 @@ export function createPeerRecord(peerId: string, now: number): PeerRecord {
   };
 }
 
-export function createUnverifiedUrlCheck(publicUrl: string | null): UrlCheck {
+export function createInitialPublicUrlCheck(publicUrl: string | null): PublicUrlCheckResult {
   const reason = publicUrl === null ? 'it has no public URL' : 'not checked yet';
   return { verified: false, reason, atMs: Number.NEGATIVE_INFINITY };
 }
 
-export function toPeerRow(peer: Peer): PeerRow {
+export function toPeerListEntry(peer: Peer): PeerListEntry {
   return {
     peerId: peer.record.peerId,
     name: peer.record.name,

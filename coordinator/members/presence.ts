@@ -9,7 +9,7 @@
  */
 import { formatUtcDateTime } from '../../protocol/runtime/text/amounts.js';
 
-export type Presence = 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
+export type PeerPresence = 'away' | 'alive' | 'unroutable' | 'dead' | 'left';
 
 export interface PeerContactState {
   /** The number of the peer's drain receipt, if it was drained. */
@@ -26,7 +26,7 @@ export interface PeerContactState {
   redialed?: 'answered' | 'refused';
 }
 
-export interface PresenceRules {
+export interface PeerPresenceTimingRules {
   /** When the coordinator started. */
   startedAtMs: number;
   silentMs: number;
@@ -37,7 +37,7 @@ export interface PresenceRules {
 }
 
 export interface PeerPresenceResult {
-  presence: Presence;
+  presence: PeerPresence;
   /** When the peer became unreachable. Undefined while it is alive. */
   lostAtMs: number | undefined;
   reason: string;
@@ -46,7 +46,7 @@ export interface PeerPresenceResult {
 export function computePeerPresence(
   contact: PeerContactState,
   nowMs: number,
-  rules: PresenceRules,
+  rules: PeerPresenceTimingRules,
 ): PeerPresenceResult {
   const { silentMs, loopLateMs } = rules;
   if (contact.receipt !== undefined && !contact.open) {

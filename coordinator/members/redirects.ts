@@ -1,7 +1,7 @@
 /** Explains to the operator which nodes browsers cannot use directly. Pure. */
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
-import type { PeerRow } from './peer.js';
+import type { PeerListEntry } from './peer.js';
 
 /** A problem that affects redirects to a group of nodes, and its fix. */
 export interface RedirectProblem {
@@ -17,7 +17,7 @@ export function isMixedContent(publicUrl: string, networkUrl: string): boolean {
   return networkUrl.startsWith('https:') && /^http:/i.test(publicUrl) && !isLoopbackHost(new URL(publicUrl).hostname);
 }
 
-type Row = Pick<PeerRow, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
+type Row = Pick<PeerListEntry, 'name' | 'state' | 'presence' | 'publicUrl' | 'urlVerified' | 'urlReason'>;
 
 export function findRedirectProblems(rows: readonly Row[], networkUrl: string): RedirectProblem[] {
   const alive = rows.filter(({ presence, state }) => presence === 'alive' && state !== 'revoked');

@@ -12,29 +12,34 @@ import type { MemberList } from '../../protocol/trust/members.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { AdmissionRecord } from './admission.js';
+import type { NodeAdmissionRecord } from './admission.js';
 import { PendingUserArrivals } from './expected-users.js';
 import type { LatLon } from './location.js';
 import { EventLoopLagTracker } from './loop-lateness.js';
 import {
   applyRegistrationToRecord,
   assertPeerTransition,
+  createInitialPublicUrlCheck,
   createPeerRecord,
-  createUnverifiedUrlCheck,
   PEER_STATE_TRANSITIONS,
   type Peer,
+  type PeerListEntry,
   type PeerLoad,
   type PeerRecord,
   type PeerRegistrationInfo,
-  type PeerRow,
   type PeerState,
+  type PublicUrlCheckResult,
   peerRecordSchema,
-  toPeerRow,
-  type UrlCheck,
+  toPeerListEntry,
   withPeerState,
 } from './peer.js';
-import { computePeerPresence, type PeerContactState, type Presence, type PresenceRules } from './presence.js';
-import { type RoutingNode, toRoutingNode } from './routing.js';
+import {
+  computePeerPresence,
+  type PeerContactState,
+  type PeerPresence,
+  type PeerPresenceTimingRules,
+} from './presence.js';
+import { type RoutingCandidateNode, toRoutingCandidateNode } from './routing.js';
 
 interface Entry {
   record: PeerRecord;
@@ -42,13 +47,13 @@ interface Entry {
   /** Location estimated from the node's IP address, used if its credential has none. */
   estimatedLocation?: LatLon | undefined;
   heard: PeerContactState;
-  presence: Presence;
+  presence: PeerPresence;
   presenceReason: string;
   lostAtMs: number | undefined;
   wellSinceMs: number | undefined;
   awaySinceMs?: number;
   load: PeerLoad | undefined;
-  url: UrlCheck;
+  url: PublicUrlCheckResult;
   logPartners: readonly string[];
   /** Whether a drain was announced over `/galaxy/handover/1`, so that a delayed heartbeat cannot cancel it. */
   drainAnnounced: boolean;
@@ -57,11 +62,11 @@ interface Entry {
 
 const SWEEP_MS = 250;
 
-export interface RegistryOptions extends Omit<PresenceRules, 'loopLateMs' | 'startedAtMs'> {
+export interface MemberNodeRegistryOptions extends Omit<PeerPresenceTimingRules, 'loopLateMs' | 'startedAtMs'> {
   peersMax: number;
 }
 
-export class Registry {
+export class MemberNodeRegistry {
   private readonly peers = new Map<string, Entry>();
   private readonly listeners = new Listeners<Peer>();
   private cancelSweep: Cancel | undefined;
@@ -83,7 +88,7 @@ export class Registry {
       members: MemberList;
       locate?: (record: PeerRecord) => LatLon | undefined;
     },
-    private readonly options: RegistryOptions,
+    private readonly options: MemberNodeRegistryOptions,
   ) {
     this.lateness = new EventLoopLagTracker(deps.clock, SWEEP_MS);
   }
@@ -117,8 +122,8 @@ export class Registry {
       .map((entry) => this.view(entry));
   }
 
-  rows(): PeerRow[] {
-    return this.list().map(toPeerRow);
+  rows(): PeerListEntry[] {
+    return this.list().map(toPeerListEntry);
   }
 
   /**
@@ -147,7 +152,7 @@ export class Registry {
     return [this.op({ ...(before ?? createPeerRecord(member.peerId, this.deps.clock.now())), ...member })];
   }
 
-  admissionRecord(peerId: string, live: boolean): AdmissionRecord | undefined {
+  admissionRecord(peerId: string, live: boolean): NodeAdmissionRecord | undefined {
     const revoked = this.deps.members.revocationOf(peerId) !== undefined;
     const credential = this.deps.members.get(peerId)?.credential;
     const entry = this.peers.get(peerId);
@@ -177,7 +182,7 @@ export class Registry {
       await this.deps.store.commit([this.op(record)]);
       // If the record changed during the write (for example by a revocation), apply the registration again on top.
     } while (entry.record !== before);
-    if (record.publicUrl !== before.publicUrl) entry.url = createUnverifiedUrlCheck(record.publicUrl);
+    if (record.publicUrl !== before.publicUrl) entry.url = createInitialPublicUrlCheck(record.publicUrl);
     this.setRecord(entry, record);
     entry.heard = { open: true, lastHeardMs: this.deps.clock.monotonic() };
     if (!resumed) {
@@ -211,7 +216,7 @@ export class Registry {
     entry.logPartners = more.logPartners;
     if (more.publicUrl !== entry.record.publicUrl) {
       entry.record = { ...entry.record, publicUrl: more.publicUrl };
-      entry.url = createUnverifiedUrlCheck(more.publicUrl);
+      entry.url = createInitialPublicUrlCheck(more.publicUrl);
       this.persist(entry);
     }
     const { last } = entry.record;
@@ -253,7 +258,7 @@ export class Registry {
     this.emit(entry);
   }
 
-  urlChecked(peerId: string, publicUrl: string | null, check: UrlCheck): void {
+  urlChecked(peerId: string, publicUrl: string | null, check: PublicUrlCheckResult): void {
     const entry = this.peers.get(peerId);
     if (entry === undefined || entry.record.publicUrl !== publicUrl) return;
     entry.url = check;
@@ -333,9 +338,9 @@ export class Registry {
   /**
    * Returns all nodes as routing input. If `partnersOf` is given, that node's log partners are marked with `hasLog`.
    */
-  routingNodes(partnersOf?: string): RoutingNode[] {
+  routingNodes(partnersOf?: string): RoutingCandidateNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
-    return this.list().map((peer) => toRoutingNode(peer, partners));
+    return this.list().map((peer) => toRoutingCandidateNode(peer, partners));
   }
 
   /** Whether every member runs 0.3.0 or later. It becomes false again if an older node joins. */
@@ -421,7 +426,7 @@ export class Registry {
       lostAtMs: this.startedAtMs,
       wellSinceMs: undefined,
       load: undefined,
-      url: createUnverifiedUrlCheck(record.publicUrl),
+      url: createInitialPublicUrlCheck(record.publicUrl),
       logPartners: [],
       drainAnnounced: false,
       expected: new PendingUserArrivals(this.deps.clock),

@@ -8,7 +8,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
 import type { Peer } from './peer.js';
-import type { Registry } from './registry.js';
+import type { MemberNodeRegistry } from './registry.js';
 
 /** The names of the nodes that can (`reach`) and cannot (`lack`) reach the lost node. */
 export interface IndirectProbeReports {
@@ -20,10 +20,10 @@ export interface IndirectProbeReports {
   isAsking: boolean;
 }
 
-export interface IndirectProberDeps {
+export interface IndirectNodeProberDeps {
   /** Asks the node `witness` whether it can reach the node `about`. */
   ask: (witness: string, about: string, signal: AbortSignal) => Promise<boolean>;
-  registry: Pick<Registry, 'get' | 'list' | 'onChange'>;
+  registry: Pick<MemberNodeRegistry, 'get' | 'list' | 'onChange'>;
   clock: Clock;
   log: Logger;
 }
@@ -51,7 +51,7 @@ interface ProbeRound {
   said: Map<string, ProbeResult> | undefined;
 }
 
-export class IndirectProber implements LifecycleService {
+export class IndirectNodeProber implements LifecycleService {
   /** The latest probe round for each lost member. */
   private readonly rounds = new Map<string, ProbeRound>();
   /** Nodes that can be asked, in round-robin order, so that simultaneous losses are spread over them. */
@@ -59,7 +59,7 @@ export class IndirectProber implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly releases: Cancel[] = [];
 
-  constructor(private readonly deps: IndirectProberDeps) {
+  constructor(private readonly deps: IndirectNodeProberDeps) {
     this.background = new BackgroundTasks({ log: deps.log });
   }
 

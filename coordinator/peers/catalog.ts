@@ -2,28 +2,28 @@
  * The coordinator's handlers for `/galaxy/catalog/1`. A node may report on and query only the accounts whose home it
  * is.
  */
-import { CapabilityCatalog } from '../../protocol/account/catalog.js';
+import { ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
 import { catalogCalls } from '../../protocol/calls/catalog.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Account, Directory } from '../directory/directory.js';
-import type { AccountRequirementsStore } from '../homes/demands.js';
+import type { AccountRunRequirementsStore } from '../homes/demands.js';
 import type { AccountMover } from '../homes/moves.js';
 import type { MemberToolCatalogs } from '../members/catalogs.js';
 
-export interface CatalogDeps {
-  host: Pick<Host, 'handle'>;
+export interface ToolCatalogHandlerDeps {
+  host: Pick<P2pHost, 'handle'>;
   directory: Pick<Directory, 'byId' | 'homeOf'>;
   catalogs: MemberToolCatalogs;
-  demands: AccountRequirementsStore;
+  demands: AccountRunRequirementsStore;
   moves: AccountMover;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveCatalog(deps: CatalogDeps): Promise<void> {
+export async function serveToolCatalogRpc(deps: ToolCatalogHandlerDeps): Promise<void> {
   const { directory, catalogs, demands, moves } = deps;
   const homedAt = async (peer: string, ids: string[]) => {
     const accounts = await Promise.all(ids.map((id) => directory.byId(id)));
@@ -31,7 +31,7 @@ export async function serveCatalog(deps: CatalogDeps): Promise<void> {
   };
   await serveCalls(deps, 'catalog', [
     defineRpcHandler(catalogCalls.advertise, async ({ catalog }, { peer }) => {
-      catalogs.set(peer, new CapabilityCatalog(Buffer.from(catalog, 'base64')));
+      catalogs.set(peer, new ToolAndReferenceCatalog(Buffer.from(catalog, 'base64')));
       return {};
     }),
     defineRpcHandler(catalogCalls.nodesWith, async ({ needs }, { peer }) => ({

@@ -9,7 +9,7 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 
-export interface FailedCommand {
+export interface FailedNodeCommand {
   what: CoordinatorAccountCommand['what'];
   account: string;
   /** The node's error code, or 'unanswered' after a timeout. */
@@ -107,8 +107,8 @@ export class NodeCommandTracker {
   }
 
   /** Returns the number of a node's failed, still current commands, and the first few of them. */
-  failures(peer: string): { count: number; first: FailedCommand[] } {
-    const first: FailedCommand[] = [];
+  failures(peer: string): { count: number; first: FailedNodeCommand[] } {
+    const first: FailedNodeCommand[] = [];
     let count = 0;
     for (const { command, failure, attempts, isOver } of this.peers.get(peer)?.values() ?? []) {
       if (failure === undefined || !this.deps.isMeant(peer, command)) continue;

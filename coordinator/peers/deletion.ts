@@ -2,23 +2,23 @@
  * The coordinator's handlers for `/galaxy/deletion/1`, which tell a holder which of its blobs are no longer referenced.
  */
 
-import { mayDeleteCall } from '../../protocol/calls/deletion.js';
+import { checkBlobDeletionCall } from '../../protocol/calls/deletion.js';
 import type { BlobDeletionDecision } from '../../protocol/deletion/decision.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, type RpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { RepositoryDeletionChecker } from '../repository/deletion-checker.js';
 
-export async function serveDeletion(deps: {
-  host: Pick<Host, 'handle'>;
+export async function serveBlobDeletionRpc(deps: {
+  host: Pick<P2pHost, 'handle'>;
   judges: Pick<RepositoryDeletionChecker, 'judgeFor'>;
   /** Handlers for the protocol's other calls. */
   calls?: readonly RpcHandler[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
-  const mayDelete = defineRpcHandler(mayDeleteCall, async ({ blobs, graceMs, busySince }) => {
+  const mayDelete = defineRpcHandler(checkBlobDeletionCall, async ({ blobs, graceMs, busySince }) => {
     const verdicts = await deps.judges.judgeFor(blobs, { graceMs, busySince });
     // Deletion may be blocked by nodes whose reports are overdue. Each decision lists a prefix of the same list of
     // them, so send the list once and a count per decision.

@@ -3,30 +3,30 @@
 import { PUBLISHED_INDEX_KEY } from '../../protocol/account/kind.js';
 import { type RecordKind, SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import {
-  ACCOUNTS_PER_CALL,
+  accountDirectoryCalls,
+  DIRECTORY_ACCOUNTS_PER_CALL_MAX,
   type DirectoryAccountMessage,
-  directoryCalls,
   LEASES_PAGE_MAX,
   SHARING_OWNERS_LISTED_MAX,
 } from '../../protocol/calls/directory.js';
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { listSharingOwners } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { institutionOfAccount } from '../../protocol/trust/institution.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
 import { type Account, type Directory, getFailbackTarget, getPreferredHome } from '../directory/directory.js';
-import type { Sessions } from '../directory/sessions.js';
+import type { GatewaySessions } from '../directory/sessions.js';
 import { isAcceptablePasswordHash, type SignInVerifier } from '../directory/sign-in.js';
-import type { Homes } from '../homes/homes.js';
-import type { Registry } from '../members/registry.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { DirectoryRecovery } from '../repository/directory-recovery.js';
+import type { AccountDirectoryRecovery } from '../repository/directory-recovery.js';
 import type { MissingChangeCounts } from '../repository/heads.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
 import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
@@ -34,11 +34,11 @@ import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
 const ACCOUNTS_SCANNED_MAX = 10_000;
 
 export interface DirectoryHandlerDeps {
-  host: Pick<Host, 'handle'>;
+  host: Pick<P2pHost, 'handle'>;
   directory: Directory;
-  registry: Pick<Registry, 'get'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
   members?: Pick<MemberList, 'byNumber' | 'institutionOf'>;
-  homes: Homes;
+  homes: HomeNodeAssigner;
   authority?: Pick<CoordinatorQuorum, 'require'>;
   secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
   /**
@@ -46,9 +46,9 @@ export interface DirectoryHandlerDeps {
    * lacks.
    */
   mayAnswer?(peer: string): boolean;
-  sessions: Sessions;
+  sessions: GatewaySessions;
   signIn: SignInVerifier;
-  reminders: DirectoryRecovery;
+  reminders: AccountDirectoryRecovery;
   /** Returns the account's unreplicated changes that are stranded on other nodes. */
   waiting: (account: string, except: string) => Promise<({ name: string } & MissingChangeCounts)[]>;
   /** Returns the repository's account log. Available once the repository has started. */
@@ -57,13 +57,13 @@ export interface DirectoryHandlerDeps {
   log: Logger;
 }
 
-export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> {
+export async function serveAccountDirectoryRpc(deps: DirectoryHandlerDeps): Promise<void> {
   const { directory, sessions } = deps;
 
   const requireHome = async (account: string, peer: string): Promise<Account> => {
     const found = await directory.byId(account);
-    if (found === undefined) throw directoryErrors('not-found');
-    if (found.home !== peer) throw directoryErrors('not-home', { account });
+    if (found === undefined) throw accountDirectoryErrors('not-found');
+    if (found.home !== peer) throw accountDirectoryErrors('not-home', { account });
     return found;
   };
   const message = (account: Account, peer: string): DirectoryAccountMessage => ({
@@ -82,11 +82,11 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
   const secure = (ns: string, key: string, isNewName = false) =>
     mapStandbyErrors(deps.secondMachine?.secure([{ ns, key }], isNewName ? 'exclusive' : 'mergeable'));
   const calls = [
-    defineRpcHandler(directoryCalls.claim, async (claim, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.claim, async (claim, { peer }) => {
       assertHash(claim.passwordHash);
       // A draining node must not create accounts that it would then have to hand over.
       const state = deps.registry.get(peer)?.record.state;
-      if (state === 'draining' || state === 'drained') throw directoryErrors('away');
+      if (state === 'draining' || state === 'drained') throw accountDirectoryErrors('away');
       await mapStandbyErrors(deps.authority?.require('name'));
       const account = await directory.claim(claim, peer);
       await secure(COORDINATOR_STORE_NAMESPACES.accounts, account.account, true);
@@ -96,24 +96,28 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
         handOff: sessions.issueHandOff(account.account),
       };
     }),
-    defineRpcHandler(directoryCalls.find, async ({ login }, { peer }) => found(await directory.find(login), peer)),
-    defineRpcHandler(directoryCalls.byId, async ({ account }, { peer }) => found(await directory.byId(account), peer)),
-    defineRpcHandler(directoryCalls.byKeyHash, async ({ hash }, { peer }) => ({
+    defineRpcHandler(accountDirectoryCalls.find, async ({ login }, { peer }) =>
+      found(await directory.find(login), peer),
+    ),
+    defineRpcHandler(accountDirectoryCalls.byId, async ({ account }, { peer }) =>
+      found(await directory.byId(account), peer),
+    ),
+    defineRpcHandler(accountDirectoryCalls.byKeyHash, async ({ hash }, { peer }) => ({
       ...found(await directory.byKeyHash(hash), peer),
       revoked: await directory.isKeyRevoked(hash),
     })),
-    defineRpcHandler(directoryCalls.signIn, async ({ login, password }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.signIn, async ({ login, password }, { peer }) => {
       const account = await deps.signIn.check(login, password, peer);
       return {
         account: message(account, peer),
         handOff: sessions.issueHandOff(account.account, true, account.sessionsAfter),
       };
     }),
-    defineRpcHandler(directoryCalls.handOff, async ({ account }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.handOff, async ({ account }, { peer }) => {
       const { sessionsAfter } = await requireHome(account, peer);
       return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
-    defineRpcHandler(directoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.putKey, async ({ isReminder, ...key }, { peer }) => {
       await requireHome(key.account, peer);
       const isKnown = key.revoked ? await directory.isKeyRevoked(key.hash) : await directory.byKeyHash(key.hash);
       await directory.putKey(key);
@@ -122,13 +126,13 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
       if (!isKnown || !isReminder) await secure(COORDINATOR_STORE_NAMESPACES.keys, key.hash);
       return {};
     }),
-    defineRpcHandler(directoryCalls.revocations, async ({ account, hashes }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.revocations, async ({ account, hashes }, { peer }) => {
       const { sessionsAfter } = await requireHome(account, peer);
       const revoked = [];
       for (const hash of hashes) if (await directory.isKeyRevoked(hash)) revoked.push(hash);
       return { revoked, sessionsNotBefore: sessionsAfter };
     }),
-    defineRpcHandler(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
       await requireHome(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       const isNewName = change.email !== undefined || change.username !== undefined;
@@ -137,63 +141,65 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
       await secure(COORDINATOR_STORE_NAMESPACES.accounts, account, isNewName);
       return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
     }),
-    defineRpcHandler(directoryCalls.prefer, async ({ account, node }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.prefer, async ({ account, node }, { peer }) => {
       const before = await requireHome(account, peer);
       if (node === undefined) return { preferred: getPreferredHome(before) ?? peer };
-      if (deps.registry.get(node)?.record.state !== 'serving') throw directoryErrors('no-such-node');
+      if (deps.registry.get(node)?.record.state !== 'serving') throw accountDirectoryErrors('no-such-node');
       deps.homes.requireAllowed(before, node);
       await directory.prefer(account, node);
       return { preferred: node };
     }),
-    defineRpcHandler(directoryCalls.recall, async ({ account }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.recall, async ({ account }, { peer }) => {
       await recall(deps, account, peer);
       return {};
     }),
-    defineRpcHandler(directoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
       assertHash(claim.passwordHash);
       return { account: message(await deps.reminders.held(peer, claim, lease), peer) };
     }),
-    defineRpcHandler(directoryCalls.wentOn, async ({ account, epoch, home }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.wentOn, async ({ account, epoch, home }, { peer }) => {
       await deps.reminders.gone(peer, account, { epoch, home });
       return {};
     }),
-    defineRpcHandler(directoryCalls.ownerOf, async ({ id }) => ({ account: (await deps.logs().ownerOf(id)) ?? null })),
-    defineRpcHandler(directoryCalls.sharedWith, async ({ account }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.ownerOf, async ({ id }) => ({
+      account: (await deps.logs().ownerOf(id)) ?? null,
+    })),
+    defineRpcHandler(accountDirectoryCalls.sharedWith, async ({ account }, { peer }) => {
       await requireHome(account, peer);
       return { owners: await listOwnersSharingWith(deps.logs(), account, SHAREABLE_ITEM_KINDS) };
     }),
-    defineRpcHandler(directoryCalls.published, async () => ({
+    defineRpcHandler(accountDirectoryCalls.published, async () => ({
       // List libraries first, because there are few and they are widely used.
       owners: await listOwnersSharingWith(deps.logs(), PUBLISHED_INDEX_KEY, ['library', ...SHAREABLE_ITEM_KINDS]),
     })),
-    defineRpcHandler(directoryCalls.libraryLogs, async ({ libraries }) => {
+    defineRpcHandler(accountDirectoryCalls.libraryLogs, async ({ libraries }) => {
       const logs = new Set<string>();
       for (const library of libraries) {
         for await (const { account } of deps.logs().listedFor(library, 'libraryLink')) {
-          if (logs.add(account).size === ACCOUNTS_PER_CALL) return { logs: [...logs] };
+          if (logs.add(account).size === DIRECTORY_ACCOUNTS_PER_CALL_MAX) return { logs: [...logs] };
         }
       }
       return { logs: [...logs] };
     }),
-    defineRpcHandler(directoryCalls.remoteUsers, async ({ after }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.remoteUsers, async ({ after }, { peer }) => {
       const { members } = deps;
       const institution = members?.institutionOf(peer);
-      if (members === undefined || institution === undefined) throw directoryErrors('away');
+      if (members === undefined || institution === undefined) throw accountDirectoryErrors('away');
       const accounts: string[] = [];
       let scanned = 0;
       for await (const one of directory.accounts(after)) {
         if (one.home !== peer && institutionOfAccount(one, members) === institution) accounts.push(one.account);
         scanned += 1;
-        if (accounts.length === ACCOUNTS_PER_CALL || scanned === ACCOUNTS_SCANNED_MAX)
+        if (accounts.length === DIRECTORY_ACCOUNTS_PER_CALL_MAX || scanned === ACCOUNTS_SCANNED_MAX)
           return { accounts, next: one.account };
       }
       return { accounts };
     }),
-    defineRpcHandler(directoryCalls.waiting, async ({ account }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.waiting, async ({ account }, { peer }) => {
       await requireHome(account, peer);
       return { waiting: await deps.waiting(account, peer) };
     }),
-    defineRpcHandler(directoryCalls.leases, async ({ after }, { peer }) => {
+    defineRpcHandler(accountDirectoryCalls.leases, async ({ after }, { peer }) => {
       const leases = [];
       for await (const id of directory.homedAt(peer, after)) {
         if (leases.length === LEASES_PAGE_MAX) return { leases, more: true };
@@ -204,9 +210,9 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
       }
       return { leases, more: false };
     }),
-    defineRpcHandler(directoryCalls.locate, async ({ account: id }) => {
+    defineRpcHandler(accountDirectoryCalls.locate, async ({ account: id }) => {
       const account = await directory.byId(id);
-      if (account === undefined) throw directoryErrors('not-found');
+      if (account === undefined) throw accountDirectoryErrors('not-found');
       const { account: now, home, retryAfterMs, reasons } = await deps.homes.resolve(account);
       return {
         home: now.home,
@@ -218,7 +224,7 @@ export async function serveDirectory(deps: DirectoryHandlerDeps): Promise<void> 
     }),
   ];
   const checkCaller = (peer: string) => {
-    if (deps.mayAnswer?.(peer) === false) throw directoryErrors('away');
+    if (deps.mayAnswer?.(peer) === false) throw accountDirectoryErrors('away');
   };
   await serveCalls(deps, 'directory', withCallerCheck(calls, checkCaller));
 }
@@ -228,13 +234,15 @@ async function mapStandbyErrors(work: Promise<void> | undefined): Promise<void> 
   try {
     await work;
   } catch (cause) {
-    throw isDomainError(cause) && cause.code.startsWith('standby/') ? directoryErrors('away', {}, { cause }) : cause;
+    throw isDomainError(cause) && cause.code.startsWith('standby/')
+      ? accountDirectoryErrors('away', {}, { cause })
+      : cause;
   }
 }
 
 async function recall({ directory, members, registry, homes }: DirectoryHandlerDeps, id: string, peer: string) {
   const account = await directory.byId(id);
-  if (account === undefined) throw directoryErrors('not-found');
+  if (account === undefined) throw accountDirectoryErrors('not-found');
   const institution = members && institutionOfAccount(account, members);
   if (institution === undefined || institution !== members?.institutionOf(peer)) {
     throw placementErrors('not-own-user', { login: account.username });
@@ -257,5 +265,5 @@ export async function listOwnersSharingWith(
 }
 
 function assertHash(passwordHash: string): void {
-  if (!isAcceptablePasswordHash(passwordHash)) throw directoryErrors('bad-hash');
+  if (!isAcceptablePasswordHash(passwordHash)) throw accountDirectoryErrors('bad-hash');
 }

@@ -1,6 +1,6 @@
 /** The coordinator's handlers for the erasure calls of `/galaxy/deletion/1`. */
-import { erasureCalls, HOLDERS_PAGE_MAX, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
-import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/tombstones.js';
+import { ERASURE_HOLDERS_PAGE_MAX, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
+import { type AccountTombstoneStore, TOMBSTONES_NAMESPACE } from '../../protocol/erasure/tombstones.js';
 import { checkErasureOrder } from '../../protocol/trust/erasure.js';
 import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
@@ -12,7 +12,7 @@ export function createErasureCallHandlers({
   secondMachine,
 }: {
   erasures: AccountErasureCoordinator;
-  tombstones: Tombstones;
+  tombstones: AccountTombstoneStore;
   secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
 }): RpcHandler[] {
   const empty = () => ({});
@@ -34,7 +34,7 @@ export function createErasureCallHandlers({
       blobs: await erasures.unsharedFiles(account, after),
     })),
     defineRpcHandler(erasureCalls.holders, async ({ account, offset }) => ({
-      holders: (await erasures.holders(account)).slice(offset, offset + HOLDERS_PAGE_MAX),
+      holders: (await erasures.holders(account)).slice(offset, offset + ERASURE_HOLDERS_PAGE_MAX),
     })),
   ];
 }

@@ -3,17 +3,17 @@
  * drains.ts.
  */
 
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { handoverCalls } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Account, Directory } from '../directory/directory.js';
-import type { Drains } from '../drains/drains.js';
-import type { Homes } from '../homes/homes.js';
+import type { NodeDrainManager } from '../drains/drains.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { AccountMover } from '../homes/moves.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
 import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
@@ -21,21 +21,21 @@ import type { DirectoryChangeReplicator } from '../standby/second-machine.js';
 /** The reason returned when a node repeats a handover request whose response was lost. */
 const ALREADY_HANDED_OVER = ['the account has already been handed over'];
 
-export interface HandoverDeps {
-  host: Pick<Host, 'handle'>;
-  drains: Drains;
+export interface HandoverRpcHandlerDeps {
+  host: Pick<P2pHost, 'handle'>;
+  drains: NodeDrainManager;
   authority?: Pick<CoordinatorQuorum, 'require'>;
   secondMachine?: Pick<DirectoryChangeReplicator, 'secure'>;
-  homes: Homes;
+  homes: HomeNodeAssigner;
   /** Checks tool requirements before failback. If omitted, accounts fail back regardless of them. */
   moves?: Pick<AccountMover, 'decide' | 'carryOut'>;
   directory: Directory;
-  registry: Registry;
+  registry: MemberNodeRegistry;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveHandover(deps: HandoverDeps): Promise<void> {
+export async function serveHandoverRpc(deps: HandoverRpcHandlerDeps): Promise<void> {
   const { drains, directory, registry } = deps;
   const newHome = ({ home, epoch }: Account, reasons: readonly string[]) => {
     const peer = registry.get(home);
@@ -58,7 +58,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     defineRpcHandler(handoverCalls.rehome, async ({ account: id }, { peer }) => {
       if (registry.get(peer)?.awayUntil === undefined) drains.assertDraining(peer);
       const account = await directory.byId(id);
-      if (account === undefined) throw directoryErrors('not-found');
+      if (account === undefined) throw accountDirectoryErrors('not-found');
       if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, route } = await deps.homes.handOver(account);
       return newHome(now, route.reasons);
@@ -74,7 +74,7 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     }),
     defineRpcHandler(handoverCalls.goHome, async ({ account: id }, { peer }) => {
       const account = await directory.byId(id);
-      if (account === undefined) throw directoryErrors('not-found');
+      if (account === undefined) throw accountDirectoryErrors('not-found');
       if (account.home !== peer) return newHome(account, ALREADY_HANDED_OVER);
       const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
       return newHome(now, reasons);

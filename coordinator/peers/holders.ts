@@ -1,7 +1,7 @@
 /** Queries holders to verify a drain: the repository directly, and nodes over `/galaxy/blob/1` and `/galaxy/log/1`. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { ChunkReader } from '../../protocol/blobs/chunk-reader.js';
-import { encodeRequest, readChunkHeader, readGetReply } from '../../protocol/blobs/frames.js';
+import { encodeBlobRequest, readChunkHeader, readGetReply } from '../../protocol/blobs/frames.js';
 import { IdleTimeoutStream } from '../../protocol/blobs/guarded-stream.js';
 import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { chunkLength, isValidChunk, manifestLength, verifyManifest } from '../../protocol/blobs/manifest.js';
@@ -10,12 +10,12 @@ import { accountLogRpcCalls } from '../../protocol/log/exchange.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
 import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { HolderQueries } from '../drains/holder-verifier.js';
+import type { HolderContentQueries } from '../drains/holder-verifier.js';
 
 export const holderErrors = defineErrors('holder', {
   refused: {
@@ -30,14 +30,14 @@ export const holderErrors = defineErrors('holder', {
   },
 });
 
-export interface HolderQueriesDeps {
-  host: Pick<Host, 'openStream' | 'peerId'>;
+export interface HolderQueryClientDeps {
+  host: Pick<P2pHost, 'openStream' | 'peerId'>;
   repository: { readonly blobs: BlobStore; readonly accounts: AccountLog };
   clock: Clock;
 }
 
-export class HolderQueryClient implements HolderQueries {
-  constructor(private readonly deps: HolderQueriesDeps) {}
+export class HolderQueryClient implements HolderContentQueries {
+  constructor(private readonly deps: HolderQueryClientDeps) {}
 
   async held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     if (this.isLocal(peer)) return this.deps.repository.blobs.keep(ids);
@@ -47,7 +47,7 @@ export class HolderQueryClient implements HolderQueries {
 
   checkChunk(peer: string, id: string, chunk: number, signal: AbortSignal): Promise<void> {
     if (this.isLocal(peer)) return this.checkLocal(id, chunk);
-    return within(this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
+    return runWithTimeout(this.deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
       this.checkRemote(peer, id, chunk, limit),
     );
   }
@@ -58,7 +58,7 @@ export class HolderQueryClient implements HolderQueries {
     const unwatch = abortStreamOnSignal(stream, limit);
     try {
       const reader = new FrameReader(stream);
-      await writeFrame(stream, encodeRequest({ kind: 'get', id, manifest: true, start: chunk, count: 1 }));
+      await writeFrame(stream, encodeBlobRequest({ kind: 'get', id, manifest: true, start: chunk, count: 1 }));
       const reply = await readGetReply(reader, 1);
       if (reply.refusal) throw holderErrors('refused', { peer, blob: id, reason: reply.refusal.reason });
       const manifest = verifyManifest(id, await reader.readExactly(manifestLength(reply.size)));

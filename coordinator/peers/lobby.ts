@@ -5,26 +5,26 @@
 
 import { joinCall, revocationStatusCall } from '../../protocol/calls/join.js';
 import { joinErrors } from '../../protocol/calls/join-errors.js';
-import { registerErrors } from '../../protocol/calls/register-errors.js';
-import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
+import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
+import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { Invitations } from '../directory/invitations.js';
 import { findVersionIncompatibility } from '../members/versions.js';
-import type { ReachabilityCheck } from './reachability.js';
+import type { NodeReachabilityChecker } from './reachability.js';
 
 /** Maximum characters of the member list in a join response, which leaves space for the other fields. */
 const MEMBERS_CHARS = 40 * 1024;
 
-export interface LobbyDeps {
-  lobby: Pick<Host, 'handle'>;
+export interface JoinRequestHandlerDeps {
+  lobby: Pick<P2pHost, 'handle'>;
   /** The libp2p host that members connect to. */
-  host: Pick<Host, 'connect' | 'isConnected' | 'peerId' | 'addresses'>;
+  host: Pick<P2pHost, 'connect' | 'isConnected' | 'peerId' | 'addresses'>;
   /**
    * Returns the standby's addresses. A node that joins just before a takeover needs them, as it has no coordinator list
    * yet.
@@ -32,20 +32,20 @@ export interface LobbyDeps {
   standbyAddresses?(): string[];
   invitations: Invitations;
   members: MemberList;
-  reachability: ReachabilityCheck;
+  reachability: NodeReachabilityChecker;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveLobby(
-  deps: LobbyDeps,
+export async function serveJoinRequests(
+  deps: JoinRequestHandlerDeps,
   options: { network: string; networkKey: () => string; networkUrl: () => string },
 ): Promise<void> {
   const join = defineRpcHandler(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw joinErrors('wrong-network');
     // Check the version first, so that a rejection does not use up the invitation.
     const unfit = findVersionIncompatibility(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
-    if (unfit !== undefined) throw registerErrors(unfit.code, unfit.data);
+    if (unfit !== undefined) throw nodeRegistrationErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
       deps.log.warn({ peer, err: error }, 'join request rejected');
       throw error;
@@ -63,7 +63,7 @@ export async function serveLobby(
       nodeNumber: redeemed.nodeNumber,
       name: redeemed.name,
       coordinator: deps.host.peerId,
-      addresses: [...deps.host.addresses(), ...(deps.standbyAddresses?.() ?? [])].slice(0, ADDRESSES_MAX),
+      addresses: [...deps.host.addresses(), ...(deps.standbyAddresses?.() ?? [])].slice(0, PEER_ADDRESSES_MAX),
       networkUrl: options.networkUrl(),
       networkKey: options.networkKey(),
       members: deps.members.page(undefined, MEMBERS_CHARS).tokens,

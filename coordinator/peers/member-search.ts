@@ -1,6 +1,7 @@
 /**
- * The coordinator dials the members that are not registered, because they may be looking for it at a former address. A member of
- * any version then registers over that connection. With a standby, it first checks that it has not been replaced.
+ * The coordinator dials the members that are not registered, because they may be looking for it at a former address. A
+ * member of any version then registers over that connection. With a standby, it first checks that it has not been
+ * replaced.
  */
 
 import { exchangeCoordinatorListCall } from '../../protocol/calls/standby.js';
@@ -8,14 +9,14 @@ import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import type { PeerRecord } from '../members/peer.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
-import type { StandbyFeeds } from '../standby/feed.js';
+import type { StandbyChangeFeeds } from '../standby/feed.js';
 import type { CoordinatorListPollDeps } from '../standby/survey.js';
 import { pollCoordinatorLists } from '../standby/survey.js';
 
@@ -24,9 +25,9 @@ const DIAL_MS = 5000;
 const DIAL_CONCURRENCY = 32;
 
 export interface MissingMemberDialerDeps extends CoordinatorListPollDeps {
-  host: Pick<Host, 'connect' | 'openStream'>;
+  host: Pick<P2pHost, 'connect' | 'openStream'>;
   authority: Pick<CoordinatorQuorum, 'voters'>;
-  feeds: StandbyFeeds;
+  feeds: StandbyChangeFeeds;
 }
 
 export class MissingMemberDialer implements LifecycleService {
@@ -61,7 +62,7 @@ export class MissingMemberDialer implements LifecycleService {
     const { host, clock, log } = this.deps;
     if (signal.aborted || addresses.length === 0) return;
     try {
-      await within(clock, DIAL_MS, signal, async (limit) => {
+      await runWithTimeout(clock, DIAL_MS, signal, async (limit) => {
         await host.connect(peer, addresses, limit);
         // This call prompts the member to register immediately. Coordinator lists are compared during registration.
         await callPeer(host, peer, exchangeCoordinatorListCall, {}, limit);

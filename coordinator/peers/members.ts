@@ -3,20 +3,20 @@
  * coordinator signs the list.
  */
 
-import { MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/calls/members.js';
+import { fetchMemberListCall, MEMBERS_PAGE_CHARS } from '../../protocol/calls/members.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 
-export async function serveMembers(deps: {
-  host: Pick<Host, 'handle'>;
+export async function serveMemberListRpc(deps: {
+  host: Pick<P2pHost, 'handle'>;
   members: MemberList;
   clock: Clock;
   log: Logger;
 }): Promise<void> {
-  const members = defineRpcHandler(membersCall, async ({ version, after }) => {
+  const members = defineRpcHandler(fetchMemberListCall, async ({ version, after }) => {
     const mine = deps.members.version();
     if (after === undefined && version.digest === mine.digest) return { version: mine, tokens: [] };
     const { tokens, next } = deps.members.page(after, MEMBERS_PAGE_CHARS);

@@ -13,7 +13,13 @@ type PlacementDeps = Pick<PlacementRuleExchangeDeps, 'host' | 'clock' | 'log'> &
   eviction: LocalOnlyDataEvictor;
 };
 
-export function createRuleExchange({ host, blobRules, eviction, clock, log }: PlacementDeps): PlacementRuleExchange {
+export function createPlacementRuleExchange({
+  host,
+  blobRules,
+  eviction,
+  clock,
+  log,
+}: PlacementDeps): PlacementRuleExchange {
   const owners = defineRpcHandler(placementCalls.owners, async ({ blobs }) => ({
     owners: await blobRules.answerOwners(blobs),
   }));

@@ -4,26 +4,26 @@
  */
 
 import {
-  REACHABILITY_KIND,
   REACHABILITY_PATH,
-  type Reachability,
-  reachabilitySchema,
+  REACHABILITY_TOKEN_KIND,
+  type ReachabilityCheckResult,
+  reachabilityProofSchema,
 } from '../../protocol/calls/join.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { verifySignedToken } from '../../protocol/trust/signed.js';
-import type { UrlCheck } from '../members/peer.js';
+import type { PublicUrlCheckResult } from '../members/peer.js';
 
 const FETCH_MS = 5000;
 const DIAL_MS = 5000;
 const RESPONSE_BYTES_MAX = 8192;
 
-export interface ReachabilityDeps {
+export interface NodeReachabilityCheckerDeps {
   clock: Clock;
   random: Random;
   fetch: typeof fetch;
@@ -36,13 +36,13 @@ export interface PublicUrlRules {
   listen?: string;
 }
 
-export class ReachabilityCheck {
+export class NodeReachabilityChecker {
   constructor(
-    private readonly deps: ReachabilityDeps,
+    private readonly deps: NodeReachabilityCheckerDeps,
     private readonly options: PublicUrlRules,
   ) {}
 
-  async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<UrlCheck> {
+  async url(publicUrl: string | null, peerId: string, signal?: AbortSignal): Promise<PublicUrlCheckResult> {
     const atMs = this.deps.clock.monotonic();
     if (publicUrl === null) return { verified: false, reason: 'it has no public URL', atMs };
     const problem = findPublicUrlProblem(publicUrl, this.options);
@@ -50,7 +50,7 @@ export class ReachabilityCheck {
     const nonce = randomHex(this.deps.random, 16);
     try {
       const target = `${publicUrl.replace(/\/$/, '')}${REACHABILITY_PATH}?nonce=${nonce}`;
-      const { status, text } = await within(this.deps.clock, FETCH_MS, signal, async (limit) => {
+      const { status, text } = await runWithTimeout(this.deps.clock, FETCH_MS, signal, async (limit) => {
         const response = await this.deps.fetch(target, { redirect: 'error', signal: limit });
         if (response.ok) return { status: response.status, text: await textOf(response) };
         await response.body?.cancel();
@@ -68,15 +68,15 @@ export class ReachabilityCheck {
   }
 
   async libp2p(
-    host: Pick<Host, 'connect' | 'isConnected'>,
+    host: Pick<P2pHost, 'connect' | 'isConnected'>,
     peerId: string,
     addresses: readonly string[],
     signal?: AbortSignal,
-  ): Promise<Reachability> {
+  ): Promise<ReachabilityCheckResult> {
     if (addresses.length === 0) return { ok: false, reason: 'it advertised no address to dial' };
     if (host.isConnected(peerId)) return { ok: true, reason: 'already connected' };
     try {
-      await within(this.deps.clock, DIAL_MS, signal, (limit) => host.connect(peerId, addresses, limit));
+      await runWithTimeout(this.deps.clock, DIAL_MS, signal, (limit) => host.connect(peerId, addresses, limit));
       return { ok: true, reason: 'dialled back' };
     } catch (error) {
       return { ok: false, reason: describeError(error).slice(0, 500) };
@@ -108,7 +108,7 @@ function hasRemoteVisitors({ publicUrl, listen }: PublicUrlRules): boolean {
 
 function parseProof(text: string) {
   try {
-    return verifySignedToken(extractToken(text), REACHABILITY_KIND, reachabilitySchema);
+    return verifySignedToken(extractToken(text), REACHABILITY_TOKEN_KIND, reachabilityProofSchema);
   } catch {
     throw new Error("another server responds at that URL, without a node's signature");
   }

@@ -9,18 +9,18 @@ import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
 import {
   type CoordinatorAccountCommand,
   type CoordinatorToNodeMessage,
-  type HelloMessage,
+  type NodeRegistrationHelloMessage,
+  nodeRegistrationChannel,
   type PeerStatus,
-  registerChannel,
 } from '../../protocol/calls/register.js';
-import { registerErrors } from '../../protocol/calls/register-errors.js';
+import { nodeRegistrationErrors } from '../../protocol/calls/register-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { CREDENTIAL_GRACE_MS, issueCredential } from '../../protocol/trust/credential.js';
@@ -29,20 +29,20 @@ import type { MemberList } from '../../protocol/trust/members.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import { type Directory, getFailbackTarget } from '../directory/directory.js';
-import type { CoordinatorTerms } from '../directory/terms.js';
+import type { CoordinatorTermTracker } from '../directory/terms.js';
 import { decideNodeAdmission, type NodeAdmissionDecision } from '../members/admission.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { getOtherMemberVersions } from '../members/versions.js';
 import type { AccountErasureCoordinator } from '../repository/erasures.js';
 import type { ReportedLogHeads } from '../repository/heads.js';
 import type { MemberLogDeliveryReports } from '../repository/reports.js';
 import { describeFailedCommands, NodeCommandTracker, type StatusAudience } from './commands.js';
-import type { ReachabilityCheck } from './reachability.js';
+import type { NodeReachabilityChecker } from './reachability.js';
 import { PeerStatusBroadcaster, toPeerStatus } from './status-broadcaster.js';
 import { PublicUrlMonitor } from './url-checks.js';
 
-type Channel = MessageChannel<typeof registerChannel.down, typeof registerChannel.up>;
+type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
 interface Session {
   peer: string;
@@ -59,21 +59,21 @@ interface Session {
   dateOffsetMs: number;
 }
 
-export interface RegistrationsDeps {
-  host: Pick<Host, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
-  terms: Pick<CoordinatorTerms, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
+export interface NodeRegistrationServerDeps {
+  host: Pick<P2pHost, 'handle' | 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'openStream' | 'peerId'>;
+  terms: Pick<CoordinatorTermTracker, 'announce' | 'hear' | 'news' | 'term' | 'storeId' | 'witness'>;
   rosters?: {
     current(): string | undefined;
     /**
      * Checks the coordinator terms in a node's registration request, in place of `terms.hear`. Rejects if another
      * coordinator has taken over.
      */
-    hear(peer: string, name: string, hello: HelloMessage, signal: AbortSignal): Promise<void>;
+    hear(peer: string, name: string, hello: NodeRegistrationHelloMessage, signal: AbortSignal): Promise<void>;
   };
-  registry: Registry;
+  registry: MemberNodeRegistry;
   members: MemberList;
   directory: Directory;
-  reachability: ReachabilityCheck;
+  reachability: NodeReachabilityChecker;
   heads: Pick<ReportedLogHeads, 'observe'>;
   reports?: Pick<MemberLogDeliveryReports, 'observe'>;
   erasures?: Pick<AccountErasureCoordinator, 'news'>;
@@ -82,7 +82,7 @@ export interface RegistrationsDeps {
   log: Logger;
 }
 
-export interface RegistrationsOptions {
+export interface NodeRegistrationServerOptions {
   network: string;
   versionMin: string;
   requireReachableUrl: boolean;
@@ -103,7 +103,7 @@ const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
 const STATUSES_PER_MESSAGE = 500;
 
-export class Registrations {
+export class NodeRegistrationServer {
   private readonly sessions = new Map<string, Session>();
   private readonly background: BackgroundTasks;
   private readonly disconnected = new Set<string>();
@@ -115,8 +115,8 @@ export class Registrations {
   private readonly broadcaster: PeerStatusBroadcaster;
 
   constructor(
-    private readonly deps: RegistrationsDeps,
-    private readonly options: RegistrationsOptions,
+    private readonly deps: NodeRegistrationServerDeps,
+    private readonly options: NodeRegistrationServerOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
     const { clock, log, directory } = deps;
@@ -163,7 +163,7 @@ export class Registrations {
       }),
       deps.clock.every(TICK_MS, () => this.tick()),
     );
-    await serveChannel(deps, registerChannel, (channel) => this.handleStream(channel));
+    await serveChannel(deps, nodeRegistrationChannel, (channel) => this.handleStream(channel));
   }
 
   async stop(): Promise<void> {
@@ -198,7 +198,7 @@ export class Registrations {
 
   private async handleStream(channel: Channel): Promise<void> {
     const hello = await this.receive(channel, PROTOCOL_LIMITS.register.deadlineMs);
-    if (hello?.kind !== 'hello') throw registerErrors('not-a-member');
+    if (hello?.kind !== 'hello') throw nodeRegistrationErrors('not-a-member');
     await this.recoverState(channel.peer, hello);
     // Serialise by PeerId, so that two clones registering together are not both checked against the same earlier state.
     const session = await this.locks.take(channel.peer, () => this.enter(channel, hello));
@@ -223,22 +223,22 @@ export class Registrations {
    * Recovers any coordinator state (terms, member list) that the node has and this coordinator lost. Runs before
    * admission.
    */
-  private async recoverState(peer: string, hello: HelloMessage): Promise<void> {
+  private async recoverState(peer: string, hello: NodeRegistrationHelloMessage): Promise<void> {
     const { terms, registry, rosters, clock } = this.deps;
     const { witness, members } = hello;
     const name = registry.get(peer)?.record.name ?? peer;
     if (rosters !== undefined) {
-      await within(clock, PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
+      await runWithTimeout(clock, PROTOCOL_LIMITS.register.deadlineMs, this.background.signal, (limit) =>
         rosters.hear(peer, name, hello, limit),
       );
     } else if (witness !== undefined) await terms.hear(witness, name);
     if (members.digest === this.deps.members.version().digest) return;
-    await within(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
+    await runWithTimeout(this.deps.clock, MEMBERS_MS, this.background.signal, (limit) =>
       fetchMemberList(this.deps, peer, limit),
     );
   }
 
-  private async enter(channel: Channel, hello: HelloMessage): Promise<Session | undefined> {
+  private async enter(channel: Channel, hello: NodeRegistrationHelloMessage): Promise<Session | undefined> {
     const admission = await this.admission(channel.peer, hello);
     if (!admission.admitted) {
       await this.refuse(channel, admission);
@@ -262,7 +262,7 @@ export class Registrations {
     return session;
   }
 
-  private async admission(peer: string, hello: HelloMessage): Promise<NodeAdmissionDecision> {
+  private async admission(peer: string, hello: NodeRegistrationHelloMessage): Promise<NodeAdmissionDecision> {
     const { registry, clock } = this.deps;
     const arrivedAtMs = clock.now();
     const rival = this.sessions.get(peer);
@@ -299,7 +299,7 @@ export class Registrations {
   }
 
   private isAlive(session: Session): Promise<boolean> {
-    const next = within(this.deps.clock, RIVAL_MS, undefined, (limit) => session.digests.next(limit));
+    const next = runWithTimeout(this.deps.clock, RIVAL_MS, undefined, (limit) => session.digests.next(limit));
     return next.then(
       () => true,
       () => false,
@@ -310,7 +310,7 @@ export class Registrations {
     channel: Channel,
     admission: Extract<NodeAdmissionDecision, { admitted: false }>,
   ): Promise<void> {
-    const error = registerErrors(admission.code, admission.data);
+    const error = nodeRegistrationErrors(admission.code, admission.data);
     this.deps.log.warn({ peer: channel.peer, code: error.code, reasons: admission.reasons }, 'registration rejected');
     const data = Object.fromEntries(
       Object.entries(admission.data).filter(
@@ -321,7 +321,7 @@ export class Registrations {
     await channel.close();
   }
 
-  private async welcome(session: Session, hello: HelloMessage): Promise<void> {
+  private async welcome(session: Session, hello: NodeRegistrationHelloMessage): Promise<void> {
     const { members, clock, terms } = this.deps;
     const credential = await this.renewIfDue(session.peer);
     await terms.announce();
@@ -375,7 +375,7 @@ export class Registrations {
   }
 
   private receive(channel: Channel, ms: number) {
-    return within(this.deps.clock, ms, this.background.signal, (limit) => channel.receive(limit));
+    return runWithTimeout(this.deps.clock, ms, this.background.signal, (limit) => channel.receive(limit));
   }
 
   private redial(peer: string): void {
@@ -383,7 +383,7 @@ export class Registrations {
     this.background.run('redialling', async (signal) => {
       const addresses = registry.get(peer)?.record.addresses ?? [];
       try {
-        await within(clock, this.options.redialMs, signal, (limit) => host.connect(peer, addresses, limit));
+        await runWithTimeout(clock, this.options.redialMs, signal, (limit) => host.connect(peer, addresses, limit));
         registry.redialed(peer, 'answered');
       } catch (error) {
         if (signal.aborted) return;
@@ -402,10 +402,10 @@ export class Registrations {
       if (this.deps.members.revocationOf(peer) === undefined) continue;
       const session = this.sessions.get(peer);
       this.background.run('closing the connections of a revoked node', async () => {
-        const { code, message } = registerErrors('revoked');
+        const { code, message } = nodeRegistrationErrors('revoked');
         // Tell the node that it was revoked, on a best-effort basis.
         await session?.channel.send({ kind: 'refused', code, data: {}, message }).catch(() => {});
-        session?.channel.abort(registerErrors('revoked'));
+        session?.channel.abort(nodeRegistrationErrors('revoked'));
         await this.deps.host.disconnect(peer);
       });
     }

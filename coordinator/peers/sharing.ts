@@ -2,34 +2,34 @@
  * The coordinator's handler for `/galaxy/sharing/1`. While an account's home is down, it tells a reader how complete
  * its copy of the log must be.
  */
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { sharingCalls } from '../../protocol/calls/sharing.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Directory } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
-import type { IndirectProber } from '../members/witnesses.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { IndirectNodeProber } from '../members/witnesses.js';
 import type { ReportedLogHeads } from '../repository/heads.js';
 import type { Repository } from '../repository/repository.js';
 
-export interface SharingDeps {
-  host: Pick<Host, 'handle'>;
+export interface SharingRpcHandlerDeps {
+  host: Pick<P2pHost, 'handle'>;
   directory: Pick<Directory, 'byId'>;
-  registry: Pick<Registry, 'get'>;
-  witnesses: Pick<IndirectProber, 'about'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
+  witnesses: Pick<IndirectNodeProber, 'about'>;
   heads: Pick<ReportedLogHeads, 'announcedBy'>;
   repository: Pick<Repository, 'accounts'>;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveSharing(deps: SharingDeps): Promise<void> {
+export async function serveSharingRpc(deps: SharingRpcHandlerDeps): Promise<void> {
   const { directory, registry, witnesses, heads, repository } = deps;
   const extent = defineRpcHandler(sharingCalls.extent, async ({ account }) => {
     const home = (await directory.byId(account))?.home;
-    if (home === undefined) throw directoryErrors('not-found');
+    if (home === undefined) throw accountDirectoryErrors('not-found');
     const held = Object.entries(await repository.accounts.vector(account));
     const segments = heads.announcedBy(home, account);
     for (const [segment, { seq }] of held) segments[segment] = Math.max(seq, segments[segment] ?? 0);

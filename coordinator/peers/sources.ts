@@ -7,8 +7,8 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { RepositoryRebuildSources } from '../repository/rebuild.js';
 import type { Repository } from '../repository/repository.js';
 
@@ -18,7 +18,7 @@ const FETCH_MS = 24 * 3600_000;
 const QUERY_TIMEOUT_MS = 20_000;
 
 export interface MemberDataClientDeps {
-  host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  host: Pick<P2pHost, 'openStream' | 'connect' | 'isConnected'>;
   fastLane?: Pick<FastTransferChannel, 'mayOpen' | 'open'>;
   repository: Pick<Repository, 'accounts' | 'blobs' | 'whyNotStored'>;
   clock: Clock;
@@ -52,7 +52,7 @@ export class MemberDataClient implements RepositoryRebuildSources, LifecycleServ
   }
 
   pull(peer: string, account: string, signal: AbortSignal): Promise<number> {
-    return within(this.deps.clock, PULL_MS, signal, async (limit) => {
+    return runWithTimeout(this.deps.clock, PULL_MS, signal, async (limit) => {
       const { exchange } = this.parts;
       try {
         return await exchange.pull(peer, account, limit);
@@ -72,7 +72,7 @@ export class MemberDataClient implements RepositoryRebuildSources, LifecycleServ
 
   held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { host, clock } = this.deps;
-    return within(
+    return runWithTimeout(
       clock,
       QUERY_TIMEOUT_MS,
       signal,
@@ -81,7 +81,7 @@ export class MemberDataClient implements RepositoryRebuildSources, LifecycleServ
   }
 
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number> {
-    return within(this.deps.clock, FETCH_MS, signal, async (limit) => {
+    return runWithTimeout(this.deps.clock, FETCH_MS, signal, async (limit) => {
       const sources = peers.map((peer) => ({ peer }));
       return (await this.parts.fetcher.fetch({ id: blob, sources }, limit)).size;
     });

@@ -10,32 +10,32 @@ import {
   standbyReplicationCalls,
 } from '../../protocol/calls/standby.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
-import type { EvictedLogs } from '../../protocol/placement/eviction.js';
+import type { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, serveCalls, withCallerCheck } from '../../protocol/wire/rpc.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 import type { Repository } from '../repository/repository.js';
 import type { CoordinatorQuorum } from '../standby/authority.js';
-import type { StandbyFeeds } from '../standby/feed.js';
+import type { StandbyChangeFeeds } from '../standby/feed.js';
 import { computeAccountLogDigest } from '../standby/repository-copy.js';
-import type { RowMergeDeps } from '../standby/rows.js';
+import type { DirectoryRowMergeDeps } from '../standby/rows.js';
 import { iterateReplicatedRows, mergeDirectoryRows } from '../standby/rows.js';
 
-export interface StandbyCallDeps extends RowMergeDeps {
-  host: Pick<Host, 'handle'>;
-  seat: CoordinatorMachine;
-  feeds: StandbyFeeds;
+export interface StandbyRpcHandlerDeps extends DirectoryRowMergeDeps {
+  host: Pick<P2pHost, 'handle'>;
+  seat: CoordinatorMachineState;
+  feeds: StandbyChangeFeeds;
   authority: CoordinatorQuorum;
   repository: Pick<Repository, 'accounts' | 'blobs'>;
   blobRules: BlobPlacementRules;
-  evicted: Pick<EvictedLogs, 'has'>;
+  evicted: Pick<EvictedLocalOnlyLogs, 'has'>;
   clock: Clock;
   log: Logger;
 }
 
-export async function serveStandby(deps: StandbyCallDeps): Promise<void> {
+export async function serveStandbyReplicationRpc(deps: StandbyRpcHandlerDeps): Promise<void> {
   const { seat, feeds, store, authority } = deps;
   const following = [
     defineRpcHandler(standbyReplicationCalls.attach, (standby) => seat.attach(standby).then(() => ({}))),
@@ -73,7 +73,7 @@ export async function serveStandby(deps: StandbyCallDeps): Promise<void> {
 }
 
 async function logState(
-  { repository, blobRules, evicted }: StandbyCallDeps,
+  { repository, blobRules, evicted }: StandbyRpcHandlerDeps,
   standby: string,
   account: string,
   digest: string,
@@ -84,7 +84,7 @@ async function logState(
   return blobRules.policy.mayPlace(account, standby) ? 'different' : 'withheld';
 }
 
-async function fileState({ repository, blobRules }: StandbyCallDeps, standby: string, blob: string) {
+async function fileState({ repository, blobRules }: StandbyRpcHandlerDeps, standby: string, blob: string) {
   if (!repository.blobs.has(blob)) return 'missing';
   return (await blobRules.whyNotGiven(blob, standby)) === undefined ? 'held' : 'withheld';
 }

@@ -1,22 +1,22 @@
 /** Schedules the verification of nodes' public URLs, and reports the results to the registry and the node. */
 
-import type { Reachability } from '../../protocol/calls/join.js';
+import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import type { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Registry } from '../members/registry.js';
-import type { ReachabilityCheck } from './reachability.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { NodeReachabilityChecker } from './reachability.js';
 
 /** Interval between checks of a verified public URL. Failed checks are retried sooner. */
 const URL_AGAIN_MS = 5 * 60_000;
 const URL_RETRY_MS = 30_000;
 
 export interface PublicUrlMonitorDeps {
-  registry: Pick<Registry, 'get' | 'urlChecked'>;
-  reachability: ReachabilityCheck;
+  registry: Pick<MemberNodeRegistry, 'get' | 'urlChecked'>;
+  reachability: NodeReachabilityChecker;
   background: BackgroundTasks;
   log: Logger;
   /** Sends the result to the node. */
-  tell(peer: string, url: Reachability): void;
+  tell(peer: string, url: ReachabilityCheckResult): void;
 }
 
 export class PublicUrlMonitor {

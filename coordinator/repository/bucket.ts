@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import type { S3mini } from 's3mini';
 import { type Bucket, readFileInParts } from '../../protocol/blobs/bucket-storage.js';
 import { type Clock, startDeadline } from '../../protocol/runtime/clock.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { coordinatorErrors } from '../errors.js';
 import type { CoordinatorOptions } from '../options.js';
 
@@ -158,7 +158,7 @@ class S3Bucket implements Bucket {
 
   /** Awaits an S3 call, but rejects as soon as the signal aborts or the timeout expires. */
   private abortable<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-    return within(this.clock, 2 * REQUEST_MS, signal, (limit) => raceWithAbortSignal(work, limit));
+    return runWithTimeout(this.clock, 2 * REQUEST_MS, signal, (limit) => raceWithAbortSignal(work, limit));
   }
 }
 

@@ -9,30 +9,30 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { composeEpoch } from '../../protocol/trust/epoch.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import type { Account, Directory, DirectoryAccountClaim } from '../directory/directory.js';
-import type { CoordinatorTerms } from '../directory/terms.js';
-import type { Registry } from '../members/registry.js';
+import type { Account, Directory, DirectoryAccountRegistration } from '../directory/directory.js';
+import type { CoordinatorTermTracker } from '../directory/terms.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { Repository } from './repository.js';
 
-export interface DirectoryRecoveryDeps {
+export interface AccountDirectoryRecoveryDeps {
   directory: Directory;
-  terms: Pick<CoordinatorTerms, 'term' | 'hearEpoch'> & Partial<Pick<CoordinatorTerms, 'isTakeover'>>;
+  terms: Pick<CoordinatorTermTracker, 'term' | 'hearEpoch'> & Partial<Pick<CoordinatorTermTracker, 'isTakeover'>>;
   clock?: Pick<Clock, 'now'>;
   members: Pick<MemberList, 'get'>;
-  registry: Pick<Registry, 'get'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
   repository: Pick<Repository, 'accounts' | 'newestLease'>;
   /** PeerId of this coordinator. */
   coordinator: string;
 }
 
-export class DirectoryRecovery {
-  constructor(private readonly deps: DirectoryRecoveryDeps) {}
+export class AccountDirectoryRecovery {
+  constructor(private readonly deps: AccountDirectoryRecoveryDeps) {}
 
   /**
    * Restores an account from the lease that its home node holds.
    * @throws `directory/email-taken`, `directory/username-taken`, and the errors of `checkLeaseFor`
    */
-  async held(peer: string, claim: DirectoryAccountClaim, lease: string): Promise<Account> {
+  async held(peer: string, claim: DirectoryAccountRegistration, lease: string): Promise<Account> {
     const { directory, terms, coordinator } = this.deps;
     const { epoch, origin, preferred } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
     await terms.hearEpoch(epoch, this.nameOf(peer));

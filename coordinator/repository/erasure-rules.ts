@@ -19,7 +19,7 @@ export function hasMemberLeft({ state }: Pick<Member, 'state'>): boolean {
 }
 
 /** Whether a member's version predates erasure. False if it has never registered, since its version is unknown. */
-export function isTooOldForErasure({ state, version }: Member): boolean {
+export function isVersionTooOldForErasure({ state, version }: Member): boolean {
   return state !== 'joined' && compareVersions(version, FIRST_VERSION_THAT_ERASES) < 0;
 }
 
@@ -38,6 +38,6 @@ export function getHolderErasureState(
 ): HolderErasureStatus['state'] {
   if (confirmed === 'erased') return confirmed;
   if (hasMemberLeft(member)) return 'left';
-  if (isTooOldForErasure(member)) return 'older-version';
+  if (isVersionTooOldForErasure(member)) return 'older-version';
   return isReachable ? (confirmed ?? 'pending') : 'unreachable';
 }

@@ -9,9 +9,9 @@ import {
   unerasedBackupsSchema,
 } from '../../protocol/calls/erasure.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
-import { DATASET_COPY_WINDOW_MS } from '../../protocol/deletion/decision.js';
-import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
-import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
+import { DATASET_COPY_LOG_DELAY_MS_MAX } from '../../protocol/deletion/decision.js';
+import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
+import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import { keyRangeUnder, LOG_NAMESPACE, toSortableKey } from '../../protocol/log/namespaces.js';
 import { segmentRowSchema } from '../../protocol/log/rows.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -27,9 +27,14 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
 import type { Directory } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { getErasingInstitution, getHolderErasureState, hasMemberLeft, isTooOldForErasure } from './erasure-rules.js';
+import {
+  getErasingInstitution,
+  getHolderErasureState,
+  hasMemberLeft,
+  isVersionTooOldForErasure,
+} from './erasure-rules.js';
 import { countRepositoryLogEntries } from './log-gaps.js';
 import type { MemberLogDeliveryReports } from './reports.js';
 import type { Repository } from './repository.js';
@@ -46,11 +51,11 @@ type Confirmation = z.output<typeof confirmationRow>;
 
 export interface AccountErasureCoordinatorDeps {
   store: Store;
-  tombstones: Tombstones;
-  files: ErasedFiles;
+  tombstones: AccountTombstoneStore;
+  files: ErasedAccountBlobList;
   directory: Pick<Directory, 'byId'>;
   members: Pick<MemberList, 'institutionOf'>;
-  registry: Pick<Registry, 'get' | 'list'>;
+  registry: Pick<MemberNodeRegistry, 'get' | 'list'>;
   repository: Pick<Repository, 'accounts' | 'newestLease'>;
   reports: Pick<MemberLogDeliveryReports, 'list'>;
   signer: Signer;
@@ -146,7 +151,7 @@ export class AccountErasureCoordinator {
       const storeId = confirmations.get(peer)?.repositoryStore;
       return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
     });
-    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_WINDOW_MS);
+    const isReported = reports.every(({ until = 0 }) => until > orderedAt + DATASET_COPY_LOG_DELAY_MS_MAX);
     return isReported ? this.deps.files.unshared(account, after) : null;
   }
 
@@ -199,7 +204,7 @@ export class AccountErasureCoordinator {
     const records = registry.list().map(({ record }) => record);
     const institution = getErasingInstitution(own, home?.name, records);
     if (members.institutionOf(peer) !== institution) throw erasureErrors('other-institution', { institution });
-    if (home !== undefined && !hasMemberLeft(home) && isTooOldForErasure(home)) {
+    if (home !== undefined && !hasMemberLeft(home) && isVersionTooOldForErasure(home)) {
       throw erasureErrors('older-home', { home: home.name, version: home.version });
     }
   }

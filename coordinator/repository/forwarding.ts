@@ -11,7 +11,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -28,7 +28,7 @@ const HOME_CONCURRENCY = 16;
  */
 const KEEPS_MARKS = 'forwarding';
 /** Store operation that makes the next start mark every account for forwarding. */
-export const FORWARD_ALL_ACCOUNTS_OP: StoreOp = {
+export const MARK_ALL_LOGS_FOR_FORWARDING_OP: StoreOp = {
   ns: COORDINATOR_STORE_NAMESPACES.meta,
   key: KEEPS_MARKS,
   delete: true,
@@ -163,7 +163,7 @@ export class LogEntryForwarder implements LifecycleService {
         return false;
       }
       const entries = await this.transferLimit.run(() =>
-        within(clock, OFFER_MS, signal, (limit) => offer(home, account, limit)),
+        runWithTimeout(clock, OFFER_MS, signal, (limit) => offer(home, account, limit)),
       );
       if (entries > 0) log.info({ account, home, entries }, 'forwarded log entries to the home node');
       return true;

@@ -10,7 +10,7 @@ import {
   countChangedObjects,
 } from '../../protocol/account/changed-objects.js';
 import { formatSegmentKey, type SegmentKey } from '../../protocol/account/entry.js';
-import type { AccountHead } from '../../protocol/calls/register.js';
+import type { AccountLogHead } from '../../protocol/calls/register.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 
 const ACCOUNTS_MAX = 100_000;
@@ -37,7 +37,7 @@ export class ReportedLogHeads {
   /** Account → segment → head, ordered from least to most recently reported. */
   private readonly accounts = new Map<string, Map<string, Head>>();
 
-  observe(peer: string, heads: readonly AccountHead[]): void {
+  observe(peer: string, heads: readonly AccountLogHead[]): void {
     for (const { seq, things, ...key } of heads) {
       const segments = this.accounts.get(key.account) ?? new Map<string, Head>();
       this.accounts.delete(key.account);

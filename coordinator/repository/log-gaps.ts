@@ -1,12 +1,12 @@
 /** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
 import type { Account } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { ReportedLogHeads } from './heads.js';
 import type { Repository } from './repository.js';
 
-export interface LogGapsDeps {
+export interface RepositoryLogGapDeps {
   heads: Pick<ReportedLogHeads, 'missing'>;
-  registry: Pick<Registry, 'get'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
   repository: Pick<Repository, 'accounts'>;
 }
 
@@ -17,7 +17,7 @@ const WAITING_MAX = 64;
  * registered since startup.
  */
 export async function countStrandedChanges(
-  { heads, registry, repository }: LogGapsDeps,
+  { heads, registry, repository }: RepositoryLogGapDeps,
   { account, home }: Account,
 ): Promise<number | undefined> {
   if ((registry.get(home)?.presence ?? 'away') === 'away') return undefined;
@@ -26,7 +26,7 @@ export async function countStrandedChanges(
 }
 
 export async function countRepositoryLogEntries(
-  { repository }: Pick<LogGapsDeps, 'repository'>,
+  { repository }: Pick<RepositoryLogGapDeps, 'repository'>,
   account: string,
 ): Promise<number> {
   return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
@@ -34,7 +34,7 @@ export async function countRepositoryLogEntries(
 
 /** Lists the nodes, other than `except`, that have changes to the account that the repository lacks. */
 export async function listNodesWithStrandedChanges(
-  { heads, registry, repository }: LogGapsDeps,
+  { heads, registry, repository }: RepositoryLogGapDeps,
   account: string,
   except: string,
 ) {

@@ -7,13 +7,13 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
-import type { CoordinatorTerms } from '../directory/terms.js';
+import type { CoordinatorTermTracker } from '../directory/terms.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 
 export interface LostFileTrackerDeps {
   store: Pick<Store, 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'> };
-  terms: Pick<CoordinatorTerms, 'renewStore'>;
+  terms: Pick<CoordinatorTermTracker, 'renewStore'>;
   /** Called after the store id changes, so that connected members can be notified. */
   onRenewed?: () => void;
   log: Logger;

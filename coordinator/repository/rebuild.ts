@@ -17,11 +17,11 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { Directory } from '../directory/directory.js';
-import type { CoordinatorTerms } from '../directory/terms.js';
+import type { CoordinatorTermTracker } from '../directory/terms.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import type { DirectoryRecovery } from './directory-recovery.js';
+import type { AccountDirectoryRecovery } from './directory-recovery.js';
 import { LostFileTracker, type LostFileTrackerDeps } from './losses.js';
 
 /** Access to the members' copies of the data that the repository lacks. */
@@ -38,10 +38,10 @@ export interface RepositoryRebuildSources {
 export interface RepositoryRebuilderDeps extends Pick<LostFileTrackerDeps, 'onRenewed'> {
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
   repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
-  terms: Pick<CoordinatorTerms, 'storeId' | 'renewStore'> & Partial<Pick<CoordinatorTerms, 'notice'>>;
+  terms: Pick<CoordinatorTermTracker, 'storeId' | 'renewStore'> & Partial<Pick<CoordinatorTermTracker, 'notice'>>;
   directory: Pick<Directory, 'homeOf'>;
-  registry: Pick<Registry, 'list' | 'get' | 'startedAtMs'>;
-  reminders: Pick<DirectoryRecovery, 'fromLog'>;
+  registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'startedAtMs'>;
+  reminders: Pick<AccountDirectoryRecovery, 'fromLog'>;
   sources: RepositoryRebuildSources;
   clock: Clock;
   log: Logger;
@@ -54,7 +54,7 @@ export interface RepositoryRebuilderOptions {
 }
 
 /** Rebuild progress for operators: what has been recovered since `since`, and how many files remain. */
-export interface RebuildStatus {
+export interface RepositoryRebuildStatus {
   since: number;
   logs: number;
   files: number;
@@ -147,7 +147,7 @@ export class RepositoryRebuilder implements LifecycleService {
   }
 
   /** Returns the rebuild's progress, or null if there is nothing to recover. */
-  status(): RebuildStatus | null {
+  status(): RepositoryRebuildStatus | null {
     if (this.state === undefined || this.state.isOver) return null;
     const cause = this.deps.terms.notice?.()?.isTakeover ? ({ isTakeover: true } as const) : {};
     return { since: this.state.since, ...cause, ...this.recovered, filesLeft: this.left, filesNowhere: this.nowhere };

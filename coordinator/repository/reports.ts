@@ -4,14 +4,14 @@
  * heartbeat.
  */
 import { type MemberWriteWatermark, sortReportsOldestFirst } from '../../protocol/deletion/decision.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
 export class MemberLogDeliveryReports {
   private readonly written = new Map<string, { until: number; storeId: string }>();
 
   constructor(
     private readonly deps: {
-      registry: Pick<Registry, 'rows'>;
+      registry: Pick<MemberNodeRegistry, 'rows'>;
       /** Returns the repository's current store id. Reports about any other store do not count. */
       storeId: () => string;
       /** Checks for gaps in the coordinator's knowledge after data loss. If omitted, no loss is assumed. */

@@ -21,7 +21,7 @@ import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js'
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -30,7 +30,7 @@ import type { Lease } from '../../protocol/trust/lease.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { checkSegmentLease } from '../../protocol/trust/temporary-home-lease.js';
 import type { Directory } from '../directory/directory.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import type { LogEntryForwarder } from './forwarding.js';
 import type { ReportedLogHeads } from './heads.js';
 
@@ -40,7 +40,7 @@ export interface RepositoryDeps {
   random: Random;
   log: Logger;
   signer: Signer;
-  host: Pick<Host, 'handle'>;
+  host: Pick<P2pHost, 'handle'>;
   fastLane?: Pick<FastTransferChannel, 'serve'>;
   openBlobs: typeof openBlobStore;
   /** The S3 bucket for files. If undefined, they are stored in the local folder. */
@@ -49,7 +49,7 @@ export interface RepositoryDeps {
   directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
   forwarding?: Pick<LogEntryForwarder, 'mark'>;
   heads?: Pick<ReportedLogHeads, 'isToldBy'>;
-  registry: Pick<Registry, 'get'>;
+  registry: Pick<MemberNodeRegistry, 'get'>;
   blobRules?: BlobPlacementRules;
   isStandby?(peer: string): boolean;
   isErased?: ((account: string) => boolean) | undefined;

@@ -7,9 +7,9 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 import type { Peer, PeerRecord } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
 const FRESH_MS = 5000;
 /** How long to wait for a majority, since members need time to register after a start or takeover. */
@@ -26,8 +26,8 @@ export function getMajoritySize(members: number): number {
 }
 
 export interface CoordinatorQuorumDeps {
-  seat: CoordinatorMachine;
-  registry: Pick<Registry, 'list'>;
+  seat: CoordinatorMachineState;
+  registry: Pick<MemberNodeRegistry, 'list'>;
   holdsLease(): boolean;
   /** Whether the standby is currently confirming changes. */
   isFollowed(): boolean;

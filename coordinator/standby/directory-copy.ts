@@ -1,18 +1,23 @@
 /**
- * Keeps the standby's copy of the directory current. Changes are saved in one batch each time the copy has caught up, so the
- * store always holds a state that the active coordinator once had, and can be promoted at any moment.
+ * Keeps the standby's copy of the directory current. Changes are saved in one batch each time the copy has caught up,
+ * so the store always holds a state that the active coordinator once had, and can be promoted at any moment.
  */
 
-import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll } from '../../protocol/calls/standby.js';
+import type {
+  DirectoryRow,
+  StandbyFeedCursor,
+  StandbyFeedLag,
+  StandbyFeedRequest,
+} from '../../protocol/calls/standby.js';
 import { splitIntoStandbyPages, standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Store, StoreKeyRange, StoreOp } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isCounterWrite, mergeCounters } from '../directory/counters.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
-import type { SignedRowDeps } from './rows.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
+import type { SignedDirectoryRowMergeDeps } from './rows.js';
 import {
   isRowReplicatedToStandby,
   iterateReplicatedRows,
@@ -21,9 +26,9 @@ import {
   STANDBY_REPLICATED_NAMESPACES,
 } from './rows.js';
 
-export interface StandbyDirectoryReplicaDeps extends SignedRowDeps {
-  host: Pick<Host, 'openStream'>;
-  seat: CoordinatorMachine;
+export interface StandbyDirectoryReplicaDeps extends SignedDirectoryRowMergeDeps {
+  host: Pick<P2pHost, 'openStream'>;
+  seat: CoordinatorMachineState;
   store: Store;
   clock: Clock;
 }
@@ -33,10 +38,10 @@ const POLL_TIMEOUT_MS = 10_000;
 
 export class StandbyDirectoryReplica {
   /** The status in the active coordinator's latest response. */
-  heard: { atMs: number; hasAuthority: boolean; repositoryLag: FeedLag } | undefined;
+  heard: { atMs: number; hasAuthority: boolean; repositoryLag: StandbyFeedLag } | undefined;
   /** When the replica was last fully up to date. */
   caughtUpAtMs: number | undefined;
-  private cursor: FeedCursor | undefined;
+  private cursor: StandbyFeedCursor | undefined;
 
   constructor(private readonly deps: StandbyDirectoryReplicaDeps) {}
 
@@ -44,9 +49,9 @@ export class StandbyDirectoryReplica {
   async advance(signal: AbortSignal): Promise<void> {
     const { host, key, seat, clock } = this.deps;
     let pending: DirectoryRow[] = [];
-    let poll: FeedPoll = { after: this.cursor, isStored: true };
+    let poll: StandbyFeedRequest = { after: this.cursor, isStored: true };
     for (let more = true; more; ) {
-      const page = await within(clock, POLL_TIMEOUT_MS, signal, (limit) =>
+      const page = await runWithTimeout(clock, POLL_TIMEOUT_MS, signal, (limit) =>
         callPeer(host, key.peerId, standbyReplicationCalls.directory, poll, limit),
       );
       await seat.hear(page.roster);

@@ -7,9 +7,9 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 
-export interface LeaderRecord {
+export interface LeaderElectionRecord {
   value: string;
   revision: string;
 }
@@ -18,10 +18,13 @@ export interface LeaderRecord {
  * The key used for leader election. Both methods have their own timeout.
  * @throws `standby/etcd`
  */
-export interface LeaderKey {
-  read(signal: AbortSignal): Promise<LeaderRecord | undefined>;
-  /** Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was `seen`. */
-  hold(value: string, seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean>;
+export interface LeaderElectionKey {
+  read(signal: AbortSignal): Promise<LeaderElectionRecord | undefined>;
+  /**
+   * Renews this machine's lease, and makes the key hold `value` under it, unless the key has changed since it was
+   * `seen`.
+   */
+  hold(value: string, seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean>;
 }
 
 export interface ElectionStatus {
@@ -29,9 +32,9 @@ export interface ElectionStatus {
   problem: string | null;
 }
 
-export interface ElectionDeps {
-  seat: CoordinatorMachine;
-  leaderKey: LeaderKey;
+export interface CoordinatorElectionDeps {
+  seat: CoordinatorMachineState;
+  leaderKey: LeaderElectionKey;
   /** Decides whether the standby should take over. Called while no machine holds the leader key. */
   shouldTakeOver(signal: AbortSignal): Promise<boolean>;
   takeOver(): Promise<void>;
@@ -50,14 +53,14 @@ const ACCEPTANCE_MS = 30_000;
 
 const leaderValue = z.object({ seat: z.number(), roster: z.string() });
 
-export class Election implements LifecycleService {
+export class CoordinatorElection implements LifecycleService {
   private readonly background: BackgroundTasks;
   private lease = { term: 0, untilMs: 0 };
   private unacceptedSinceMs: number | undefined;
   private problem: string | null = null;
 
   constructor(
-    private readonly deps: ElectionDeps,
+    private readonly deps: CoordinatorElectionDeps,
     private readonly options: { leaseMs: number },
   ) {
     this.background = new BackgroundTasks(deps);
@@ -109,7 +112,7 @@ export class Election implements LifecycleService {
     if (!mayHold || isRejected || !(await this.hold(seen, signal))) this.lease.untilMs = 0;
   }
 
-  private async hold(seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean> {
+  private async hold(seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean> {
     const { seat, leaderKey, clock } = this.deps;
     const lease = { term: seat.term, untilMs: clock.monotonic() + this.options.leaseMs - MARGIN_MS };
     const isHeld = await leaderKey.hold(JSON.stringify({ seat: seat.number, roster: seat.token }), seen, signal);

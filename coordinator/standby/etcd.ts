@@ -1,4 +1,7 @@
-/** The leader key in etcd, through the JSON gateway of its v3 API. The gateway writes 64-bit numbers as text and omits zeros. */
+/**
+ * The leader key in etcd, through the JSON gateway of its v3 API. The gateway writes 64-bit numbers as text and omits
+ * zeros.
+ */
 import { readFile } from 'node:fs/promises';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
@@ -7,9 +10,9 @@ import { standbyErrors } from '../../protocol/calls/standby.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { getErrorMessage, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { CoordinatorOptions } from '../options.js';
-import type { LeaderKey, LeaderRecord } from './election.js';
+import type { LeaderElectionKey, LeaderElectionRecord } from './election.js';
 
 const REQUEST_MS = 2000;
 const RESPONSE_CHARS_MAX = 256 * 1024;
@@ -25,7 +28,7 @@ const txnResponse = z.object({ header: z.object({ revision: z.string() }), succe
 
 export type EtcdOptions = Pick<CoordinatorOptions, Extract<keyof CoordinatorOptions, `etcd.${string}`>>;
 
-export class EtcdLeaderKey implements LeaderKey {
+export class EtcdLeaderKey implements LeaderElectionKey {
   private readonly key: string;
   private lease: string | undefined;
   /** The revision at which the key was written under the present lease. */
@@ -40,12 +43,12 @@ export class EtcdLeaderKey implements LeaderKey {
     this.key = base64(`/distributed-galaxy/${deps.coordinator}/leader`);
   }
 
-  async read(signal: AbortSignal): Promise<LeaderRecord | undefined> {
+  async read(signal: AbortSignal): Promise<LeaderElectionRecord | undefined> {
     const [found] = (await this.request('kv/range', { key: this.key }, rangeResponse, signal)).kvs;
     return found && { value: Buffer.from(found.value, 'base64').toString('utf8'), revision: found.mod_revision };
   }
 
-  async hold(value: string, seen: LeaderRecord | undefined, signal: AbortSignal): Promise<boolean> {
+  async hold(value: string, seen: LeaderElectionRecord | undefined, signal: AbortSignal): Promise<boolean> {
     await this.renewLease(signal);
     // Skip an unchanged value, because each write grows etcd's history.
     if (seen?.value === value && seen.revision === this.written) return true;
@@ -82,7 +85,7 @@ export class EtcdLeaderKey implements LeaderKey {
     while (reasons.length < endpoints.length) {
       const url = new URL(`/v3/${path}`, endpoints[this.endpoint]);
       try {
-        const text = await within(this.deps.clock, REQUEST_MS, signal, (limit) =>
+        const text = await runWithTimeout(this.deps.clock, REQUEST_MS, signal, (limit) =>
           raceWithAbortSignal(this.postAsUser(url, body, limit), limit),
         );
         const { data, problem } = validateWithSchema(schema, JSON.parse(text));

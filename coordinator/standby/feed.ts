@@ -3,15 +3,21 @@
  * and the standby does a full comparison.
  */
 
-import type { DirectoryRow, FeedCursor, FeedLag, FeedPoll, RepositoryChange } from '../../protocol/calls/standby.js';
+import type {
+  DirectoryRow,
+  RepositoryChange,
+  StandbyFeedCursor,
+  StandbyFeedLag,
+  StandbyFeedRequest,
+} from '../../protocol/calls/standby.js';
 import { firstStandbyPage, STANDBY_PAGE_ITEMS } from '../../protocol/calls/standby.js';
-import { EVICTED_NAMESPACE } from '../../protocol/placement/eviction.js';
-import { RULES_NAMESPACE } from '../../protocol/placement/rules.js';
+import { EVICTED_LOGS_NAMESPACE } from '../../protocol/placement/eviction.js';
+import { PLACEMENT_RULES_NAMESPACE } from '../../protocol/placement/rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { StoreOp } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { isRowReplicatedToStandby, toDirectoryRow } from './rows.js';
 
@@ -41,7 +47,7 @@ export class ChangeFeed<T> {
     return this.polledAtMs !== undefined && this.deps.clock.monotonic() - this.polledAtMs < STANDBY_CONTACT_TIMEOUT_MS;
   }
 
-  get lag(): FeedLag {
+  get lag(): StandbyFeedLag {
     if (this.confirmed < this.base) return null;
     const now = this.deps.clock.monotonic();
     return { changes: this.items.length, ms: Math.round(now - (this.items[0]?.atMs ?? now)) };
@@ -61,9 +67,9 @@ export class ChangeFeed<T> {
   }
 
   async poll(
-    { after, isStored }: FeedPoll,
+    { after, isStored }: StandbyFeedRequest,
     signal: AbortSignal,
-  ): Promise<{ items: T[] | null; next: FeedCursor; more: boolean }> {
+  ): Promise<{ items: T[] | null; next: StandbyFeedCursor; more: boolean }> {
     this.polledAtMs = this.deps.clock.monotonic();
     if (this.knows(after) && isStored) {
       this.items.splice(0, after.position - this.base);
@@ -94,14 +100,14 @@ export class ChangeFeed<T> {
     return this.base + this.items.length;
   }
 
-  private knows(cursor: FeedCursor | undefined): cursor is FeedCursor {
+  private knows(cursor: StandbyFeedCursor | undefined): cursor is StandbyFeedCursor {
     return (
       cursor !== undefined && cursor.feed === this.name && cursor.position >= this.base && cursor.position <= this.head
     );
   }
 
   private async until(holds: () => boolean, ms: number, signal: AbortSignal | undefined): Promise<boolean> {
-    await within(this.deps.clock, ms, signal, async (limit) => {
+    await runWithTimeout(this.deps.clock, ms, signal, async (limit) => {
       while (!holds() && !limit.aborted) await this.changes.next(limit).catch(() => {});
     });
     return holds();
@@ -109,7 +115,7 @@ export class ChangeFeed<T> {
 }
 
 /** The change feeds for the standby. The directory has its own, so that a large file never delays a sign-up. */
-export class StandbyFeeds {
+export class StandbyChangeFeeds {
   readonly directory: ChangeFeed<DirectoryRow>;
   readonly repository: ChangeFeed<RepositoryChange>;
 
@@ -130,8 +136,8 @@ export class StandbyFeeds {
       const { ns, key } = op;
       if (isRowReplicatedToStandby(op))
         this.directory.add(toDirectoryRow(ns, key, 'value' in op ? op.value : undefined));
-      if (ns === EVICTED_NAMESPACE) this.repository.add({ kind: 'log', id: key });
-      if (ns !== RULES_NAMESPACE) continue;
+      if (ns === EVICTED_LOGS_NAMESPACE) this.repository.add({ kind: 'log', id: key });
+      if (ns !== PLACEMENT_RULES_NAMESPACE) continue;
       // A placement rule for a whole node can affect any account, so the standby must compare all accounts again.
       const [, account] = key.split('/');
       if (account) this.repository.add({ kind: 'log', id: account });

@@ -6,17 +6,17 @@
 import type { UnerasedBackups } from '../../protocol/calls/erasure.js';
 import { confirmedErasureStageSchema, erasureCalls, TOMBSTONES_PAGE_MAX } from '../../protocol/calls/erasure.js';
 import { standbyErrors, standbyReplicationCalls } from '../../protocol/calls/standby.js';
-import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { Cancel } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { BackoffLimits } from '../../protocol/runtime/waiting/backoff.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { stripPeerIdsFromAddresses } from '../../protocol/trust/coordinator-list.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -32,11 +32,11 @@ const ATTACH_MS = 10_000;
 const SURVEY_EVERY = 4;
 
 export interface StandbyReplicatorDeps extends CoordinatorListPollDeps {
-  host: Host;
+  host: P2pHost;
   store: Store;
   directory: StandbyDirectoryReplica;
   repository: StandbyRepositoryReplica;
-  tombstones: Tombstones;
+  tombstones: AccountTombstoneStore;
   /** Returns the addresses on which this machine would accept joining nodes after promotion. */
   lobby(): string[];
   untouched(): UnerasedBackups;
@@ -104,7 +104,7 @@ export class StandbyReplicator implements LifecycleService {
     if (failures > 0 && failures % SURVEY_EVERY === 0)
       await pollCoordinatorLists(this.deps, await readVotingMembers(store), signal);
     try {
-      if (!this.isAttached) await within(clock, ATTACH_MS, signal, (limit) => this.attach(limit));
+      if (!this.isAttached) await runWithTimeout(clock, ATTACH_MS, signal, (limit) => this.attach(limit));
       await directory.advance(signal);
       this.isAttached = true;
       this.caughtUp.tell();

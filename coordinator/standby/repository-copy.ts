@@ -4,18 +4,18 @@
  */
 import { hash } from 'node:crypto';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
-import type { PushOutcome } from '../../protocol/blobs/push.js';
+import type { BlobPushOutcome } from '../../protocol/blobs/push.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
-import type { FeedCursor, RepositoryChange } from '../../protocol/calls/standby.js';
+import type { RepositoryChange, StandbyFeedCursor } from '../../protocol/calls/standby.js';
 import { splitIntoStandbyPages, standbyReplicationCalls } from '../../protocol/calls/standby.js';
-import type { Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { LocalOnlyDataEvictor } from '../../protocol/placement/eviction.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
@@ -30,12 +30,12 @@ export async function computeAccountLogDigest(log: Pick<AccountLog, 'vector'>, a
 }
 
 export interface StandbyRepositoryReplicaDeps {
-  host: Pick<Host, 'openStream'>;
+  host: Pick<P2pHost, 'openStream'>;
   fastLane: Pick<FastTransferChannel, 'open'>;
   key: Pick<Signer, 'peerId'>;
   repository: Pick<Repository, 'accounts' | 'blobs'>;
   sources: RepositoryRebuildSources & { offer(peer: string, account: string, signal: AbortSignal): Promise<number> };
-  tombstones: Pick<Tombstones, 'has'>;
+  tombstones: Pick<AccountTombstoneStore, 'has'>;
   placement: Pick<PlacementPolicy, 'isLocalOnly'>;
   eviction: Pick<LocalOnlyDataEvictor, 'follow'>;
   clock: Clock;
@@ -43,7 +43,7 @@ export interface StandbyRepositoryReplicaDeps {
 }
 
 export class StandbyRepositoryReplica {
-  private cursor: FeedCursor | undefined;
+  private cursor: StandbyFeedCursor | undefined;
   /**
    * Files to copy for the current page of changes. Retained after a failure, because the page's entries will not arrive
    * again.
@@ -133,7 +133,7 @@ export class StandbyRepositoryReplica {
       else await sources.fetch(blob, [key.peerId], signal);
     });
     let rejection: Error | undefined;
-    const onOutcome = (outcome: PushOutcome) => {
+    const onOutcome = (outcome: BlobPushOutcome) => {
       if (!outcome.held) rejection ??= new Error(`the repository rejected a file: ${outcome.reason}`);
     };
     await pushBlobs({ ...this.deps, blobs: repository.blobs }, { peer: key.peerId, ids: onlyHere, onOutcome }, signal);

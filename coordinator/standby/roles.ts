@@ -10,14 +10,14 @@ import type { Cancel } from '../../protocol/runtime/clock.js';
 import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { BackgroundTasks, type Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { CoordinatorCounters } from '../directory/counters.js';
 import type { PeerRecord } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { FORWARD_ALL_ACCOUNTS_OP } from '../repository/forwarding.js';
+import { MARK_ALL_LOGS_FOR_FORWARDING_OP } from '../repository/forwarding.js';
 import { requireUpgradedMembers } from './authority.js';
 import type { StandbyStatus } from './status.js';
 import type { CoordinatorListPollDeps } from './survey.js';
@@ -27,8 +27,8 @@ const RETRY_MS = 5000;
 /** A standby that has just started, or has just decided against a takeover, does not consider one for this long. */
 const TAKEOVER_DELAY_MS = 5000;
 
-export interface RunningRole {
-  lifecycle: Lifecycle;
+export interface RunningCoordinatorRole {
+  lifecycle: ServiceLifecycleManager;
   /** Returns the standby's status. Undefined for the active role. */
   standbyStatus: (() => StandbyStatus) | undefined;
 }
@@ -39,12 +39,12 @@ export interface StandbyPromotionResult {
   term: number;
 }
 
-export interface CoordinatorRolesDeps<R> extends CoordinatorListPollDeps {
+export interface CoordinatorRoleSwitcherDeps<R> extends CoordinatorListPollDeps {
   store: Store;
   build(): Promise<R>;
 }
 
-export class CoordinatorRoles<R extends RunningRole> implements LifecycleService {
+export class CoordinatorRoleSwitcher<R extends RunningCoordinatorRole> implements LifecycleService {
   private role: R | undefined;
   private isRunning = false;
   private noTakeoverUntilMs = 0;
@@ -52,7 +52,7 @@ export class CoordinatorRoles<R extends RunningRole> implements LifecycleService
   private readonly background: BackgroundTasks;
   private release: Cancel | undefined;
 
-  constructor(private readonly deps: CoordinatorRolesDeps<R>) {
+  constructor(private readonly deps: CoordinatorRoleSwitcherDeps<R>) {
     this.background = new BackgroundTasks(deps);
   }
 
@@ -137,7 +137,7 @@ export class CoordinatorRoles<R extends RunningRole> implements LifecycleService
           await deleteRows(store, ns, {});
         // Discard operator sessions from an earlier term, which may have been signed out on the other machine.
         await deleteRows(store, COORDINATOR_STORE_NAMESPACES.operators, {});
-        await store.commit([FORWARD_ALL_ACCOUNTS_OP]);
+        await store.commit([MARK_ALL_LOGS_FOR_FORWARDING_OP]);
         const counters = new CoordinatorCounters({ store });
         await counters.start();
         await seat.promote(counters.term);

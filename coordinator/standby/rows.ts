@@ -1,11 +1,13 @@
-/** The rows of the store that a standby copies, and how the active coordinator merges rows that its other machine wrote. */
+/**
+ * The rows of the store that a standby copies, and how the active coordinator merges rows that its other machine wrote.
+ */
 
 import { z } from 'zod';
 import type { DirectoryRow } from '../../protocol/calls/standby.js';
 import { ERASED_FILES_NAMESPACE } from '../../protocol/erasure/erased-files.js';
-import { TOMBSTONES_NAMESPACE, type Tombstones } from '../../protocol/erasure/tombstones.js';
+import { type AccountTombstoneStore, TOMBSTONES_NAMESPACE } from '../../protocol/erasure/tombstones.js';
 import type { PlacementPolicy } from '../../protocol/placement/policy.js';
-import { RULES_NAMESPACE } from '../../protocol/placement/rules.js';
+import { PLACEMENT_RULES_NAMESPACE } from '../../protocol/placement/rules.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Store, StoreKeyRange } from '../../protocol/runtime/store/store.js';
 import { checkTombstone } from '../../protocol/trust/erasure.js';
@@ -16,7 +18,7 @@ import type { CoordinatorCounters } from '../directory/counters.js';
 import type { Directory } from '../directory/directory.js';
 import { verifyReceipt } from '../drains/receipts.js';
 import { peerRecordSchema } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { isVoter } from './authority.js';
 
@@ -29,7 +31,7 @@ export const STANDBY_MERGED_NAMESPACES: readonly string[] = [
   ERASED_FILES_NAMESPACE,
   COORDINATOR_STORE_NAMESPACES.members,
   COORDINATOR_STORE_NAMESPACES.peers,
-  RULES_NAMESPACE,
+  PLACEMENT_RULES_NAMESPACE,
   COORDINATOR_STORE_NAMESPACES.accounts,
   COORDINATOR_STORE_NAMESPACES.keys,
   COORDINATOR_STORE_NAMESPACES.receipts,
@@ -75,17 +77,17 @@ export async function* iterateReplicatedRows(
     if (isRowReplicatedToStandby({ ns, key })) yield toDirectoryRow(ns, key, value);
 }
 
-export interface SignedRowDeps {
-  tombstones: Tombstones;
+export interface SignedDirectoryRowMergeDeps {
+  tombstones: AccountTombstoneStore;
   placement: Pick<PlacementPolicy, 'rules'>;
   key: Pick<Signer, 'peerId'>;
 }
 
 /** Merges a tombstone or placement rule, which each machine enforces itself. Returns false for any other row. */
-export async function mergeSignedRow(deps: SignedRowDeps, { ns, value }: DirectoryRow): Promise<boolean> {
-  if (ns !== TOMBSTONES_NAMESPACE && ns !== RULES_NAMESPACE) return false;
+export async function mergeSignedRow(deps: SignedDirectoryRowMergeDeps, { ns, value }: DirectoryRow): Promise<boolean> {
+  if (ns !== TOMBSTONES_NAMESPACE && ns !== PLACEMENT_RULES_NAMESPACE) return false;
   if (value === null) return true;
-  if (ns === RULES_NAMESPACE) await deps.placement.rules.merge([value]);
+  if (ns === PLACEMENT_RULES_NAMESPACE) await deps.placement.rules.merge([value]);
   else {
     const { token } = z.object({ token: z.string() }).parse(JSON.parse(value));
     await deps.tombstones.add([checkTombstone(token, deps.key.peerId)]);
@@ -93,16 +95,16 @@ export async function mergeSignedRow(deps: SignedRowDeps, { ns, value }: Directo
   return true;
 }
 
-export interface RowMergeDeps extends SignedRowDeps {
+export interface DirectoryRowMergeDeps extends SignedDirectoryRowMergeDeps {
   store: Store;
   directory: Directory;
   members: Pick<MemberList, 'merge'>;
-  registry: Registry;
+  registry: MemberNodeRegistry;
   counters: CoordinatorCounters;
 }
 
 /** Merges rows written by the other coordinator machine. Idempotent; outdated rows are ignored. */
-export async function mergeDirectoryRows(deps: RowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
+export async function mergeDirectoryRows(deps: DirectoryRowMergeDeps, rows: readonly DirectoryRow[]): Promise<void> {
   for (const row of rows) {
     const { ns, key, value } = row;
     if (value === null) continue;
@@ -121,7 +123,7 @@ export async function mergeDirectoryRows(deps: RowMergeDeps, rows: readonly Dire
   }
 }
 
-async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, value: string): Promise<void> {
+async function mergeKey({ directory, tombstones }: DirectoryRowMergeDeps, hash: string, value: string): Promise<void> {
   const key = directoryApiKeySchema.parse(JSON.parse(value));
   if (tombstones.has(key.account)) return;
   await directory.putKey({ ...key, hash }).catch((error: unknown) => {
@@ -130,7 +132,10 @@ async function mergeKey({ directory, tombstones }: RowMergeDeps, hash: string, v
 }
 
 /** Merges a drain receipt and marks its node drained, so that the node does not count as a missing member for ever. */
-async function mergeReceipt({ store, registry, counters, key: signer }: RowMergeDeps, value: string): Promise<void> {
+async function mergeReceipt(
+  { store, registry, counters, key: signer }: DirectoryRowMergeDeps,
+  value: string,
+): Promise<void> {
   const { number, node, boot } = verifyReceipt(value, signer.peerId).receipt;
   const key = String(number);
   if ((await store.get(COORDINATOR_STORE_NAMESPACES.receipts, key)) !== undefined) return;

@@ -10,20 +10,20 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { memberStoreKey } from '../../protocol/trust/members.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isMemberReadyForVersion030 } from '../../protocol/wire/versions.js';
 import { decryptForCoordinator, encryptForCoordinator } from '../directory/sealing.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
 import { type CoordinatorQuorum, getMajoritySize, isVoter } from './authority.js';
-import type { StandbyFeeds } from './feed.js';
-import type { RowMergeDeps, StoreRowKey } from './rows.js';
+import type { StandbyChangeFeeds } from './feed.js';
+import type { DirectoryRowMergeDeps, StoreRowKey } from './rows.js';
 import { mergeDirectoryRows, toDirectoryRow } from './rows.js';
 
 /**
@@ -35,11 +35,11 @@ const DEPOSIT_MS = 4000;
 const RELEASE_MS = 10_000;
 const MERGED_MAX = 500_000;
 
-export interface DirectoryChangeReplicatorDeps extends RowMergeDeps {
-  seat: CoordinatorMachine;
+export interface DirectoryChangeReplicatorDeps extends DirectoryRowMergeDeps {
+  seat: CoordinatorMachineState;
   authority: CoordinatorQuorum;
-  feeds: StandbyFeeds;
-  host: Pick<Host, 'openStream' | 'isConnected'>;
+  feeds: StandbyChangeFeeds;
+  host: Pick<P2pHost, 'openStream' | 'isConnected'>;
   key: Signer;
   clock: Clock;
   log: Logger;
@@ -106,7 +106,7 @@ export class DirectoryChangeReplicator implements LifecycleService {
    * Sends the current term to a member, and merges the directory changes that it stored while the standby was offline.
    * Resumes after an interruption.
    */
-  async collect(host: Pick<Host, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
+  async collect(host: Pick<P2pHost, 'openStream'>, peer: string, signal: AbortSignal): Promise<void> {
     const { seat } = this.deps;
     for (let after = this.holders.get(peer) ?? 0; ; ) {
       const { deposits } = await callPeer(
@@ -198,7 +198,7 @@ export class DirectoryChangeReplicator implements LifecycleService {
     return new Promise((resolve) => {
       const sent = peers.map(async (peer) => {
         try {
-          await within(clock, DEPOSIT_MS, this.background.signal, (limit) =>
+          await runWithTimeout(clock, DEPOSIT_MS, this.background.signal, (limit) =>
             callPeer(host, peer, directoryChangeEscrowCalls.put, request, limit),
           );
           if (++holding >= enough) resolve(holding);

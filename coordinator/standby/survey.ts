@@ -8,15 +8,15 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { readJson } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { CoordinatorMachine } from '../directory/seat.js';
+import type { CoordinatorMachineState } from '../directory/seat.js';
 import type { PeerRecord } from '../members/peer.js';
 import { peerRecordSchema } from '../members/peer.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
@@ -27,7 +27,7 @@ const SURVEY_MS = 3000;
 const DIAL_CONCURRENCY = 64;
 
 export interface CoordinatorListPollDeps {
-  seat: CoordinatorMachine;
+  seat: CoordinatorMachineState;
   key: Pick<Signer, 'peerId'>;
   createHost: P2pHostFactory;
   clock: Clock;
@@ -49,7 +49,7 @@ export async function pollCoordinatorLists(
   { seat, key, createHost, clock, log }: CoordinatorListPollDeps,
   members: readonly Pick<PeerRecord, 'peerId' | 'addresses'>[],
   signal?: AbortSignal,
-  visitMember?: (host: Host, peer: string, signal: AbortSignal) => Promise<void>,
+  visitMember?: (host: P2pHost, peer: string, signal: AbortSignal) => Promise<void>,
 ): Promise<Set<string>> {
   const targets = [{ peerId: key.peerId, addresses: seat.partner?.addresses ?? [] }, ...members];
   const answered = new Set<string>();
@@ -71,7 +71,7 @@ export async function pollCoordinatorLists(
   };
   try {
     await host.start();
-    await within(clock, SURVEY_MS, signal, (limit) =>
+    await runWithTimeout(clock, SURVEY_MS, signal, (limit) =>
       Promise.all(targets.map((one) => dialLimit.run(() => ask(one, limit)))),
     );
   } finally {
@@ -81,9 +81,9 @@ export async function pollCoordinatorLists(
 }
 
 export async function exchangeCoordinatorLists(
-  host: Pick<Host, 'openStream'>,
+  host: Pick<P2pHost, 'openStream'>,
   peer: string,
-  seat: CoordinatorMachine,
+  seat: CoordinatorMachineState,
   signal: AbortSignal,
 ): Promise<void> {
   const { roster } = await callPeer(host, peer, exchangeCoordinatorListCall, { roster: seat.token }, signal);

@@ -5,18 +5,18 @@
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../protocol/trust/credential.js';
 import type { Directory } from '../directory/directory.js';
-import type { HolderQueries } from '../drains/holder-verifier.js';
+import type { HolderContentQueries } from '../drains/holder-verifier.js';
 import { versionVectorCovers } from '../drains/receipts.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 
 const ACCOUNTS_MAX = 100;
 const FILES_MAX = 2000;
 const QUERY_CONCURRENCY = 8;
 
 export interface GameDayDataAuditDeps {
-  registry: Pick<Registry, 'list' | 'get'>;
+  registry: Pick<MemberNodeRegistry, 'list' | 'get'>;
   directory: Pick<Directory, 'homedAt' | 'homeOf'>;
-  queries: Pick<HolderQueries, 'held' | 'vector'>;
+  queries: Pick<HolderContentQueries, 'held' | 'vector'>;
   /** The files that accounts need, as the repository knows them. */
   needed: () => AsyncIterable<{ blob: string; neededBy: ReadonlySet<string> }>;
   /** The PeerId of the repository. */

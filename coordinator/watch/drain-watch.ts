@@ -9,9 +9,9 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { formatDuration } from '../../protocol/runtime/text/amounts.js';
 import type { Directory } from '../directory/directory.js';
-import type { Drains } from '../drains/drains.js';
-import type { Registry } from '../members/registry.js';
-import type { DrainStep, DrainView } from './views.js';
+import type { NodeDrainManager } from '../drains/drains.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { DrainStepProgress, DrainView } from './views.js';
 
 const SAMPLE_INTERVAL_MS = 2000;
 const SAMPLES_MAX = 30;
@@ -38,7 +38,7 @@ export function estimateDrainProgress({ since, most, looks }: DrainProgressHisto
   const last = looks.at(-1);
   let leftMs = 0;
   const stuck: string[] = [];
-  const steps = STEPS.map(({ figure, what, unit }): DrainStep => {
+  const steps = STEPS.map(({ figure, what, unit }): DrainStepProgress => {
     const left = last?.[figure];
     const total = most[figure] ?? 0;
     if (last === undefined || left === undefined) return { what, unit, left: 0, total, state: 'waiting' };
@@ -62,9 +62,9 @@ export function estimateDrainProgress({ since, most, looks }: DrainProgressHisto
 }
 
 export interface DrainProgressMonitorDeps {
-  registry: Pick<Registry, 'list'>;
+  registry: Pick<MemberNodeRegistry, 'list'>;
   directory: Pick<Directory, 'homes'>;
-  drains: Pick<Drains, 'progress'>;
+  drains: Pick<NodeDrainManager, 'progress'>;
   clock: Clock;
   log: Logger;
 }

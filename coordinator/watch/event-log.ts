@@ -10,9 +10,9 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../namespaces.js';
-import { EVENT_KINDS, type EventPage, type NetworkEvent } from './views.js';
+import { EVENT_KINDS, type NetworkEvent, type NetworkEventPage } from './views.js';
 
-export const EVENTS_MAX = 20_000;
+export const NETWORK_EVENTS_RETAINED_MAX = 20_000;
 const TEXT_CHARS_MAX = 600;
 
 const stored = z.object({
@@ -35,7 +35,7 @@ export interface NetworkEventQuery {
   text?: string | undefined;
 }
 
-export class EventLog implements LifecycleService {
+export class NetworkEventLog implements LifecycleService {
   /** The events by id, oldest first. */
   private readonly events = new Map<number, NetworkEvent>();
   private readonly background: BackgroundTasks;
@@ -43,7 +43,7 @@ export class EventLog implements LifecycleService {
 
   constructor(
     private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'>; log: Logger },
-    private readonly options = { eventsMax: EVENTS_MAX },
+    private readonly options = { eventsMax: NETWORK_EVENTS_RETAINED_MAX },
   ) {
     this.background = new BackgroundTasks(deps);
   }
@@ -83,7 +83,7 @@ export class EventLog implements LifecycleService {
   }
 
   /** Returns a page of matching events, newest first. */
-  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: NetworkEventQuery): EventPage {
+  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: NetworkEventQuery): NetworkEventPage {
     const words = text?.toLowerCase();
     const found = [...this.events.values()].filter(
       (event) =>

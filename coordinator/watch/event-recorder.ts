@@ -8,8 +8,8 @@ import type { MemberList } from '../../protocol/trust/members.js';
 import type { Directory } from '../directory/directory.js';
 import type { Invitations } from '../directory/invitations.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
-import type { EventLog, NewNetworkEvent } from './event-log.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
+import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
 
 /** Account moves between the same two nodes within this time are reported as one event. */
 const MOVES_MS = 2000;
@@ -57,11 +57,11 @@ export function describePeerChanges(before: Peer | undefined, after: Peer, revok
 }
 
 export interface NetworkEventRecorderDeps {
-  registry: Pick<Registry, 'list' | 'get' | 'onChange'>;
+  registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'onChange'>;
   directory: Pick<Directory, 'onRehomed'>;
   invitations: Pick<Invitations, 'onChange'>;
   members: Pick<MemberList, 'revocationOf'>;
-  events: Pick<EventLog, 'add'>;
+  events: Pick<NetworkEventLog, 'add'>;
   clock: Clock;
 }
 

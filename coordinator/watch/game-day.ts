@@ -4,19 +4,19 @@
  * States: none → starting (holders are sampled) → running → over (fully graded, stopped by the operator, or timed out).
  */
 
-import { FAULT_DELAY_MS, type InjectedFault } from '../../protocol/calls/fault.js';
+import { FAULT_INJECTION_DELAY_MS, type InjectedFault } from '../../protocol/calls/fault.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { Directory } from '../directory/directory.js';
-import type { Homes } from '../homes/homes.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import type { Peer } from '../members/peer.js';
-import type { Registry } from '../members/registry.js';
+import type { MemberNodeRegistry } from '../members/registry.js';
 import { GameDayDataAudit, type GameDayDataAuditDeps } from './audit.js';
 import { dashboardErrors } from './errors.js';
-import type { EventLog, NewNetworkEvent } from './event-log.js';
+import type { NetworkEventLog, NewNetworkEvent } from './event-log.js';
 import { type GameDayObservations, type GameDayTimeLimits, gradeGameDay } from './grades.js';
 import type { GameDayView } from './views.js';
 
@@ -27,18 +27,18 @@ const AUDIT_MS = 20_000;
 /** How long a failure drill waits for the killed node to be restarted, after the last check's deadline. */
 const OVERTIME_MS = 30 * 60_000;
 
-export interface GameDayDeps extends GameDayDataAuditDeps {
-  registry: Pick<Registry, 'list' | 'get' | 'find' | 'startedAtMs'>;
+export interface GameDayDrillRunnerDeps extends GameDayDataAuditDeps {
+  registry: Pick<MemberNodeRegistry, 'list' | 'get' | 'find' | 'startedAtMs'>;
   directory: Pick<Directory, 'homedAt' | 'homeOf' | 'byId'>;
-  homes: Pick<Homes, 'resolve'>;
+  homes: Pick<HomeNodeAssigner, 'resolve'>;
   /** Asks a node to inject the fault, and returns whether it agreed. */
   inflict: (node: string, fault: InjectedFault, signal: AbortSignal) => Promise<boolean>;
-  events: Pick<EventLog, 'add'>;
+  events: Pick<NetworkEventLog, 'add'>;
   clock: Clock;
   log: Logger;
 }
 
-export interface GameDayOptions {
+export interface GameDayDrillRunnerOptions {
   isAllowed: boolean;
   copies: number;
   startGraceMs: number;
@@ -55,14 +55,14 @@ interface Game {
   limits: GameDayTimeLimits;
 }
 
-export class GameDay implements LifecycleService {
+export class GameDayDrillRunner implements LifecycleService {
   private game: Game | undefined;
   private isBeginning = false;
   private readonly background: BackgroundTasks;
 
   constructor(
-    private readonly deps: GameDayDeps,
-    private readonly options: GameDayOptions,
+    private readonly deps: GameDayDrillRunnerDeps,
+    private readonly options: GameDayDrillRunnerOptions,
   ) {
     this.background = new BackgroundTasks(deps);
   }
@@ -93,7 +93,7 @@ export class GameDay implements LifecycleService {
     const audit = new GameDayDataAudit(this.deps, { node, copies: this.options.copies });
     this.isBeginning = true;
     try {
-      const isAgreed = await within(clock, AUDIT_MS, this.background.signal, async (signal) => {
+      const isAgreed = await runWithTimeout(clock, AUDIT_MS, this.background.signal, async (signal) => {
         await audit.note(signal);
         return this.deps.inflict(node, fault, signal).catch((error: unknown) => {
           if (isDomainError(error, 'wire/unknown-method')) return false;
@@ -108,7 +108,7 @@ export class GameDay implements LifecycleService {
     const cutMs = fault.kind === 'cut' ? seconds * 1000 : undefined;
     const game: Game = {
       about: { node, name, fault: fault.kind, seconds, startedAt: clock.now() },
-      faultAtMs: clock.monotonic() + FAULT_DELAY_MS,
+      faultAtMs: clock.monotonic() + FAULT_INJECTION_DELAY_MS,
       seen: { nowMs: 0, isOver: false, cutMs, accounts: audit.accounts.size, files: audit.files.size, moved: 0 },
       audit,
       limits: this.options.limits,
@@ -128,7 +128,7 @@ export class GameDay implements LifecycleService {
     this.repeat(
       game,
       () => Math.min(most, Math.max(least, game.seen.nowMs / 20)),
-      (stopping) => within(clock, AUDIT_MS, stopping, (signal) => this.auditHolders(game, signal)),
+      (stopping) => runWithTimeout(clock, AUDIT_MS, stopping, (signal) => this.auditHolders(game, signal)),
     );
   }
 

@@ -1,6 +1,6 @@
 /**
- * Pure functions that grade the guarantees of docs/design/guarantees.md from a game day's observations. Times are relative to
- * the fault.
+ * Pure functions that grade the guarantees of docs/design/guarantees.md from a game day's observations. Times are
+ * relative to the fault.
  */
 import { formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { GameDayCheckResult } from './views.js';

@@ -3,10 +3,10 @@
  * longer periods.
  */
 import type { PeerLoad } from '../members/peer.js';
-import type { LoadSeries } from './views.js';
+import type { NodeLoadTimeSeries } from './views.js';
 
 const SPANS = { hour: { stepMs: 10_000, steps: 360 }, day: { stepMs: 300_000, steps: 288 } } as const;
-export type LoadHistoryPeriod = keyof typeof SPANS;
+export type NodeLoadHistoryPeriod = keyof typeof SPANS;
 
 const STATS = ['running', 'queued', 'atRiskBytes'] as const;
 type Load = Pick<PeerLoad, (typeof STATS)[number]>;
@@ -15,7 +15,7 @@ class Ring {
   private readonly values: Float32Array;
   private newest = 0;
 
-  constructor(private readonly span: (typeof SPANS)[LoadHistoryPeriod]) {
+  constructor(private readonly span: (typeof SPANS)[NodeLoadHistoryPeriod]) {
     this.values = new Float32Array(span.steps * STATS.length).fill(Number.NaN);
   }
 
@@ -26,7 +26,7 @@ class Ring {
     });
   }
 
-  series(now: number): LoadSeries {
+  series(now: number): NodeLoadTimeSeries {
     const { stepMs, steps } = this.span;
     const first = this.advanceTo(now) - steps + 1;
     const of = (index: number) =>
@@ -58,9 +58,9 @@ class Ring {
   }
 }
 
-export class LoadHistory {
+export class NodeLoadHistory {
   /** Each member's ring buffers, by PeerId. */
-  private readonly nodes = new Map<string, Record<LoadHistoryPeriod, Ring>>();
+  private readonly nodes = new Map<string, Record<NodeLoadHistoryPeriod, Ring>>();
 
   add(peer: string, load: Load, now: number): void {
     const rings = this.nodes.get(peer) ?? { hour: new Ring(SPANS.hour), day: new Ring(SPANS.day) };
@@ -69,7 +69,7 @@ export class LoadHistory {
     rings.day.add(load, now);
   }
 
-  of(peer: string, span: LoadHistoryPeriod, now: number): LoadSeries {
+  of(peer: string, span: NodeLoadHistoryPeriod, now: number): NodeLoadTimeSeries {
     return (this.nodes.get(peer)?.[span] ?? new Ring(SPANS[span])).series(now);
   }
 }

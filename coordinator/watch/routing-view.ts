@@ -1,9 +1,9 @@
 /** Explains where the gateway would route an anonymous user now. It has no side effects. */
 import { parseAddress } from '../../protocol/runtime/addresses.js';
-import type { Homes } from '../homes/homes.js';
+import type { HomeNodeAssigner } from '../homes/homes.js';
 import { type GeolocationResult, parseLocation } from '../members/location.js';
 import { dashboardErrors } from './errors.js';
-import type { RoutingView } from './views.js';
+import type { RoutingExplanation } from './views.js';
 
 const RANKED_MAX = 10;
 const REASONS_MAX = 30;
@@ -13,9 +13,9 @@ const REASONS_MAX = 30;
  * @throws `dashboard/bad-address`, `coordinator/bad-location`
  */
 export function explainRouting(
-  deps: { homes: Pick<Homes, 'nearest'>; locate: (address: string) => GeolocationResult },
+  deps: { homes: Pick<HomeNodeAssigner, 'nearest'>; locate: (address: string) => GeolocationResult },
   text: string,
-): RoutingView {
+): RoutingExplanation {
   const isPlace = text.includes(',');
   if (!isPlace && parseAddress(text) === undefined) throw dashboardErrors('bad-address', { text });
   const { location, reason } = isPlace ? { location: parseLocation(text), reason: 'as entered' } : deps.locate(text);

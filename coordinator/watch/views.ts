@@ -8,7 +8,7 @@ export interface MapCoordinates {
   lon: number;
 }
 
-export interface NodeRow {
+export interface DashboardNodeRow {
   peerId: string;
   name: string;
   nodeNumber: number;
@@ -52,7 +52,7 @@ export interface NetworkSummary {
 }
 
 /** A traffic flow: the number of users routed from one map cell to one node. */
-export interface TrafficFlow {
+export interface VisitorTrafficFlow {
   from: MapCoordinates;
   to: string;
   visitors: number;
@@ -62,10 +62,10 @@ export interface TrafficFlow {
 export interface DashboardFeedUpdate {
   now: number;
   isWhole: boolean;
-  nodes: (Partial<NodeRow> & { peerId: string })[];
+  nodes: (Partial<DashboardNodeRow> & { peerId: string })[];
   gone: string[];
   summary?: NetworkSummary;
-  ways?: TrafficFlow[];
+  ways?: VisitorTrafficFlow[];
 }
 
 export const EVENT_KINDS = ['node', 'accounts', 'operator', 'game day', 'coordinator'] as const;
@@ -81,13 +81,13 @@ export interface NetworkEvent {
   nodes: string[];
 }
 
-export interface EventPage {
+export interface NetworkEventPage {
   events: NetworkEvent[];
   hasMore: boolean;
 }
 
 /** A node's load over time: the peak in each interval, or null if there was no heartbeat. */
-export interface LoadSeries {
+export interface NodeLoadTimeSeries {
   from: number;
   stepMs: number;
   running: (number | null)[];
@@ -95,7 +95,7 @@ export interface LoadSeries {
   atRiskBytes: (number | null)[];
 }
 
-export interface DrainStep {
+export interface DrainStepProgress {
   what: string;
   unit: 'count' | 'bytes';
   left: number;
@@ -106,18 +106,18 @@ export interface DrainStep {
 
 export interface DrainView {
   since: number;
-  steps: DrainStep[];
+  steps: DrainStepProgress[];
   /** Estimated remaining time, or null if there has been no recent progress. */
   leftMs: number | null;
   say: string;
 }
 
-export interface NodeView {
-  load: LoadSeries;
+export interface DashboardNodeDetails {
+  load: NodeLoadTimeSeries;
   drain: DrainView | null;
 }
 
-export interface RoutingView {
+export interface RoutingExplanation {
   location: MapCoordinates | null;
   locationReason: string;
   node: string | null;

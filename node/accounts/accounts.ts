@@ -6,7 +6,7 @@
  * completed at its first sign-in.
  */
 
-import { createDraftEntry, type EntryPayload } from '../../protocol/account/entries.js';
+import { createDraftEntry, type LogEntryPayload } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import {
   type AccountRecord,
@@ -25,16 +25,21 @@ import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
 import { redactIfPurged, UserAdministration, type UserFilter } from './administration/administration.js';
-import { RemoteUsers, type RemoteUsersDeps } from './administration/remote-users.js';
+import { RemoteUserAdministration, type RemoteUserAdministrationDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
 import { isEmailUnverified, UserAdmission, type UserAdmissionDeps } from './admission/admission.js';
-import type { AdmissionRules, EmailAddressSource } from './admission/policy.js';
+import type { EmailAddressSource, UserAdmissionRules } from './admission/policy.js';
 import { AnonymousUsers, type AnonymousUsersDeps } from './anonymous-users.js';
-import { AccountKeys, hasCoordinatorLease, listActiveApiKeys, type WaitForLocalAccount } from './auth/account-keys.js';
+import {
+  AccountApiKeys,
+  hasCoordinatorLease,
+  listActiveApiKeys,
+  type WaitForLocalAccount,
+} from './auth/account-keys.js';
 import type { SecretCipher } from './auth/api-keys.js';
 import { LinkedIdentities } from './auth/identities.js';
 import { LoginVerifier } from './auth/logins.js';
-import type { PasswordHasher, PasswordOptions } from './auth/passwords.js';
+import type { PasswordHasher, PasswordHashingOptions } from './auth/passwords.js';
 import { OpenedSharingLinks } from './auth/presented-links.js';
 import { applyMissedRevocations, getNextSessionCutoff, type QueryRevocations } from './auth/revocations.js';
 import {
@@ -45,11 +50,11 @@ import {
   type SessionIssuers,
   Sessions,
 } from './auth/session.js';
-import { type Directory, type DirectoryAccount, withTakeoverRetry } from './directory.js';
+import { type DirectoryAccount, retryOnCoordinatorFailover, type UserDirectory } from './directory.js';
 import { accountErrors } from './errors.js';
 import { type AccountScanFilter, HomeAccountScanner } from './homed-accounts.js';
 import type { InstitutionLogs } from './institution/institutions.js';
-import type { RightsStore } from './institution/rights.js';
+import type { RoleGroupQuotaStore } from './institution/rights.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
 import { DiskQuotaChecker } from './usage.js';
@@ -61,7 +66,7 @@ export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUs
   store: Store;
   accountLog: AccountLog;
   leases: LeaseSource;
-  directory: Directory;
+  directory: UserDirectory;
   ids: { next(): string };
   clock: Clock;
   random: Random;
@@ -71,20 +76,20 @@ export interface AccountsDeps extends Pick<UserAdmissionDeps, 'audit' | 'isOwnUs
   trust?: () => SessionIssuers;
   /** Policy and callbacks for anonymous users. If omitted, anonymous use is disabled. */
   visitors?: Pick<AnonymousUsersDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
-  userHomes?: RemoteUsersDeps['userHomes'];
+  userHomes?: RemoteUserAdministrationDeps['userHomes'];
   isErased?: (account: string) => boolean;
   /** Storage for roles, groups and quotas. Defaults to rows in the node's local store. */
-  rights?: RightsStore;
+  rights?: RoleGroupQuotaStore;
   institutions?: InstitutionLogs;
   log?: Logger;
   hasher?: PasswordHasher | undefined;
 }
 
 export interface AccountsOptions {
-  passwordHashing: PasswordOptions;
+  passwordHashing: PasswordHashingOptions;
   sessionHours: number;
   /** Restrictions on sign-up and sign-in. If omitted, anyone may sign up. */
-  rules?: AdmissionRules;
+  rules?: UserAdmissionRules;
 }
 
 export interface SignInResult {
@@ -101,14 +106,14 @@ export class Accounts implements LifecycleService {
   readonly links: OpenedSharingLinks;
   readonly admins: Admins;
   readonly admission: UserAdmission;
-  readonly keys: AccountKeys;
+  readonly keys: AccountApiKeys;
   readonly identities: LinkedIdentities;
   readonly roles: Roles;
   readonly quotas: Quotas;
   readonly usage: DiskQuotaChecker;
   readonly visitors: AnonymousUsers;
   readonly homed: HomeAccountScanner;
-  readonly remote: RemoteUsers;
+  readonly remote: RemoteUserAdministration;
   readonly administration: UserAdministration;
   readonly people: UserLookup;
   private readonly logins: LoginVerifier;
@@ -142,11 +147,11 @@ export class Accounts implements LifecycleService {
     });
     this.logins = new LoginVerifier(deps, options.passwordHashing);
     this.homed = new HomeAccountScanner(deps);
-    this.remote = new RemoteUsers(deps);
+    this.remote = new RemoteUserAdministration(deps);
     this.administration = new UserAdministration({ ...deps, accounts: this });
     this.people = new UserLookup({ ...deps, accounts: this });
     this.identities = new LinkedIdentities(deps);
-    this.keys = new AccountKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
+    this.keys = new AccountApiKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
   }
 
   async start(): Promise<void> {
@@ -293,7 +298,7 @@ export class Accounts implements LifecycleService {
     change: { current?: string; password: string; confirm?: string | null },
   ): Promise<void> {
     const password = checkPassword(change.password, change.confirm);
-    const known = await withTakeoverRetry(this.deps.directory, () => this.deps.directory.byId(account));
+    const known = await retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.byId(account));
     if (!known) throw accountErrors('not-found', { id: account });
     // The current password is omitted only for an authorised reset, which the caller has already checked.
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
@@ -400,7 +405,7 @@ export class Accounts implements LifecycleService {
   }
 
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
-    return withTakeoverRetry(this.deps.directory, () => this.deps.directory.find(login));
+    return retryOnCoordinatorFailover(this.deps.directory, () => this.deps.directory.find(login));
   }
 
   /** Resolves a public name or e-mail address to an account id from local logs, without querying the directory. */
@@ -497,7 +502,7 @@ export class Accounts implements LifecycleService {
   private async append<T extends Parameters<typeof createDraftEntry>[0]>(
     account: string,
     type: T,
-    payload: EntryPayload<T>,
+    payload: LogEntryPayload<T>,
   ): Promise<void> {
     await this.deps.accountLog.append(account, () => [createDraftEntry(type, payload)]);
   }

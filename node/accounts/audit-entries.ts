@@ -1,6 +1,6 @@
 /**
- * Derives audit events from the entries that this node writes to account logs. Every change of a permission or a credential
- * is such an entry, so a new route or record kind is audited without code of its own. Pure.
+ * Derives audit events from the entries that this node writes to account logs. Every change of a permission or a
+ * credential is such an entry, so a new route or record kind is audited without code of its own. Pure.
  */
 import type { AccountLogEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { AuditEvent } from './audit-log.js';

@@ -5,26 +5,26 @@
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import {
-  type Directory,
   type DirectoryAccount,
   type PasswordVerifier,
+  retryOnCoordinatorFailover,
+  type UserDirectory,
   type VerifiedSignIn,
-  withTakeoverRetry,
 } from './directory.js';
 
 type Change = { email?: string; username?: string; passwordHash?: string };
 
-export class DelegatingUserDirectory implements Directory {
-  private network: Directory | undefined;
+export class DelegatingUserDirectory implements UserDirectory {
+  private network: UserDirectory | undefined;
   private changing: () => void = () => {};
 
   constructor(
-    private readonly own: Directory,
+    private readonly own: UserDirectory,
     /** Whether the account stays in the local directory even after this node has joined a network. */
     private readonly staysHere: (account: string) => boolean = () => false,
   ) {}
 
-  use(network: Directory): void {
+  use(network: UserDirectory): void {
     this.network = network;
   }
 
@@ -90,16 +90,16 @@ export class DelegatingUserDirectory implements Directory {
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
-    return withTakeoverRetry(this.network, request);
+    return retryOnCoordinatorFailover(this.network, request);
   }
 
-  private directoryFor(account: string): Directory {
+  private directoryFor(account: string): UserDirectory {
     return this.network === undefined || this.staysHere(account) ? this.own : this.network;
   }
 
   /** Queries the network's directory, then falls back to the local one for accounts that exist only on this node. */
   private async lookUp(
-    query: (directory: Directory) => Promise<DirectoryAccount | undefined>,
+    query: (directory: UserDirectory) => Promise<DirectoryAccount | undefined>,
   ): Promise<DirectoryAccount | undefined> {
     if (this.network === undefined) return query(this.own);
     const local = async () => {

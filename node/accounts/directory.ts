@@ -28,7 +28,7 @@ export interface VerifiedSignIn {
   handOff?: string;
 }
 
-export interface Directory {
+export interface UserDirectory {
   /**
    * Atomically reserves the e-mail address and name for a new account, with this node as its home.
    * @throws `directory/email-taken`, `directory/username-taken`, `directory/away`
@@ -61,13 +61,15 @@ export interface Directory {
    * @throws `directory/away`
    */
   handOff(account: string): Promise<string | undefined>;
-  /** Repeats an idempotent request that fails with `directory/away` while the coordinator's standby may be taking over. */
+  /**
+   * Repeats an idempotent request that fails with `directory/away` while the coordinator's standby may be taking over.
+   */
   retryDuringTakeover?<T>(request: () => Promise<T>): Promise<T>;
 }
 
 /** Runs a directory request, retrying while the standby takes over. Use only for requests that have no fallback. */
-export function withTakeoverRetry<T>(
-  directory: Pick<Directory, 'retryDuringTakeover'> | undefined,
+export function retryOnCoordinatorFailover<T>(
+  directory: Pick<UserDirectory, 'retryDuringTakeover'> | undefined,
   request: () => Promise<T>,
 ): Promise<T> {
   return directory?.retryDuringTakeover?.(request) ?? request();

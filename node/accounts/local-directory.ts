@@ -8,11 +8,11 @@
  * - `directory.key`: SHA-256 of an API key → JSON {account, revoked}, retained after revocation
  */
 
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import type { Directory, DirectoryAccount, PasswordVerifier, VerifiedSignIn } from './directory.js';
+import type { DirectoryAccount, PasswordVerifier, UserDirectory, VerifiedSignIn } from './directory.js';
 
 const NS = {
   account: 'directory.account',
@@ -29,7 +29,7 @@ interface StoredKey {
   revoked: boolean;
 }
 
-export class LocalDirectory implements Directory {
+export class StandaloneUserDirectory implements UserDirectory {
   private readonly mutex = new Semaphore(1);
 
   constructor(private readonly deps: { store: Store; peerId: string; onClaimed?: (account: string) => void }) {}
@@ -40,10 +40,10 @@ export class LocalDirectory implements Directory {
       const before = await this.byId(claim.account);
       if (before) {
         if (sameDetails(before, record)) return before;
-        throw directoryErrors('account-exists', { account: claim.account });
+        throw accountDirectoryErrors('account-exists', { account: claim.account });
       }
-      if (await this.owner('email', claim.email)) throw directoryErrors('email-taken');
-      if (await this.owner('username', claim.username)) throw directoryErrors('username-taken');
+      if (await this.owner('email', claim.email)) throw accountDirectoryErrors('email-taken');
+      if (await this.owner('username', claim.username)) throw accountDirectoryErrors('username-taken');
       await this.deps.store.commit([put(record), name('email', record), name('username', record)]);
       this.deps.onClaimed?.(record.account);
       return record;
@@ -73,7 +73,7 @@ export class LocalDirectory implements Directory {
   putKey(key: { account: string; hash: string; revoked: boolean }): Promise<void> {
     return this.mutex.run(async () => {
       const before = readJson<StoredKey>(await this.deps.store.get(NS.key, key.hash));
-      if (before?.revoked && !key.revoked) throw directoryErrors('key-revoked');
+      if (before?.revoked && !key.revoked) throw accountDirectoryErrors('key-revoked');
       const stored: StoredKey = { account: key.account, revoked: key.revoked };
       await this.deps.store.commit([{ ns: NS.key, key: key.hash, value: JSON.stringify(stored) }]);
     });
@@ -82,7 +82,7 @@ export class LocalDirectory implements Directory {
   update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void> {
     return this.mutex.run(async () => {
       const before = await this.byId(account);
-      if (!before) throw directoryErrors('not-found');
+      if (!before) throw accountDirectoryErrors('not-found');
       const after: DirectoryAccount = {
         ...before,
         ...(change.email !== undefined ? { email: change.email } : {}),
@@ -92,7 +92,7 @@ export class LocalDirectory implements Directory {
       const ops: StoreOp[] = [put(after)];
       for (const kind of ['email', 'username'] as const) {
         if (after[kind].toLowerCase() === before[kind].toLowerCase()) continue;
-        if (await this.owner(kind, after[kind])) throw directoryErrors(`${kind}-taken`);
+        if (await this.owner(kind, after[kind])) throw accountDirectoryErrors(`${kind}-taken`);
         ops.push({ ns: NS[kind], key: before[kind].toLowerCase(), delete: true }, name(kind, after));
       }
       await this.deps.store.commit(ops);
@@ -112,7 +112,7 @@ export class LocalDirectory implements Directory {
   async signIn(login: string, password: string, check: PasswordVerifier): Promise<VerifiedSignIn> {
     const account = await this.find(login);
     const isCorrect = account ? await check.verify(account.passwordHash, password) : await check.verifyNobody(password);
-    if (!account || !isCorrect) throw directoryErrors('wrong-password');
+    if (!account || !isCorrect) throw accountDirectoryErrors('wrong-password');
     return { account };
   }
 

@@ -9,7 +9,7 @@ import { issueLease } from '../../protocol/trust/lease.js';
 
 const HELD_MAX = 10_000;
 
-export class LocalLeases implements LeaseSource {
+export class StandaloneLeases implements LeaseSource {
   private readonly held = new Map<string, WriteLease>();
 
   constructor(private readonly deps: { signer: Signer; clock: Clock }) {}

@@ -6,19 +6,19 @@
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
-import { applicableQuotas, defaultQuota, type UserKind } from './institution/quota-choice.js';
+import { applicableQuotas, type DefaultQuotaUserKind, defaultQuota } from './institution/quota-choice.js';
 import {
   buildUserRemovalChanges,
   getPersonalQuotaName,
-  type InstitutionRights,
   listByDeletedState,
   listUserGroups,
-  type RightsChange,
-  type RightsStore,
   type RoleGroupOrQuota,
+  type RoleGroupQuotaChange,
+  type RoleGroupQuotaSnapshot,
+  type RoleGroupQuotaStore,
 } from './institution/rights.js';
 import { appendIdToName } from './institution/rights-entries.js';
-import { RowBackedRightsStore } from './institution/row-rights.js';
+import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 import { assertNameAvailable, type Roles } from './roles.js';
 
 export { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION } from './institution/rights.js';
@@ -28,17 +28,17 @@ export type Quota = RoleGroupOrQuota<'quota'>;
 const UNITS = ['', 'K', 'M', 'G', 'T', 'P', 'E'];
 
 export class Quotas {
-  private readonly rights: RightsStore;
+  private readonly rights: RoleGroupQuotaStore;
 
   constructor(
     private readonly deps: {
       store: Store;
       ids: { next(): string };
       roles: Pick<Roles, 'groupsOf'>;
-      rights?: RightsStore;
+      rights?: RoleGroupQuotaStore;
     },
   ) {
-    this.rights = deps.rights ?? new RowBackedRightsStore(deps.store);
+    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
   }
 
   start(): Promise<void> {
@@ -58,7 +58,7 @@ export class Quotas {
    * Returns the account's quota in bytes, or undefined if unlimited. This node's quotas apply if the user's institution
    * is unknown.
    */
-  limitOf(account: string, kind: UserKind = 'registered'): number | undefined {
+  limitOf(account: string, kind: DefaultQuotaUserKind = 'registered'): number | undefined {
     const own = this.rights.own();
     const rights = this.rights.of(account) ?? own;
     if (rights.quota.size === 0) return undefined;
@@ -77,7 +77,7 @@ export class Quotas {
    * Returns the default quota for users who sign up at this node. An institution can have several defaults, imported
    * from its different nodes.
    */
-  defaultFor(kind: UserKind): Quota | undefined {
+  defaultFor(kind: DefaultQuotaUserKind): Quota | undefined {
     return defaultQuota(this.list({ deleted: false }), kind, this.rights.self);
   }
 
@@ -131,7 +131,7 @@ export class Quotas {
 }
 
 /** Returns the changes that unset the previous defaults when `quota` becomes the default for a kind of user. */
-function formerDefaults(own: InstitutionRights, quota: Quota): RightsChange[] {
+function formerDefaults(own: RoleGroupQuotaSnapshot, quota: Quota): RoleGroupQuotaChange[] {
   if (quota.defaultFor === null || quota.deleted) return [];
   return [...own.quota.values()]
     .filter(({ id, defaultFor }) => id !== quota.id && defaultFor === quota.defaultFor)
@@ -142,7 +142,7 @@ function formerDefaults(own: InstitutionRights, quota: Quota): RightsChange[] {
  * Returns changes that purge duplicates of a personal quota. Two nodes may each have created one for the same user, and
  * the duplicate would otherwise still apply.
  */
-function duplicatesOf(own: InstitutionRights, id: string): RightsChange[] {
+function duplicatesOf(own: RoleGroupQuotaSnapshot, id: string): RoleGroupQuotaChange[] {
   const quota = own.quota.get(id);
   if (!quota?.users.some((user) => quota.name === getPersonalQuotaName(user))) return [];
   return [...own.quota.values()]

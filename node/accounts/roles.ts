@@ -1,19 +1,19 @@
 /**
  * The roles and groups that administrators create for permissions and quotas. They belong to an institution
- * (docs/design/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each user
- * also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
+ * (docs/design/decisions/078-institution-log.md); methods that take no account operate on this node's institution. Each
+ * user also has a private role with the account's id, and creates roles by sharing (kinds/role.ts).
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import {
   buildUserRemovalChanges,
-  type InstitutionRights,
   listByDeletedState,
   listUserGroups,
-  type RightsStore,
   type RoleGroupOrQuota,
+  type RoleGroupQuotaSnapshot,
+  type RoleGroupQuotaStore,
 } from './institution/rights.js';
-import { RowBackedRightsStore } from './institution/row-rights.js';
+import { RowBackedRoleGroupQuotaStore } from './institution/row-rights.js';
 
 export type Role = RoleGroupOrQuota<'role'>;
 export type Group = RoleGroupOrQuota<'group'>;
@@ -22,12 +22,12 @@ export type Group = RoleGroupOrQuota<'group'>;
 const ENTRIES_MAX = 10_000;
 
 export class Roles {
-  private readonly rights: RightsStore;
+  private readonly rights: RoleGroupQuotaStore;
   /** The roles of each account, cached for as long as the snapshot is current. */
-  private readonly roleCache = new WeakMap<InstitutionRights, Map<string, string[]>>();
+  private readonly roleCache = new WeakMap<RoleGroupQuotaSnapshot, Map<string, string[]>>();
 
-  constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RightsStore }) {
-    this.rights = deps.rights ?? new RowBackedRightsStore(deps.store);
+  constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RoleGroupQuotaStore }) {
+    this.rights = deps.rights ?? new RowBackedRoleGroupQuotaStore(deps.store);
   }
 
   start(): Promise<void> {
@@ -144,7 +144,7 @@ export class Roles {
     return after;
   }
 
-  private getAssignedRoles(rights: InstitutionRights, account: string): string[] {
+  private getAssignedRoles(rights: RoleGroupQuotaSnapshot, account: string): string[] {
     const cache = this.roleCache.get(rights) ?? new Map<string, string[]>();
     const known = cache.get(account);
     if (known) return known;
@@ -157,7 +157,7 @@ export class Roles {
   }
 }
 
-function buildCreateChange(own: InstitutionRights, kind: 'role' | 'group', after: RoleGroupOrQuota) {
+function buildCreateChange(own: RoleGroupQuotaSnapshot, kind: 'role' | 'group', after: RoleGroupOrQuota) {
   assertNameAvailable(kind, own[kind], after.name);
   return { kind, id: after.id, after };
 }

@@ -45,10 +45,10 @@ export class DiskQuotaChecker {
   }
 }
 
-export function usedBytes(view: AccountView): number {
+export function getAccountUsedBytes(view: AccountView): number {
   return view.usage().bytes;
 }
 
-export function usedTags(view: AccountView): string[] {
+export function listAccountTags(view: AccountView): string[] {
   return view.usage().tags;
 }

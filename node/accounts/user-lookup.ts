@@ -2,7 +2,7 @@
 import { isAccountPurged } from '../../protocol/account/records.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts, AccountsDeps } from './accounts.js';
-import { withTakeoverRetry } from './directory.js';
+import { retryOnCoordinatorFailover } from './directory.js';
 
 export interface UserLookupDeps extends Pick<AccountsDeps, 'accountLog' | 'directory' | 'isErased'> {
   accounts: Pick<Accounts, 'isHome' | 'record'>;
@@ -18,7 +18,7 @@ export class UserLookup {
     if (!isId && !addressOrId.includes('@')) return undefined;
     const found = await (isId
       ? directory.byId(addressOrId)
-      : withTakeoverRetry(directory, () => directory.find(addressOrId))
+      : retryOnCoordinatorFailover(directory, () => directory.find(addressOrId))
     ).catch(async (error: unknown) => {
       // If the directory is unreachable, fall back to a local copy of the account log to resolve the id.
       const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));

@@ -11,7 +11,7 @@ import { genomeRoutes } from './datasets/genomes.js';
 import { materializeRoutes } from './datasets/materialize.js';
 import { permissionFormRoutes } from './datasets/permission-forms.js';
 import { taskRoutes } from './datasets/tasks.js';
-import { archiveRoutes } from './histories/archives.js';
+import { zipDownloadRoutes } from './histories/archives.js';
 import { historyItemArchiveRoutes } from './histories/content-stores.js';
 import { historyContentsRoutes } from './histories/contents.js';
 import { copyDatasetsRoutes } from './histories/copy-datasets.js';
@@ -22,11 +22,11 @@ import { historyLegacyRoutes } from './histories/history-legacy.js';
 import { historySummaryRoutes } from './histories/history-summaries.js';
 import { sharedLinkRoutes } from './histories/shared-links.js';
 import { sharingRoutes } from './histories/sharing.js';
-import { storageRoutes } from './histories/storage.js';
+import { storageDashboardRoutes } from './histories/storage.js';
 import { tagRoutes } from './histories/tags.js';
 import { signInHandOffRoutes } from './http/hand-off.js';
 import type { RouteFile } from './http/route-file.js';
-import { entryPointRoutes } from './jobs/entry-points.js';
+import { interactiveEntryPointRoutes } from './jobs/entry-points.js';
 import { interactiveProxyRoutes } from './jobs/interactive-proxy.js';
 import { jobListRoutes } from './jobs/job-list.js';
 import { jobRoutes } from './jobs/jobs.js';
@@ -50,15 +50,15 @@ import { dataSourceToolRoutes } from './tools/tool-runner.js';
 import { toolShedRepositoryRoutes } from './tools/tool-shed-repositories.js';
 import { toolRoutes } from './tools/tools.js';
 import { unprivilegedToolRoutes } from './tools/unprivileged-tools.js';
-import { landingRoutes } from './uploads/landings.js';
+import { landingRequestRoutes } from './uploads/landings.js';
 import { remoteUrlProxyRoutes } from './uploads/proxy.js';
 import { remoteFileRoutes } from './uploads/remote-files.js';
 import { uploadRoutes } from './uploads/uploads.js';
-import { workbookRoutes } from './uploads/workbooks.js';
+import { spreadsheetTemplateRoutes } from './uploads/workbooks.js';
 import { adminFormRoutes } from './users/admin-forms.js';
 import { adminGridRoutes } from './users/admin-grids.js';
-import { admissionRoutes } from './users/admission.js';
-import { customBuildRoutes } from './users/custom-builds.js';
+import { emailAndTermsRoutes } from './users/admission.js';
+import { customGenomeBuildRoutes } from './users/custom-builds.js';
 import { favoriteRoutes } from './users/favorites.js';
 import { impersonationRoutes } from './users/impersonation.js';
 import { notificationRoutes } from './users/notifications.js';
@@ -66,7 +66,7 @@ import { openIdRoutes } from './users/openid.js';
 import { quotaRoutes } from './users/quotas.js';
 import { roleRoutes } from './users/roles.js';
 import { userFormRoutes } from './users/user-forms.js';
-import { userKeyRoutes } from './users/user-keys.js';
+import { userApiKeyRoutes } from './users/user-keys.js';
 import { userLegacyRoutes } from './users/user-legacy.js';
 import { userRoutes } from './users/users.js';
 import { pageRoutes } from './visualizations/pages.js';
@@ -85,8 +85,8 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   userLegacyRoutes,
   signInHandOffRoutes,
   userRoutes,
-  userKeyRoutes,
-  admissionRoutes,
+  userApiKeyRoutes,
+  emailAndTermsRoutes,
   favoriteRoutes,
   userFormRoutes,
   roleRoutes,
@@ -96,7 +96,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   configurationRoutes,
   datatypeRoutes,
   genomeRoutes,
-  customBuildRoutes,
+  customGenomeBuildRoutes,
   notificationRoutes,
   licenseRoutes,
   historyArchiveRoutes,
@@ -116,9 +116,9 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   datasetConversionRoutes,
   drsRoutes,
   taskRoutes,
-  archiveRoutes,
+  zipDownloadRoutes,
   collectionRoutes,
-  workbookRoutes,
+  spreadsheetTemplateRoutes,
   uploadRoutes,
   materializeRoutes,
   remoteFileRoutes,
@@ -133,7 +133,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   dynamicToolRoutes,
   tourRoutes,
   toolRequestRoutes,
-  landingRoutes,
+  landingRequestRoutes,
   adminGridRoutes,
   adminFormRoutes,
   impersonationRoutes,
@@ -142,7 +142,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   invocationArchiveRoutes,
   jobListRoutes,
   jobRoutes,
-  entryPointRoutes,
+  interactiveEntryPointRoutes,
   interactiveProxyRoutes,
   pageRoutes,
   libraryRoutes,
@@ -151,7 +151,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   libraryDatasetRoutes,
   libraryDownloadRoutes,
   tagRoutes,
-  storageRoutes,
+  storageDashboardRoutes,
   visualizationPluginRoutes,
   visualizationRoutes,
   workflowRoutes,

@@ -21,7 +21,7 @@ import {
   TCP_LISTEN_BACKLOG,
 } from '../../protocol/runtime/http/web-connections.js';
 import { redactSecrets } from '../../protocol/runtime/logging/redaction.js';
-import { KEEP_ALIVE_MS, splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
+import { HTTP_KEEP_ALIVE_TIMEOUT_MS, splitHostPort, toHttpListenError } from '../../protocol/runtime/p2p/listen.js';
 import { isSafeToRetryRequest } from '../../protocol/wire/http-proxy.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { accountHomeErrors } from '../network/homes/home-errors.js';
@@ -43,10 +43,10 @@ import type { ApiContext, ApiServerOptions } from './http/route-file.js';
 import { installJsonStreaming } from './http/streamed-responses.js';
 import { ROUTE_FILES } from './routes.js';
 import { type ClientBootstrapProvider, createClientBootstrap } from './site/boot.js';
-import { forwardAfterAccountMove, installFallbackRouting } from './site/failover.js';
-import { installMonitor } from './site/monitor.js';
+import { forwardAfterAccountMove, installHomeNodeProxying } from './site/failover.js';
+import { installHealthAndMetricsRoutes } from './site/monitor.js';
 import { getApiResourceName, isUnimplementedResource } from './site/unimplemented.js';
-import { installAdmissionCheck } from './users/admission.js';
+import { installEmailAndTermsCheck } from './users/admission.js';
 
 /** Serves the web client. Injected by the composition root, because adapters do not import each other. */
 export interface WebClientAdapter {
@@ -82,7 +82,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     bodyLimit: API_BODY_BYTES_MAX,
     requestTimeout: 0,
     connectionTimeout: BODY_IDLE_TIMEOUT_MS,
-    keepAliveTimeout: KEEP_ALIVE_MS,
+    keepAliveTimeout: HTTP_KEEP_ALIVE_TIMEOUT_MS,
     forceCloseConnections: 'idle',
     // Disabled because Fastify would accept the caller's request id without validating it.
     requestIdHeader: false,
@@ -99,7 +99,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
   app.addHook('onSend', addDefaultCspHeader);
-  if (options.monitor) installMonitor(app, options.monitor);
+  if (options.monitor) installHealthAndMetricsRoutes(app, options.monitor);
   await app.register(cookie);
   await installBodyParsers(app, deps.options['uploads.sizeMaxBytes']);
 
@@ -189,13 +189,13 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (resource !== undefined) served.add(resource);
   });
   installSignInHandOff(app, context);
-  installFallbackRouting(app, context);
+  installHomeNodeProxying(app, context);
   installJsonStreaming(app, log);
   if (options.secondHolder) installWaitForReplication(app, options.secondHolder);
   installAuth(app, deps, options);
   installToolOriginGuard(app, context);
   installDirectDownloads(app, context);
-  installAdmissionCheck(app, deps);
+  installEmailAndTermsCheck(app, deps);
   if (deps.audit) installAudit(app, deps.audit);
   installFairScheduling(app, clock);
   await deps.web?.register(app, boot);

@@ -4,10 +4,10 @@ import { EmailVerification } from '../accounts/admission/email-verification.js';
 import { checkAdmissionOptions } from '../accounts/admission/policy.js';
 import { PasswordResetLinks } from '../accounts/auth/password-links.js';
 import { createMailTransport } from '../accounts/mail/from-options.js';
-import { Mail } from '../accounts/mail/mail.js';
-import { Broadcasts } from '../accounts/notifications/broadcasts.js';
+import { OutgoingMailQueue } from '../accounts/mail/mail.js';
+import { BroadcastNotifications } from '../accounts/notifications/broadcasts.js';
 import { Notifications } from '../accounts/notifications/notifications.js';
-import { OpenId } from '../accounts/openid/openid.js';
+import { OpenIdClient } from '../accounts/openid/openid.js';
 import { OpenIdSignIn } from '../accounts/openid/sign-in.js';
 import { LandingRequests } from '../data/landings/landings.js';
 import { JobEmailNotifier } from '../jobs/notices.js';
@@ -19,7 +19,7 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
   checkAdmissionOptions(options);
   const mail = lifecycle.add(
     'e-mail',
-    new Mail({ store, clock, log: logger, carrier: await createMailTransport(options) }),
+    new OutgoingMailQueue({ store, clock, log: logger, carrier: await createMailTransport(options) }),
   );
   const notices = lifecycle.add(
     'job notices',
@@ -38,13 +38,13 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
   });
   const verification = new EmailVerification({ accounts, mail, sealer: core.keyRing, url: siteUrl, clock });
   const notifications = new Notifications({ accounts, accountLog: log, mail, url: siteUrl, ids, clock });
-  const broadcasts = lifecycle.add('broadcasts', new Broadcasts({ store, ids, clock }));
+  const broadcasts = lifecycle.add('broadcasts', new BroadcastNotifications({ store, ids, clock }));
   const landings = lifecycle.add(
     'landing requests',
     new LandingRequests({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
   );
   const { identities } = accounts;
-  const openId = new OpenId({ clock }, options['openid.providers']);
+  const openId = new OpenIdClient({ clock }, options['openid.providers']);
   const entrance = new OpenIdSignIn({
     identities,
     accounts,

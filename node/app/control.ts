@@ -1,19 +1,19 @@
 /** Builds the handlers for the commands that a running node receives on its control socket. Called by node.ts. */
 import { formatBackupStatus, readBackupStatus } from '../../protocol/ops/backup/record.js';
 import { createBackupHandlers } from '../../protocol/ops/backup/service.js';
-import { optionCommands } from '../../protocol/runtime/config/live-options.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { createConfigControlHandlers } from '../../protocol/runtime/config/live-options.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { createBundleHandlers } from '../commands/bundles.js';
 import { createJobCommandHandlers } from '../commands/jobs.js';
 import { createUserAdminHandlers } from '../commands/user-admin.js';
 import { createPasswordLinkHandlers, createUserCommandHandlers } from '../commands/users.js';
 import { createWorkflowHandlers, listMissingWorkflowTools } from '../commands/workflows.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
-import { awayCommand } from '../network/away/command.js';
+import { createTemporaryShutdownCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
 import type { Drain } from '../network/drain/drain.js';
 import { RECEIPT_FILE } from '../network/drain/receipt-file.js';
-import type { NetworkRecord } from '../network/network-record.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
 import type { NodeStatusReporter } from '../status/node-status.js';
 import type { AdminOverview } from '../status/overview.js';
 import { formatNodeStatus } from '../status/status-text.js';
@@ -27,10 +27,10 @@ export interface NodeControlCommandDeps {
   drain: Drain;
   status: NodeStatusReporter;
   overview: AdminOverview;
-  canStop: ControlHandler;
-  eraseUser?: ControlHandler;
+  canStop: ControlCommandHandler;
+  eraseUser?: ControlCommandHandler;
   /** Starts the network services after the running node has joined a network. */
-  takePart: (record: NetworkRecord) => Promise<void>;
+  takePart: (record: JoinedNetworkRecord) => Promise<void>;
   /** The address that the node listens on. */
   url: () => string;
   /** Returns the default duration of `galaxy-node away`, used when the operator gives none. */
@@ -41,7 +41,7 @@ export interface NodeControlCommandDeps {
   stop: () => void;
 }
 
-export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlHandler> {
+export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<string, ControlCommandHandler> {
   const { core, domain, drain, status } = deps;
   const { folder, store, blobs, accounts, neighbours } = core;
   const { toolbox, jobs, passwords, histories } = domain;
@@ -57,9 +57,9 @@ export function createNodeControlCommands(deps: NodeControlCommandDeps): Record<
     'missing-tools': () => listMissingWorkflowTools(accounts, core.log, toolbox),
     ...createJobCommandHandlers({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...createBundleHandlers(() => neighbours.now.bundles),
-    ...optionCommands(core.live),
+    ...createConfigControlHandlers(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
-    away: awayCommand({
+    away: createTemporaryShutdownCommand({
       absence: () => neighbours.now.absence,
       drainState: () => drain.state,
       get usualMs() {

@@ -7,65 +7,65 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { prepareBlobFolder } from '../../protocol/blobs/shared-folder.js';
-import { Tombstones } from '../../protocol/erasure/tombstones.js';
+import { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { bytesToCachedRecordCount } from '../../protocol/log/memory-bound.js';
 import { createSegmentAuthenticator } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
-import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
-import { EvictedLogs } from '../../protocol/placement/eviction.js';
+import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
+import { EvictedLocalOnlyLogs } from '../../protocol/placement/eviction.js';
 import { PlacementPolicy } from '../../protocol/placement/policy.js';
 import { PlacementRules } from '../../protocol/placement/rules.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { EMPTY_CONFIG_SOURCES, LiveOptions } from '../../protocol/runtime/config/live-options.js';
-import { type DataFolder, type FolderInfo, folderErrors } from '../../protocol/runtime/data-folder.js';
-import { type OpenEventLoop, openEventLoop } from '../../protocol/runtime/event-loop.js';
-import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { type DataFolder, type DataFolderInfo, dataFolderErrors } from '../../protocol/runtime/data-folder.js';
+import { type EventLoopProbeFactory, openEventLoopProbe } from '../../protocol/runtime/event-loop.js';
+import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
-import { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
 import { levelStoreFactory, type Store, type StoreFactory } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { IdSource } from '../../protocol/wire/ids.js';
+import { EntityIdGenerator } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
 import { hasAdmissionRestrictions } from '../accounts/admission/policy.js';
 import { allowsAnonymousUsers, listAnonymousAccounts } from '../accounts/anonymous-users.js';
 import { deriveAuditEvent } from '../accounts/audit-entries.js';
 import { AuditLog } from '../accounts/audit-log.js';
 import { loadSecretCipher } from '../accounts/auth/api-keys.js';
-import { KeyRing } from '../accounts/auth/key-ring.js';
+import { ApiKeyEncryptionKeys } from '../accounts/auth/key-ring.js';
 import type { PasswordHasher } from '../accounts/auth/passwords.js';
 import type { SessionIssuers } from '../accounts/auth/session.js';
 import { HeldLeases } from '../accounts/held-leases.js';
-import { InstitutionLease } from '../accounts/institution/institution-lease.js';
+import { InstitutionLogLeaseSource } from '../accounts/institution/institution-lease.js';
 import { InstitutionLogs } from '../accounts/institution/institutions.js';
-import { LogBackedRightsStore } from '../accounts/institution/log-rights.js';
-import { LocalDirectory } from '../accounts/local-directory.js';
-import { LocalLeases } from '../accounts/local-leases.js';
+import { LogBackedRoleGroupQuotaStore } from '../accounts/institution/log-rights.js';
+import { StandaloneUserDirectory } from '../accounts/local-directory.js';
+import { StandaloneLeases } from '../accounts/local-leases.js';
 import { isOwnInstitutionUser } from '../accounts/own-users.js';
-import { HandlerPool, type HandlerPoolOptions } from '../jobs/handler/handler-pool.js';
+import { JobHandlerPool, type JobHandlerPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { JobExecutor } from '../jobs/run-spec.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { FailoverAwareLeases } from '../network/failover/failover-leases.js';
-import { AccountOriginCache } from '../network/homes/origins.js';
-import { UnmergedEntryStore } from '../network/homes/unmerged.js';
+import { AccountOriginNodeCache } from '../network/homes/origins.js';
+import { UnmergedLogEntryStore } from '../network/homes/unmerged.js';
 import { SwitchableNetworkClient } from '../network/network-client.js';
-import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
+import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
-import type { ReferenceDisk } from '../toolbox/data-tables/line-files.js';
+import type { ReferenceDataFileSystem } from '../toolbox/data-tables/line-files.js';
 import { NODE_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
 export interface NodeRuntime {
   /** File system access to the reference data that data table rows name. Defaults to the real file system. */
-  referenceDisk?: ReferenceDisk;
+  referenceDisk?: ReferenceDataFileSystem;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -83,11 +83,14 @@ export interface NodeRuntime {
   /** Whether the usage tables are updated from the account log from startup, instead of from the first query. */
   followsUsage?: boolean;
   /** Opens the event loop monitor. If absent, the event loop is not monitored. */
-  eventLoop?: OpenEventLoop | undefined;
+  eventLoop?: EventLoopProbeFactory | undefined;
   /** Hashes and verifies passwords. */
   hasher?: PasswordHasher | undefined;
   /** Creates the executor that runs jobs. Defaults to a pool of handler processes. */
-  createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => JobExecutor & LifecycleService;
+  createExecutor?: (
+    deps: { clock: Clock; log: Logger },
+    options: JobHandlerPoolOptions,
+  ) => JobExecutor & LifecycleService;
 }
 
 const DEFAULT_RUNTIME = {
@@ -98,7 +101,7 @@ const DEFAULT_RUNTIME = {
   bundledTools: true,
   visualizations: true,
   followsUsage: false,
-  createExecutor: (...given) => new HandlerPool(...given),
+  createExecutor: (...given) => new JobHandlerPool(...given),
 } satisfies Partial<NodeRuntime>;
 
 export interface NodeCore {
@@ -108,12 +111,12 @@ export interface NodeCore {
   runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk' | 'fetch'> &
     Pick<NodeRuntime, 'hasher' | 'referenceDisk' | 'fetch'>;
   folder: DataFolder;
-  info: FolderInfo;
+  info: DataFolderInfo;
   key: NodeKey;
   store: Store;
-  lineage: DataFolderLineage;
-  tombstones: Tombstones;
-  ids: IdSource;
+  lineage: DataFolderStartHistory;
+  tombstones: AccountTombstoneStore;
+  ids: EntityIdGenerator;
   log: AccountLog;
   blobs: BlobStore;
   leases: HeldLeases;
@@ -122,41 +125,41 @@ export interface NodeCore {
    * home.
    */
   guests: FailoverAwareLeases;
-  unmerged: UnmergedEntryStore;
-  origins: AccountOriginCache;
+  unmerged: UnmergedLogEntryStore;
+  origins: AccountOriginNodeCache;
   institutions: InstitutionLogs;
   /** The placement rules that decide which nodes may hold each account's log and files, and run its jobs. */
   placement: PlacementPolicy;
-  evicted: EvictedLogs;
+  evicted: EvictedLocalOnlyLogs;
   neighbours: SwitchableNetworkClient;
-  localDirectory: LocalDirectory;
-  keyRing: KeyRing;
+  localDirectory: StandaloneUserDirectory;
+  keyRing: ApiKeyEncryptionKeys;
   accounts: Accounts;
   audit: AuditLog;
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => SessionIssuers;
-  membership: Membership;
+  membership: NetworkMembershipState;
   /** Whether the user signed up at this node's institution, regardless of the account's current home node. */
   isOwnUser: (account: string) => boolean;
   /** The health and metrics monitor. Undefined when a command opens the data folder of a stopped node. */
-  monitor: Monitor | undefined;
+  monitor: HealthAndMetricsService | undefined;
   /** Starts services in order and stops them in reverse. The composition root adds its adapters here too. */
-  lifecycle: Lifecycle;
+  lifecycle: ServiceLifecycleManager;
 }
 
 /** Tracks whether this node belongs to a network, and holds the network record once it has joined. */
-export class Membership {
+export class NetworkMembershipState {
   /** The network's member list, once the network client exists. */
   members: MemberList | undefined;
   private isListed: (peer: string) => boolean = () => false;
 
-  constructor(private current: NetworkRecord | undefined) {}
+  constructor(private current: JoinedNetworkRecord | undefined) {}
 
-  get record(): NetworkRecord | undefined {
+  get record(): JoinedNetworkRecord | undefined {
     return this.current;
   }
 
-  join(record: NetworkRecord): void {
+  join(record: JoinedNetworkRecord): void {
     this.current = record;
   }
 
@@ -173,7 +176,7 @@ export class Membership {
 export function systemRuntime(options: NodeOptions): NodeRuntime {
   return {
     clock: systemClock,
-    eventLoop: openEventLoop,
+    eventLoop: openEventLoopProbe,
     followsUsage: true,
     random: systemRandom,
     logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),
@@ -185,17 +188,17 @@ export async function openNodeCore(
   options: NodeOptions,
   folder: DataFolder,
   given: NodeRuntime = systemRuntime(options),
-  monitor?: Monitor,
+  monitor?: HealthAndMetricsService,
 ): Promise<NodeCore> {
   const runtime = { ...DEFAULT_RUNTIME, ...given };
   const { clock, logger } = runtime;
   const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
-    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
+    throw dataFolderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
   }
   folder.lock(new Date(clock.now()).toISOString());
-  const lifecycle = new Lifecycle({ log: logger });
+  const lifecycle = new ServiceLifecycleManager({ log: logger });
   lifecycle.add('folder', { stop: async () => folder.unlock() });
   // Opening a large folder takes a while, so the monitor reports that the node is starting.
   if (monitor) lifecycle.add('monitor', monitor);
@@ -243,7 +246,7 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   const opened = await stores.open(storeFolder);
   lifecycle.add('store', { stop: () => opened.close() });
   monitor?.watchStore(opened, storeFolder);
-  const lineage = lifecycle.add('lineage', await DataFolderLineage.open(opened, clock, randomHex(random, 16)));
+  const lineage = lifecycle.add('lineage', await DataFolderStartHistory.open(opened, clock, randomHex(random, 16)));
   const { store } = lineage;
   const info = folder.countStart();
   return { store, lineage, info, sealer, storeFolder, sharedFolder, blobFolder };
@@ -252,19 +255,19 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
 /** Loads which network this node belongs to, and which accounts it may write. */
 async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage }: Storage) {
   const { clock, random, logger } = runtime;
-  const membership = new Membership(await readNetworkRecord(store));
+  const membership = new NetworkMembershipState(await readJoinedNetworkRecord(store));
   const ids = lifecycle.add(
     'ids',
-    new IdSource(
+    new EntityIdGenerator(
       // Id ranges are reserved periodically even on an idle node, so these writes must not advance the counter that
       // detects a restore from backup.
       { clock: new JumpResistantClock(clock), random, store: lineage.uncounted, log: logger },
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
   );
-  const tombstones = await Tombstones.open(store);
+  const tombstones = await AccountTombstoneStore.open(store);
   const unclaimed = new Set<string>();
-  const localDirectory = new LocalDirectory({
+  const localDirectory = new StandaloneUserDirectory({
     store,
     peerId: key.peerId,
     onClaimed: (account) => unclaimed.add(account),
@@ -274,7 +277,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
     new HeldLeases({
       store,
       isErased: tombstones.has,
-      own: new LocalLeases({ signer: key, clock }),
+      own: new StandaloneLeases({ signer: key, clock }),
       isOwn: (account) => !isInstitutionLog(account) && (membership.record === undefined || unclaimed.has(account)),
     }),
   );
@@ -298,10 +301,10 @@ async function openData(
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
-  const origins = new AccountOriginCache({ leases, coordinator });
+  const origins = new AccountOriginNodeCache({ leases, coordinator });
   const trust = createSegmentAuthenticator({ signer: key, coordinator, origin: (account) => origins.of(account) });
-  const unmerged = new UnmergedEntryStore({ store, leases });
-  const lease = new InstitutionLease({ signer: key, clock, membership });
+  const unmerged = new UnmergedLogEntryStore({ store, leases });
+  const lease = new InstitutionLogLeaseSource({ signer: key, clock, membership });
   const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
   const placement = new PlacementPolicy({
     self: key.peerId,
@@ -310,7 +313,7 @@ async function openData(
     isErased: tombstones.has,
     originOf,
   });
-  const evicted = await EvictedLogs.open(store, placement);
+  const evicted = await EvictedLocalOnlyLogs.open(store, placement);
   const log = lifecycle.add(
     'account log',
     await openAccountLog(
@@ -355,7 +358,7 @@ function createAccounts(
   isOwnUser: NodeCore['isOwnUser'],
 ) {
   const { clock, random, logger } = runtime;
-  const keyRing = new KeyRing(sealer, { random });
+  const keyRing = new ApiKeyEncryptionKeys(sealer, { random });
   if (membership.record) keyRing.use(membership.record.networkKey);
   const sessionTrust = (): SessionIssuers => {
     const coordinator = membership.record?.coordinator;
@@ -405,7 +408,7 @@ function createAccounts(
         isOwnUser,
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),
         institutions,
-        rights: new LogBackedRightsStore({ self: key.peerId, store, institutions }),
+        rights: new LogBackedRoleGroupQuotaStore({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,
       },
       live.follow(() => ({

@@ -9,13 +9,13 @@ import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { BulkChanges } from '../data/bulk/changes.js';
 import { Collections } from '../data/collections/collections.js';
-import type { LocalJobActivity } from '../data/datasets/activity.js';
+import type { LiveJobStateTracker } from '../data/datasets/activity.js';
 import { Checksums } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
-import type { LibraryHost } from '../data/libraries/library-finder.js';
-import { LibraryMirror } from '../data/libraries/library-mirror.js';
+import type { LibraryNodeServices } from '../data/libraries/library-finder.js';
+import { InstitutionLibraryMirror } from '../data/libraries/library-mirror.js';
 import type { NodeAccessPolicy } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
@@ -110,7 +110,7 @@ export function createSharingDeps(core: NodeCore) {
 
 const CONCURRENT_LOG_FETCHES_MAX = 16;
 
-function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): LibraryHost {
+function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): LibraryNodeServices {
   const refresh = async (id: string, maxAgeMs?: number) => {
     if (!isInstitutionLog(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
     await institutions.refresh(id, isInstitutionLog(id) ? maxAgeMs : undefined);
@@ -132,18 +132,25 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
 
 export function createLibraryMaintenance(
   core: NodeCore,
-  libraryHost: LibraryHost,
+  libraryHost: LibraryNodeServices,
   isPaused: () => boolean,
-): LibraryMirror {
+): InstitutionLibraryMirror {
   const { log, neighbours } = core;
   const { clock, logger } = core.runtime;
-  return new LibraryMirror({ log, libraryHost, isStandalone: () => neighbours.isAlone, isPaused, clock, logger });
+  return new InstitutionLibraryMirror({
+    log,
+    libraryHost,
+    isStandalone: () => neighbours.isAlone,
+    isPaused,
+    clock,
+    logger,
+  });
 }
 
 interface HistoryServicesDeps {
   sharing: ReturnType<typeof createSharingDeps>;
   datatypes: ToolServices['datatypes'];
-  activity: LocalJobActivity;
+  activity: LiveJobStateTracker;
   unwanted: OrphanedJobCanceller;
   bringBlob: FetchAccountBlob;
 }

@@ -3,12 +3,12 @@
  * added to `eraseLocalState`.
  */
 import { erasureErrors } from '../../protocol/calls/erasure.js';
-import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { AccountEraser, type ErasureHooks, getUnerasedBackupInfo } from '../../protocol/erasure/eraser.js';
 import { readEmailFromLog } from '../../protocol/erasure/log-rows.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
-import { runUserAction } from '../accounts/administration/user-actions.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import { LOGIN_NAME_NAMESPACES } from '../accounts/local-directory.js';
 import { createUserEraseHandler } from '../commands/user-erase.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
@@ -25,7 +25,7 @@ export type NodeErasureServices = ReturnType<typeof createErasureServices>;
 export function createErasureServices(core: NodeCore, domain: DomainServices, isPaused: () => boolean) {
   const { store, log, blobs, tombstones, accounts, neighbours, membership, lifecycle } = core;
   const { clock, logger } = core.runtime;
-  const files = new ErasedFiles({ store, log: () => log });
+  const files = new ErasedAccountBlobList({ store, log: () => log });
   const untouched = () => getUnerasedBackupInfo(core.folder);
   const self = () => ({ peerId: core.key.peerId, name: 'this node', untouched: untouched() });
   const local = createLocalErasureAuthority({ tombstones, files, self, clock });
@@ -68,7 +68,7 @@ export function createErasureServices(core: NodeCore, domain: DomainServices, is
     clock,
     isInDirectory: async (account) => (await neighbours.directory.byId(account)) !== undefined,
     libraryHost: domain.libraryHost,
-    setDisabled: (account, disabled) => runUserAction({ accounts }, account, { type: 'disable', disabled }),
+    setDisabled: (account, disabled) => runAdminActionOnUser({ accounts }, account, { type: 'disable', disabled }),
     refresh: (account) => neighbours.now.otherHomes.refresh(account, 0),
   });
   return { eraser, files, untouched, isPaused, command };
@@ -77,7 +77,7 @@ export function createErasureServices(core: NodeCore, domain: DomainServices, is
 async function eraseLocalState(
   core: NodeCore,
   domain: DomainServices,
-  files: ErasedFiles,
+  files: ErasedAccountBlobList,
   account: string,
   signal: AbortSignal,
 ) {
@@ -87,7 +87,7 @@ async function eraseLocalState(
   await core.localDirectory.erase(account);
   await accounts.administration.erase(account);
   domain.scheduler.release(account);
-  await within(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
+  await runWithTimeout(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
     await raceWithAbortSignal(domain.uploads.erase(account), limit);
     await domain.jobs.erase(account, (outputs) => files.add(account, outputs), limit);
     // Another user's import may still be writing references to the erased account's files.

@@ -3,15 +3,15 @@
  * Called by node.ts.
  */
 
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { listUserSummaries } from '../accounts/user-summary.js';
-import { type OnRequest, trackActiveRequests } from '../api/http/active-requests.js';
+import { type RequestStartListener, trackActiveRequests } from '../api/http/active-requests.js';
 import { RequestEffectTracker } from '../api/http/effects.js';
 import { type ApiServer, createApiServer } from '../api/server.js';
 import { ticketSignInRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
-import { placementRoutes, rejectForbiddenProxies } from '../api/site/placement.js';
+import { dataPlacementRoutes, rejectForbiddenProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { listMissingWorkflowTools } from '../commands/workflows.js';
@@ -32,12 +32,12 @@ export interface NodeHttpServerDeps {
   status: NodeStatusReporter;
   overview: AdminOverview;
   userCopies?: DataLocationDescriber;
-  canStop: ControlHandler;
+  canStop: ControlCommandHandler;
   secondHolder?: WriteConfirmationWaiter;
   siteUrl: () => string;
   /** Resolves when the node has started. Incoming requests wait until then. */
   opening: Promise<void>;
-  onRequest: OnRequest;
+  onRequest: RequestStartListener;
   /** Validates an option's value, saves it durably in the configuration file and applies it to `core.options`. */
   setOption: NodeCore['live']['set'];
 }
@@ -100,7 +100,7 @@ export async function createNodeHttpServer(deps: NodeHttpServerDeps): Promise<Ap
           clock,
         }),
         preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
-        placementRoutes(domain.userPlacement),
+        dataPlacementRoutes(domain.userPlacement),
         rejectForbiddenProxies(core.placement),
         trackActiveRequests(deps.onRequest),
       ],

@@ -4,7 +4,7 @@ import { basename, isAbsolute, join } from 'node:path';
 import { prepareFallbackSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
-import { privateSystemPaths } from '../jobs/isolation/machine-paths.js';
+import { listSystemPathsHiddenFromJobs } from '../jobs/isolation/machine-paths.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
 import type { NodeCore } from './core.js';
@@ -36,7 +36,7 @@ export function getJobIsolationOptions({ options, folder, runtime }: NodeCore): 
     options['jobs.conf'],
     options['jobs.tpv'],
     findSecretFiles(options),
-    privateSystemPaths(process.env),
+    listSystemPathsHiddenFromJobs(process.env),
   ];
   return {
     mode: options['jobs.isolation'],

@@ -1,17 +1,17 @@
 /** Builds the services that run jobs and workflows. Called by services.ts. */
 
 import { deriveEntityId } from '../../protocol/wire/ids.js';
-import { LocalJobActivity } from '../data/datasets/activity.js';
+import { LiveJobStateTracker } from '../data/datasets/activity.js';
 import { createThreadedInspector } from '../formats/datatypes/inspection-thread.js';
 import { OrphanedJobCanceller } from '../jobs/dispatch/unwanted.js';
-import { HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
+import { JOB_HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerConnector } from '../jobs/interactive/connector.js';
 import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
 import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
-import { ThreadIsolate } from '../toolbox/user-tool/isolate.js';
-import { WorkflowRequirements } from '../workflows/invocations/requirements.js';
+import { WorkerJsIsolate } from '../toolbox/user-tool/isolate.js';
+import { WorkflowRequirementPinner } from '../workflows/invocations/requirements.js';
 import { InvocationScheduler } from '../workflows/invocations/scheduler.js';
 import { StepRunner } from '../workflows/invocations/step-run.js';
 import { loadWorkflowDefinition } from '../workflows/versions.js';
@@ -30,7 +30,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
     core.runtime.createExecutor(
       { clock, log: logger },
       live.follow(() => ({
-        ...HANDLER_DEFAULTS,
+        ...JOB_HANDLER_DEFAULTS,
         handlers: options['jobs.handlers'],
         slots: options['jobs.slots'],
         bounds: options['jobs.bounds'],
@@ -116,7 +116,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
         }),
       )
     : undefined;
-  const needs = new WorkflowRequirements({
+  const needs = new WorkflowRequirementPinner({
     toolbox,
     tables,
     blobs,
@@ -137,7 +137,7 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
     tables,
     clock,
     notices: { drafts: (account, ids) => notices().drafts(account, ids) },
-    isolate: new ThreadIsolate({ clock }),
+    isolate: new WorkerJsIsolate({ clock }),
   });
   const scheduler = lifecycle.add(
     'workflow scheduler',
@@ -156,6 +156,9 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new OrphanedJobCanceller({ log, leases, jobs, logger }));
   // History polls compare activity times with log entry times, which may be ahead of the wall clock.
-  const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() }, times: log.times }, key.peerId);
+  const activity = new LiveJobStateTracker(
+    { jobs, clock: { now: () => log.times.next() }, times: log.times },
+    key.peerId,
+  );
   return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };
 }

@@ -1,8 +1,8 @@
 /** Implements `galaxy-node join` for a stopped node, and for a running node, which connects immediately. */
-import type { ControlHandler, ControlProgressCallback } from '../../protocol/runtime/control.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
-import type { JoinResult } from '../peers/join.js';
+import type { ControlCommandHandler, ControlProgressCallback } from '../../protocol/runtime/control.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { type JoinedNetworkRecord, readJoinedNetworkRecord } from '../network/network-record.js';
+import type { NetworkJoinResult } from '../peers/join.js';
 import type { NodeCore } from './core.js';
 
 /** How long a join waits until this node is listed as serving. */
@@ -14,12 +14,12 @@ const JOIN_STEPS = 5;
  * Joins the network and stores its record, without starting the network services.
  * @throws the errors of `joinNetwork`
  */
-export async function joinAndSaveRecord(
+export async function joinNetworkAndSaveRecord(
   { key, store, options, runtime, neighbours }: NodeCore,
   line: string,
   onProgress: ControlProgressCallback,
   signal?: AbortSignal,
-): Promise<JoinResult> {
+): Promise<NetworkJoinResult> {
   const { joinNetwork } = await import('../peers/join.js');
   return joinNetwork(
     { key, store, clock: runtime.clock, log: runtime.logger, createHost: runtime.createHost },
@@ -37,23 +37,23 @@ export async function joinAndSaveRecord(
 
 export function joinCommand(deps: {
   core: NodeCore;
-  takePart: (record: NetworkRecord) => Promise<void>;
-}): ControlHandler {
+  takePart: (record: JoinedNetworkRecord) => Promise<void>;
+}): ControlCommandHandler {
   const { core, takePart } = deps;
   const { neighbours } = core;
   return async (args, progress, signal) => {
-    const result = await joinAndSaveRecord(
+    const result = await joinNetworkAndSaveRecord(
       core,
       String(args.line),
       (at) => progress({ ...at, steps: JOIN_STEPS }),
       signal,
     );
     progress({ step: JOIN_STEPS - 1, steps: JOIN_STEPS, doing: 'starting network services' });
-    const record = await readNetworkRecord(core.store);
+    const record = await readJoinedNetworkRecord(core.store);
     if (neighbours.isAlone && record !== undefined) await takePart(record);
     progress({ step: JOIN_STEPS, steps: JOIN_STEPS, doing: 'registering; the coordinator is checking the public URL' });
     const { describeReachability, joinErrors } = await import('../peers/join.js');
-    const urlCheck = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
+    const urlCheck = await runWithTimeout(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
       neighbours.now.whenRegistered(limit).catch((cause: unknown) => {
         if (!limit.aborted || signal.aborted) throw cause;
         throw joinErrors('not-registered', { network: result.network }, { cause });

@@ -5,8 +5,8 @@
 
 import { checkAdmissionOptions } from '../accounts/admission/policy.js';
 import { createMailTransport } from '../accounts/mail/from-options.js';
-import type { Mail } from '../accounts/mail/mail.js';
-import type { OpenId } from '../accounts/openid/openid.js';
+import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
+import type { OpenIdClient } from '../accounts/openid/openid.js';
 import { rejectDataFolderOverlap } from '../data/file-sources/source-folder.js';
 import type { Tours } from '../data/tours/tours.js';
 import type { JobManager } from '../jobs/manager.js';
@@ -19,8 +19,8 @@ const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter
 
 interface ReconfigurableServices {
   jobs: Pick<JobManager, 'reconfigure'>;
-  mail: Pick<Mail, 'use'>;
-  openId: Pick<OpenId, 'use'>;
+  mail: Pick<OutgoingMailQueue, 'use'>;
+  openId: Pick<OpenIdClient, 'use'>;
   toolbox: Pick<Toolbox, 'reload'>;
   tours: Pick<Tours, 'load'>;
 }

@@ -5,7 +5,7 @@ import type { CoordinatorAccountCommand } from '../../protocol/calls/register.js
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { lastExecutor } from '../jobs/handover/job-handover.js';
 import type { RemoteJobMonitor, RemoteRunsByJob } from '../jobs/handover/remote-runs.js';
-import type { CapabilityReporter } from '../network/fit/reporter.js';
+import type { ToolCapabilityReporter } from '../network/fit/reporter.js';
 import type { HomeChangeListener } from '../network/homes/homes.js';
 import { RecentFilePrefetcher } from '../network/homes/prefetch.js';
 import type { StrandedChangesTracker } from '../network/homes/stranded-changes.js';
@@ -18,7 +18,7 @@ import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
 import type { DomainServices } from './services.js';
 
-export interface AccountAdoptionDeps {
+export interface AccountHomeChangeHandlerDeps {
   core: NodeCore;
   domain: Pick<DomainServices, 'jobs' | 'scheduler'>;
   network: Pick<NodePeerNetwork, 'directory' | 'peers'>;
@@ -28,14 +28,14 @@ export interface AccountAdoptionDeps {
   waiting: Pick<StrandedChangesTracker, 'look'>;
   waitingIds?: Pick<MissingItemExplainer, 'arrives' | 'left'>;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
-  reporter?: () => Pick<CapabilityReporter, 'adopted' | 'released'>;
+  reporter?: () => Pick<ToolCapabilityReporter, 'adopted' | 'released'>;
 }
 
-export class AccountAdoption implements HomeChangeListener {
+export class AccountHomeChangeHandler implements HomeChangeListener {
   /** Accounts that are being adopted from a lost home node. */
   private readonly inherited = new Set<string>();
 
-  constructor(private readonly deps: AccountAdoptionDeps) {}
+  constructor(private readonly deps: AccountHomeChangeHandlerDeps) {}
 
   /** Records where an adopted account comes from. Called before each coordinator command is executed. */
   note(command: CoordinatorAccountCommand): void {

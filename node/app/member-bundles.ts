@@ -5,7 +5,7 @@ import { BundleService } from '../network/bundles/bundles.js';
 import { BundleDiscovery } from '../network/bundles/discovery.js';
 import { BundleInstaller, type BundleInstallerDeps } from '../network/bundles/installer.js';
 import { BundleSubscriber } from '../network/bundles/subscriptions.js';
-import { BundleCalls } from '../peers/bundle-calls.js';
+import { BundleRpcEndpoint } from '../peers/bundle-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { MemberServicesDeps } from './member-peers.js';
 
@@ -20,7 +20,7 @@ export function createBundleServices(
   const { clock, logger: log } = core.runtime;
   const { heldBundles: held, localTools: local } = domain;
   const { host, fastLane, members } = network;
-  const peers = new BundleCalls({ host, peers: network.peers, clock, log });
+  const peers = new BundleRpcEndpoint({ host, peers: network.peers, clock, log });
   const discovery = new BundleDiscovery({ peers, held, members, log });
   const installer = new BundleInstaller(
     { host, fastLane, held, local, advertise, clock, log },

@@ -1,11 +1,11 @@
 /** Builds the services for proxying and fallback routing (network/failover/). Part of the composition root. */
 
-import { ProxyRules } from '../../protocol/placement/proxies.js';
+import { ProxyPermissionPolicy } from '../../protocol/placement/proxies.js';
 import { FallbackRouter, type RequestProxyServices } from '../network/failover/fallback-router.js';
-import { ProxyRoutes } from '../network/failover/proxy-routes.js';
+import { ProxyRouteSelector } from '../network/failover/proxy-routes.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
-import type { NetworkRecord } from '../network/network-record.js';
-import { FallbackRoutingCalls } from '../peers/fallback-calls.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
+import { FallbackRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
 import type { DomainServices } from './services.js';
@@ -13,7 +13,7 @@ import type { DomainServices } from './services.js';
 export interface FailoverServicesDeps {
   core: NodeCore;
   domain: DomainServices;
-  record: NetworkRecord;
+  record: JoinedNetworkRecord;
   network: NodePeerNetwork;
   homes: AccountHomeManager;
   /** Returns the PeerId of the member with the given node number. */
@@ -25,7 +25,7 @@ export interface FailoverServicesDeps {
 
 export interface FailoverServices extends RequestProxyServices {
   guide: FallbackRouter;
-  calls: FallbackRoutingCalls;
+  calls: FallbackRoutingRpcEndpoint;
 }
 
 const ENTRANCES_MAX = 3;
@@ -37,7 +37,7 @@ export function createFailoverServices(deps: FailoverServicesDeps): FailoverServ
   const { jobs, scheduler, uploads } = deps.domain;
   const { coordinator, credential } = deps.record;
   const { host, peers, lanes, registration, directory } = deps.network;
-  const calls = new FallbackRoutingCalls({
+  const calls = new FallbackRoutingRpcEndpoint({
     host,
     member,
     whereabouts: (query) => guide.whereabouts(query),
@@ -85,10 +85,10 @@ export function createFailoverServices(deps: FailoverServicesDeps): FailoverServ
       },
     },
   });
-  const routes = new ProxyRoutes({
+  const routes = new ProxyRouteSelector({
     self: key.peerId,
     coordinator,
-    rules: new ProxyRules({ members: deps.network.members, placement: core.placement }),
+    rules: new ProxyPermissionPolicy({ members: deps.network.members, placement: core.placement }),
     guide,
     directory,
     registration,

@@ -3,12 +3,12 @@
  * root.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import { type DrainCoverageGaps, findDrainCoverageGaps } from '../network/drain/unserved.js';
-import { JobDigestUpdater } from '../network/fit/digest-updates.js';
-import { CapabilityReporter } from '../network/fit/reporter.js';
+import { type DrainToolCoverageGaps, findDrainToolCoverageGaps } from '../network/drain/unserved.js';
+import { JobRequirementDigestUpdater } from '../network/fit/digest-updates.js';
+import { ToolCapabilityReporter } from '../network/fit/reporter.js';
 import { MissingToolAccountMover, type MissingToolAccountMoverDeps } from '../network/fit/urgent-moves.js';
 import type { AccountHomeManager } from '../network/homes/homes.js';
-import { CatalogCalls } from '../peers/catalog-calls.js';
+import { ToolCatalogRpcEndpoint } from '../peers/catalog-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { MemberServicesDeps } from './member-peers.js';
 
@@ -26,7 +26,7 @@ export function createToolMatchingServices({ core, domain, record }: MemberServi
   const { log, leases } = core;
   const { clock, logger } = core.runtime;
   const { capabilities, interactive } = domain;
-  const calls = new CatalogCalls({
+  const calls = new ToolCatalogRpcEndpoint({
     host,
     registration,
     peers,
@@ -51,7 +51,7 @@ export function createToolMatchingServices({ core, domain, record }: MemberServi
     clock,
     logger,
   });
-  const reporter: CapabilityReporter = new CapabilityReporter({
+  const reporter: ToolCapabilityReporter = new ToolCapabilityReporter({
     log,
     leases,
     capabilities,
@@ -68,7 +68,7 @@ export function createToolMatchingServices({ core, domain, record }: MemberServi
     onStepWaits: (listener) => domain.scheduler.waits.add(listener),
     onReported: (accounts) => moves.consider(accounts),
   });
-  const digests = new JobDigestUpdater({
+  const digests = new JobRequirementDigestUpdater({
     log,
     capabilities,
     clock,
@@ -76,10 +76,10 @@ export function createToolMatchingServices({ core, domain, record }: MemberServi
     open: reporter.needs,
     ask: (node, needs, signal) => calls.newerDigests(node, needs, signal),
   });
-  const unserved = async (signal = new AbortController().signal): Promise<DrainCoverageGaps | null> => {
+  const unserved = async (signal = new AbortController().signal): Promise<DrainToolCoverageGaps | null> => {
     if (!calls.isAvailable() || !(await reporter.flush(signal))) return null;
     try {
-      return await findDrainCoverageGaps(
+      return await findDrainToolCoverageGaps(
         calls,
         { capabilities: capabilities.list(), accounts: leases.accounts() },
         signal,

@@ -1,11 +1,11 @@
 /** Builds the services that fetch and replicate institutions' logs on a member node. Called by member-services.ts. */
 
-import { administerUserCall, type UserAction } from '../../protocol/calls/administration.js';
+import { type AdminActionOnUser, administerUserCall } from '../../protocol/calls/administration.js';
 import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
-import { handleRemoteUserAction } from '../accounts/administration/user-actions.js';
-import { InstitutionLogCustody, type InstitutionLogCustodyDeps } from '../network/institutions/custody.js';
+import { handleRemoteAdminAction } from '../accounts/administration/user-actions.js';
+import { InstitutionLogsToReplicate, type InstitutionLogsToReplicateDeps } from '../network/institutions/custody.js';
 import { InstitutionLogFollower } from '../network/institutions/follower.js';
 import { InstitutionNodeIndex } from '../network/institutions/node-index.js';
 import { RemoteUserAdminClient, type RemoteUserAdminClientDeps } from '../network/institutions/user-homes.js';
@@ -17,7 +17,7 @@ export function createInstitutionServices(
   { core, record, gate }: MemberServicesDeps,
   { members, peers, lanes }: NodePeerNetwork,
   holders: HolderAbsenceMonitor,
-  answerFor: InstitutionLogCustodyDeps['answerFor'],
+  answerFor: InstitutionLogsToReplicateDeps['answerFor'],
 ) {
   const { institutions, log } = core;
   const { clock, logger } = core.runtime;
@@ -43,7 +43,7 @@ export function createInstitutionServices(
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isAtLeastVersion030(peers.status(peer)?.version)),
   };
-  const custody = new InstitutionLogCustody({
+  const custody = new InstitutionLogsToReplicate({
     institutions,
     homed: () => core.leases.accounts(),
     leases: core.guests,
@@ -86,8 +86,8 @@ export function createRemoteUserAdmin(
     await institutions.affiliations.learn(account);
     return institutions.nameOf(account);
   };
-  const administer = (peer: string, account: string, action: UserAction) =>
-    handleRemoteUserAction({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
+  const administer = (peer: string, account: string, action: AdminActionOnUser) =>
+    handleRemoteAdminAction({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
   const userHomes = new RemoteUserAdminClient({
     institution: record.name,
     institutionOf,

@@ -2,13 +2,13 @@
  * Builds the services that offload jobs to other nodes and run jobs for them (jobs/lending/). Part of the composition
  * root.
  */
-import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { Lender } from '../jobs/lending/lender.js';
 import { JobOffloader } from '../jobs/lending/offloader.js';
-import type { NetworkRecord } from '../network/network-record.js';
-import { LendingCalls } from '../peers/lending-calls.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
+import { JobLendingRpcEndpoint } from '../peers/lending-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { NodeCore } from './core.js';
 import type { DomainServices } from './services.js';
@@ -16,7 +16,7 @@ import type { DomainServices } from './services.js';
 export interface LendingServicesDeps {
   core: NodeCore;
   domain: DomainServices;
-  record: NetworkRecord;
+  record: JoinedNetworkRecord;
   network: NodePeerNetwork;
   elsewhere: Pick<RemoteJobMonitor, 'look'>;
   homeOf: (account: string) => Promise<string | undefined>;
@@ -31,8 +31,8 @@ export function createLendingServices(deps: LendingServicesDeps): [string, Lifec
   const { options, live, runtime } = deps.core;
   const { loans } = deps.domain.jobs.jobSide.keeper;
   const { host } = deps.network;
-  const calls = new LendingCalls({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
-  const parts = new Lifecycle({ log: runtime.logger });
+  const calls = new JobLendingRpcEndpoint({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
+  const parts = new ServiceLifecycleManager({ log: runtime.logger });
   let lender: Lender | undefined;
   let offloader: JobOffloader | undefined;
   const startEnabled = () => {
@@ -54,7 +54,7 @@ export function createLendingServices(deps: LendingServicesDeps): [string, Lifec
   return [['lending', { start, stop: () => parts.stop() }]];
 }
 
-function createLender({ core, domain, network, record }: LendingServicesDeps, calls: LendingCalls): Lender {
+function createLender({ core, domain, network, record }: LendingServicesDeps, calls: JobLendingRpcEndpoint): Lender {
   const { options, live } = core;
   const { coordinator } = record;
   const slots = () => options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
@@ -72,7 +72,7 @@ function createLender({ core, domain, network, record }: LendingServicesDeps, ca
   );
 }
 
-function createOffloader(deps: LendingServicesDeps, calls: LendingCalls): JobOffloader {
+function createOffloader(deps: LendingServicesDeps, calls: JobLendingRpcEndpoint): JobOffloader {
   const { options, live } = deps.core;
   const { peers } = deps.network;
   return new JobOffloader(

@@ -5,13 +5,13 @@ import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
 import type { LogWatermarkTracker } from '../network/deletion/log-watermark.js';
-import type { DrainGate } from '../network/drain/gate.js';
-import type { NetworkRecord } from '../network/network-record.js';
-import { writeNetworkRecord } from '../network/network-record.js';
+import type { DrainIncomingDataGate } from '../network/drain/gate.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
+import { writeJoinedNetworkRecord } from '../network/network-record.js';
 import type { Ledger } from '../network/replication/ledger.js';
 import type { DurabilityTracker } from '../network/replication/replication.js';
 import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
-import type { TransferRules } from '../peers/lanes.js';
+import type { TransferPlacementRules } from '../peers/lanes.js';
 import { type NodeLoad, NodePeerNetwork } from '../peers/network.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
 import type { NodeCore } from './core.js';
@@ -21,11 +21,11 @@ import type { DomainServices } from './services.js';
 export interface MemberServicesDeps {
   core: NodeCore;
   domain: DomainServices;
-  record: NetworkRecord;
+  record: JoinedNetworkRecord;
   ledger: Ledger;
   replication: DurabilityTracker;
   secondHolder?: WriteConfirmationWaiter;
-  gate: DrainGate;
+  gate: DrainIncomingDataGate;
   erasure?: NodeErasureServices | undefined;
   digest: () => NodeLoad;
   acceptTunnel: (stream: ByteStream) => Promise<void>;
@@ -39,7 +39,7 @@ export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
 export interface PeerNetworkCallbacks {
   readonly written: LogWatermarkTracker['written'];
   readonly takesDetours: boolean;
-  readonly placement?: TransferRules;
+  readonly placement?: TransferPlacementRules;
   readonly blobReplicator?: { pace: BandwidthThrottle };
   logPartners(): string[];
   followers?(): string[];
@@ -109,7 +109,7 @@ export function createNodePeerNetwork(
       onClone: deps.onClone,
       die: options['network.gameDay'] ? () => process.kill(process.pid, 'SIGKILL') : undefined,
       saveRecord: async (next) => {
-        await writeNetworkRecord(store, next);
+        await writeJoinedNetworkRecord(store, next);
         core.membership.join(next);
       },
     },

@@ -6,13 +6,16 @@ import { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { deleteRows, keyRangeForId } from '../../protocol/runtime/store/delete-rows.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { LocalOnlyCopyReviewer } from '../network/placement/local-files.js';
-import { OutsideCopyEraser } from '../network/placement/outside-copies.js';
+import { LocalOnlyLedgerReconciler } from '../network/placement/local-files.js';
+import { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { NodePlacementRulePublisher } from '../network/placement/own-rule.js';
-import { RestrictedLogReplicator, type RestrictedLogReplicatorDeps } from '../network/placement/separate-logs.js';
+import {
+  PlacementRestrictedLogReplicator,
+  type PlacementRestrictedLogReplicatorDeps,
+} from '../network/placement/separate-logs.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { MemberServicesDeps } from './member-peers.js';
@@ -29,7 +32,7 @@ interface LateBoundServices {
 export type MemberPlacementServices = ReturnType<typeof createPlacementServices>;
 
 export function createPlacementServices(
-  deps: MemberServicesDeps & Pick<RestrictedLogReplicatorDeps, 'leases'>,
+  deps: MemberServicesDeps & Pick<PlacementRestrictedLogReplicatorDeps, 'leases'>,
   network: NodePeerNetwork,
   later: LateBoundServices,
 ) {
@@ -64,12 +67,12 @@ export function createPlacementServices(
   );
   live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
   const isPaused = () => later.blobReplicator().isPaused();
-  const separate = new RestrictedLogReplicator(
+  const separate = new PlacementRestrictedLogReplicator(
     { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
     live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
   );
   const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
-  const localFiles = new LocalOnlyCopyReviewer({ blobRules, store, log, ledger, onReviewed, clock, logger });
+  const localFiles = new LocalOnlyLedgerReconciler({ blobRules, store, log, ledger, onReviewed, clock, logger });
   const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
   const beforeNetwork: [string, LifecycleService][] = [
     ['own placement rule', ownRule],
@@ -87,7 +90,7 @@ export function createPlacementServices(
 async function queryBlobOwners({ host, members }: NodePeerNetwork, blobs: string[]): Promise<BlobOwner[][]> {
   const ask = (signal: AbortSignal) => callPeer(host, members.coordinator, placementCalls.owners, { blobs }, signal);
   try {
-    return (await within(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
+    return (await runWithTimeout(host.clock, OWNERS_QUERY_TIMEOUT_MS, undefined, ask)).owners;
   } catch (error) {
     // An older coordinator does not support this call, so return no owners rather than block a drain.
     if (isDomainError(error, 'host/not-supported')) return [];
@@ -120,8 +123,8 @@ function createOutsideCopies(
   { host, members, peers, lanes }: NodePeerNetwork,
   exchange: PlacementRuleExchange,
   storeOf: (peer: string) => string | undefined,
-): OutsideCopyEraser {
-  return new OutsideCopyEraser({
+): OutsideInstitutionCopyEraser {
+  return new OutsideInstitutionCopyEraser({
     policy: core.placement,
     store: core.store,
     log: core.log,

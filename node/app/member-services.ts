@@ -4,7 +4,7 @@
  */
 
 import type { CoordinatorAccountCommand, ErasureSyncState } from '../../protocol/calls/register.js';
-import { Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
 import { RemoteJobMonitor } from '../jobs/handover/remote-runs.js';
 import { TemporaryShutdown } from '../network/away/absence.js';
@@ -21,25 +21,25 @@ import { MissingItemExplainer } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { flushToPeers } from '../network/replication/flush-to-peers.js';
 import { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
-import { createServingDomainLookup } from '../network/replication/holders.js';
+import { createServingFailureDomainLookup } from '../network/replication/holders.js';
 import { HolderCopyAuditor } from '../network/replication/inventories.js';
 import { LogReplicator } from '../network/replication/log-replicator.js';
 import { RestoredHolderDetector } from '../network/replication/restored-holders.js';
-import { AccountCalls } from '../peers/account-calls.js';
+import { AccountRpcEndpoint } from '../peers/account-calls.js';
 import { ErasureClient } from '../peers/erasure-client.js';
 import { HandoverClient } from '../peers/handover-client.js';
-import { JobCalls } from '../peers/job-calls.js';
+import { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import { DhtProviderPublisher } from '../peers/providing.js';
 import type { RegistrationWelcome } from '../peers/registration.js';
-import { AccountAdoption, createBlobPrefetcher } from './member-adoption.js';
+import { AccountHomeChangeHandler, createBlobPrefetcher } from './member-adoption.js';
 import { createBundleServices, type MemberBundleServices } from './member-bundles.js';
 import { createMemberDrain } from './member-drain.js';
 import { createFailoverServices, type FailoverServices } from './member-failover.js';
 import { createToolMatchingServices, type ToolMatchingServices } from './member-fit.js';
 import { createInstitutionServices, createRemoteUserAdmin } from './member-institutions.js';
 import { createLendingServices } from './member-lending.js';
-import { createOrphanedEntryForwarder } from './member-orphans.js';
+import { createLostNodeLogForwarder } from './member-orphans.js';
 import { DHT_BLOB_BYTES_MIN, type MemberServicesDeps, type PeerNetworkCallbacks } from './member-peers.js';
 import { createPlacementServices, type MemberPlacementServices } from './member-placement.js';
 import { createRemoteSharingServices, type RemoteSharingServices } from './member-sharing.js';
@@ -75,8 +75,8 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
   readonly bundles: MemberBundleServices;
   readonly leaving: DrainProcedure;
   readonly absence: TemporaryShutdown;
-  readonly jobCalls: JobCalls;
-  readonly accountCalls: AccountCalls;
+  readonly jobCalls: JobHandoverRpcEndpoint;
+  readonly accountCalls: AccountRpcEndpoint;
   readonly administration: ReturnType<typeof createRemoteUserAdmin>;
   readonly otherHomes: RemoteAccountReader;
   readonly inventories: HolderCopyAuditor;
@@ -87,14 +87,14 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
   private repository: { peer: string; storeId: string } | undefined;
   private readonly institutions: ReturnType<typeof createInstitutionServices>;
   private readonly sharedReads: RemoteSharingServices;
-  private readonly adoption: AccountAdoption;
+  private readonly adoption: AccountHomeChangeHandler;
   private readonly prefetch: RecentFilePrefetcher;
   private readonly assignments: HomeAssignmentSync;
   readonly atWork: ActiveUserTracker;
   readonly waiting: StrandedChangesTracker;
   readonly waitingIds: MissingItemExplainer;
   private readonly remoteJobs: RemoteJobMonitor;
-  private readonly lifecycle: Lifecycle;
+  private readonly lifecycle: ServiceLifecycleManager;
 
   constructor(
     private readonly deps: MemberServicesDeps,
@@ -105,7 +105,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     const { options, live, runtime, log, blobs, leases } = core;
     const { clock, random, logger } = runtime;
     this.network = network;
-    this.lifecycle = new Lifecycle({ log: logger });
+    this.lifecycle = new ServiceLifecycleManager({ log: logger });
     const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
     this.holders = new HolderAbsenceMonitor({ peers: network.peers, clock, log: logger }, grace);
     this.institutions = createInstitutionServices(deps, network, this.holders, (id, blobs) =>
@@ -200,7 +200,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       peers: network.peers,
       member,
     });
-    this.adoption = new AccountAdoption({
+    this.adoption = new AccountHomeChangeHandler({
       core,
       domain: deps.domain,
       network,
@@ -267,7 +267,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     });
     this.sharedReads = createRemoteSharingServices(deps, { network, detours: this.detour.calls, member });
     this.otherHomes = this.sharedReads.otherHomes;
-    this.jobCalls = new JobCalls({
+    this.jobCalls = new JobHandoverRpcEndpoint({
       host,
       across: jobs.across,
       homeOf: (account) => this.homeOf(account),
@@ -275,7 +275,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       log: logger,
     });
     this.administration = createRemoteUserAdmin(deps, network, this.otherHomes, (id) => this.detour.guide.homeOf(id));
-    this.accountCalls = new AccountCalls({
+    this.accountCalls = new AccountRpcEndpoint({
       administer: this.administration.administer,
       host,
       passwords,
@@ -359,7 +359,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
       this.lifecycle.add('holder monitor', this.holders);
       for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
-      const orphaned = createOrphanedEntryForwarder(this.deps, this, (account) => this.homeOf(account));
+      const orphaned = createLostNodeLogForwarder(this.deps, this, (account) => this.homeOf(account));
       this.lifecycle.add('entries of lost nodes', orphaned);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
@@ -408,7 +408,7 @@ export class MemberServices implements PeerNetworkCallbacks, LifecycleService {
     const isStuck = () => this.blobReplicator.isStuck();
     const holders = this.network.peers;
     const onlyHere = () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) });
-    const unplaceable = () => this.placement.separate.unplaceable(createServingDomainLookup(holders));
+    const unplaceable = () => this.placement.separate.unplaceable(createServingFailureDomainLookup(holders));
     return flushToPeers(
       { replication: { onlyHere }, ledger, holders, isPaused, isStuck, unplaceable, clock, logger },
       options,

@@ -8,9 +8,9 @@ import { searchMembersForAccount } from '../network/failover/search.js';
 import { RemoteAccountReader } from '../network/homes/other-homes.js';
 import { LogFreshnessChecker } from '../network/sharing/copy-check.js';
 import { ItemOwnerSearch } from '../network/sharing/owner-search.js';
-import type { FallbackRoutingCalls } from '../peers/fallback-calls.js';
+import type { FallbackRoutingRpcEndpoint } from '../peers/fallback-calls.js';
 import type { NodePeerNetwork } from '../peers/network.js';
-import { SharingCalls } from '../peers/sharing-calls.js';
+import { SharingRpcEndpoint } from '../peers/sharing-calls.js';
 import type { MemberServicesDeps } from './member-peers.js';
 
 export type RemoteSharingServices = ReturnType<typeof createRemoteSharingServices>;
@@ -21,13 +21,13 @@ export function createRemoteSharingServices(
     network,
     detours,
     member,
-  }: { network: NodePeerNetwork; detours: FallbackRoutingCalls; member(node: number): string | undefined },
+  }: { network: NodePeerNetwork; detours: FallbackRoutingRpcEndpoint; member(node: number): string | undefined },
 ) {
   const { host, registration, directory, detection, peers: holders, lanes: courier } = network;
   const { placement } = core;
   const { clock, logger } = core.runtime;
   const base = { self: core.key.peerId, coordinator, registration, directory, holders, courier, clock, logger };
-  const calls = new SharingCalls({ host, coordinator, accountLog: core.log, clock, log: logger });
+  const calls = new SharingRpcEndpoint({ host, coordinator, accountLog: core.log, clock, log: logger });
   const followersOf = (home: string) => detection.get(home)?.announcement?.followers;
   const queryLocation = detours.ask.bind(detours);
   const searchMembers = (query: AccountIdOrLogin, signal = new AbortController().signal) =>

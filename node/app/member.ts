@@ -5,13 +5,13 @@
 
 import type { RunRequirement } from '../../protocol/account/needs.js';
 import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
-import type { Reachability } from '../../protocol/calls/join.js';
+import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import { queryDeletableBlobs } from '../../protocol/deletion/ask.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { PROTOCOL_LIMITS } from '../../protocol/wire/limits.js';
 import type { UserHomeClient } from '../accounts/administration/remote-users.js';
-import type { Directory } from '../accounts/directory.js';
+import type { UserDirectory } from '../accounts/directory.js';
 import type { TemporaryShutdown } from '../network/away/absence.js';
 import type { BundleService } from '../network/bundles/bundles.js';
 import type { RemoteDeletionCheck } from '../network/deletion/deletion-policy.js';
@@ -26,13 +26,13 @@ import type { MissingItemExplainer } from '../network/homes/waiting-ids.js';
 import { LibraryLogLookup } from '../network/institutions/library-links.js';
 import type { HomeNodePreference, JoinedNetworkClient, MemberNetworkStats } from '../network/network-client.js';
 import type { NetworkSnapshot } from '../network/network-snapshot.js';
-import type { OutsideCopyEraser } from '../network/placement/outside-copies.js';
+import type { OutsideInstitutionCopyEraser } from '../network/placement/outside-copies.js';
 import { isBlobHeldByAnyPeer } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderAbsenceMonitor } from '../network/replication/holder-watch.js';
 import type { LogReplicator } from '../network/replication/log-replicator.js';
-import type { AccountCalls } from '../peers/account-calls.js';
-import type { JobCalls } from '../peers/job-calls.js';
+import type { AccountRpcEndpoint } from '../peers/account-calls.js';
+import type { JobHandoverRpcEndpoint } from '../peers/job-calls.js';
 import type { BlobFetchCounts } from '../peers/lanes.js';
 import type { NodePeerNetwork } from '../peers/network.js';
 import type { FailoverServices } from './member-failover.js';
@@ -54,8 +54,8 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   readonly holders: HolderAbsenceMonitor;
   readonly leaving: DrainProcedure;
   readonly absence: TemporaryShutdown;
-  readonly jobCalls: JobCalls;
-  readonly accountCalls: AccountCalls;
+  readonly jobCalls: JobHandoverRpcEndpoint;
+  readonly accountCalls: AccountRpcEndpoint;
   readonly userHomes: UserHomeClient;
   readonly libraryLinks: LibraryLogLookup;
   readonly otherHomes: RemoteAccountReader;
@@ -122,7 +122,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.detour.guide;
   }
 
-  get outsideCopies(): OutsideCopyEraser {
+  get outsideCopies(): OutsideInstitutionCopyEraser {
     return this.services.placement.outsideCopies;
   }
 
@@ -130,7 +130,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.services.takesDetours;
   }
 
-  get directory(): Directory {
+  get directory(): UserDirectory {
     return this.network.directory;
   }
 
@@ -200,7 +200,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
     return this.homes.whenChecked();
   }
 
-  async whenRegistered(signal: AbortSignal): Promise<Reachability | undefined> {
+  async whenRegistered(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined> {
     await this.network.registration.whenRegistered(signal);
     // The public URL check during the join ran before this node served the network, so wait for the final check.
     return this.network.whenReachable(signal);
@@ -246,7 +246,7 @@ export class MemberNetworkClient implements JoinedNetworkClient, LifecycleServic
   }
 
   readonly mayDelete: RemoteDeletionCheck = (blobs, holder, signal) =>
-    within(this.deps.core.runtime.clock, PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
+    runWithTimeout(this.deps.core.runtime.clock, PROTOCOL_LIMITS.deletion.deadlineMs, signal, (limit) =>
       queryDeletableBlobs({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
 

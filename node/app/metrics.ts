@@ -1,7 +1,7 @@
 /** Registers the node's readiness and metrics sources with the monitor. Called by node.ts before the services start. */
 import { registerBackupMetrics } from '../../protocol/ops/monitor/backups.js';
 import { registerDiskMetrics } from '../../protocol/ops/monitor/disk-metrics.js';
-import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import type { NodeReadinessInputs } from '../../protocol/ops/monitor/readiness.js';
 import type { NetworkClientRef, NetworkShutdownControl, NetworkStatus } from '../network/network-client.js';
 import { registerJobMetrics } from '../status/job-metrics.js';
@@ -18,7 +18,10 @@ export interface NodeMetricsSources {
   drain: { readonly state: NodeReadinessInputs['drain'] };
 }
 
-export function registerNodeMetrics(monitor: Monitor, { core, domain, replication, drain }: NodeMetricsSources): void {
+export function registerNodeMetrics(
+  monitor: HealthAndMetricsService,
+  { core, domain, replication, drain }: NodeMetricsSources,
+): void {
   const { options, folder, log, blobs, neighbours } = core;
   const { jobs, scrub, deletion } = domain;
   const roomBytes = () => {

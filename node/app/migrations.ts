@@ -1,11 +1,15 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/operate/upgrading.md. */
 
-import { FORKED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
+import { REPLANNED_INVOCATIONS_INDEX_KEY } from '../../protocol/account/kinds/invocation.js';
 import type { StoredRecord } from '../../protocol/account/patch.js';
-import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
+import { writeSmallBlobsToFilesStep } from '../../protocol/blobs/format-2.js';
 import { readExternalBlobFolders } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
-import { dropAccountIndexes, findLogDowngradeBlockers, indexAccounts } from '../../protocol/log/format-2.js';
+import {
+  buildAccountIndexesStep,
+  dropAccountIndexesStep,
+  findLogDowngradeBlockers,
+} from '../../protocol/log/format-2.js';
 import { findLibraryDowngradeBlockers } from '../../protocol/log/library-obstacles.js';
 import { toPartialPlainRecord } from '../../protocol/log/merge.js';
 import { keyRangeUnder, LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
@@ -18,14 +22,14 @@ import {
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { institutionLogId, standaloneLogId } from '../../protocol/trust/institution.js';
-import { exportLegacyRightsRows } from '../accounts/institution/rights-migration.js';
+import { exportLegacyRoleGroupQuotaRows } from '../accounts/institution/rights-migration.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
 import type { JobQueueRecord } from '../jobs/queue/queue.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { readNetworkRecord } from '../network/network-record.js';
-import { findNodeRuleDowngradeBlockers } from '../network/placement/undo.js';
+import { readJoinedNetworkRecord } from '../network/network-record.js';
+import { findNodePlacementDowngradeBlockers } from '../network/placement/undo.js';
 import { LedgerBlobTable } from '../network/replication/blob-table.js';
-import { findDepositDowngradeBlockers } from '../peers/deposits.js';
+import { findStandbyChangeDowngradeBlockers } from '../peers/deposits.js';
 
 function ledgerStep(doing: string, change: (table: LedgerBlobTable) => Promise<void>): MigrationStep {
   return {
@@ -80,7 +84,7 @@ async function jobsWithReferences(store: Store): Promise<string[]> {
 async function forkedInvocations(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(
     LOG_NAMESPACE.listed,
-    keyRangeUnder(`${FORKED_INVOCATIONS_INDEX_KEY}/invocation`),
+    keyRangeUnder(`${REPLANNED_INVOCATIONS_INDEX_KEY}/invocation`),
   )) {
     return [
       'a workflow run with data-dependent steps was resumed on another home node, and 0.2.0 would not find the jobs of those steps',
@@ -93,15 +97,15 @@ async function forkedInvocations(store: Store): Promise<string[]> {
 const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
   jobsWithReferences,
   forkedInvocations,
-  findNodeRuleDowngradeBlockers,
+  findNodePlacementDowngradeBlockers,
   findLibraryDowngradeBlockers,
-  findDepositDowngradeBlockers,
+  findStandbyChangeDowngradeBlockers,
 ];
 
 const checkInstitutionLogs: MigrationStep = {
   doing: "checking the institutions' logs",
   async run(deps) {
-    const coordinator = (await readNetworkRecord(deps.store))?.coordinator;
+    const coordinator = (await readJoinedNetworkRecord(deps.store))?.coordinator;
     const { peerId } = DataFolder.open(deps.folder.path, 'node').info;
     await dropForgedSegments(deps, { coordinator, ownLog: standaloneLogId(peerId) });
   },
@@ -111,9 +115,9 @@ const exportRights: MigrationStep = {
   doing: 'exporting roles, groups and quotas',
   async run({ store, folder }) {
     const { peerId } = DataFolder.open(folder.path, 'node').info;
-    const name = (await readNetworkRecord(store))?.name;
+    const name = (await readJoinedNetworkRecord(store))?.name;
     // A node that has not started since it joined still has its roles, groups and quotas in the standalone log.
-    await exportLegacyRightsRows(
+    await exportLegacyRoleGroupQuotaRows(
       store,
       [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)],
       peerId,
@@ -125,10 +129,10 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 2,
     versionBefore: '0.1.0',
-    forward: [indexAccounts, ledgerStep('indexing the replication ledger', (table) => table.start())],
+    forward: [buildAccountIndexesStep, ledgerStep('indexing the replication ledger', (table) => table.start())],
     back: [
-      writeOutSmallBlobs,
-      dropAccountIndexes,
+      writeSmallBlobsToFilesStep,
+      dropAccountIndexesStep,
       ledgerStep('converting the replication ledger to the older format', (table) => table.giveBack()),
     ],
     filesAway: async (folder) =>
@@ -144,7 +148,7 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 3,
     versionBefore: '0.2.0',
-    forward: [checkInstitutionLogs, indexAccounts],
+    forward: [checkInstitutionLogs, buildAccountIndexesStep],
     back: [exportRights],
     filesAway: async () => [],
     obstacles: (store) => collectDowngradeBlockers(store, FORMAT_3_OBSTACLES),

@@ -7,10 +7,10 @@ import { acceptTunnel } from '../../protocol/wire/http-tunnel.js';
 import type { ApiServer } from '../api/server.js';
 import type { JobManager } from '../jobs/manager.js';
 import { Drain } from '../network/drain/drain.js';
-import type { DrainGate } from '../network/drain/gate.js';
+import type { DrainIncomingDataGate } from '../network/drain/gate.js';
 import { waitUntilPagesStopPolling } from '../network/drain/quiet.js';
-import { ReceiptFile } from '../network/drain/receipt-file.js';
-import type { NetworkRecord } from '../network/network-record.js';
+import { DrainReceiptFile } from '../network/drain/receipt-file.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { Ledger } from '../network/replication/ledger.js';
 import { DurabilityTracker } from '../network/replication/replication.js';
 import { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
@@ -60,7 +60,7 @@ export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<HttpServerS
     {
       store,
       leaving: () => neighbours.now.leaving,
-      receipts: new ReceiptFile(folder),
+      receipts: new DrainReceiptFile(folder),
       onReturn: () => ledger.forgetCopies(),
       quiet: (signal) => {
         const lastProxiedAt = () => core.neighbours.now.detour?.routes?.lastProxiedAt ?? -Infinity;
@@ -84,7 +84,7 @@ export interface NodeServices {
   ledger: Ledger;
   replication: DurabilityTracker;
   secondHolder: WriteConfirmationWaiter;
-  gate: DrainGate;
+  gate: DrainIncomingDataGate;
   drain: Drain;
   erasure: NodeErasureServices;
 }
@@ -99,7 +99,7 @@ interface MemberDeps {
 export async function startMemberNetworkClient(
   services: NodeServices,
   { identity, api, onClone }: MemberDeps,
-  record: NetworkRecord,
+  record: JoinedNetworkRecord,
 ): Promise<void> {
   const { core, domain, ledger, replication, gate, drain } = services;
   const { ids, membership, neighbours } = core;

@@ -1,7 +1,7 @@
 /** Builds the user commands that work on the data folder of a stopped node. */
 
 import { PasswordResetLinks } from '../accounts/auth/password-links.js';
-import { Mail } from '../accounts/mail/mail.js';
+import { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { createUserAdminHandlers, type UserAdminCommands } from '../commands/user-admin.js';
 import {
   createPasswordLinkHandlers,
@@ -23,7 +23,7 @@ export function createOfflineUserCommands(core: NodeCore): UserCommands & Passwo
     trust: core.sessionTrust,
     clock,
     log: logger,
-    mail: new Mail({ store: core.store, clock, log: logger, carrier: undefined }),
+    mail: new OutgoingMailQueue({ store: core.store, clock, log: logger, carrier: undefined }),
     elsewhere: () => core.neighbours.now.accountCalls,
     url: () => membership.record?.networkUrl ?? own,
   });

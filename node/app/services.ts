@@ -12,7 +12,7 @@ import { Libraries } from '../data/libraries/libraries.js';
 import { Pages } from '../data/pages/pages.js';
 import { Tours } from '../data/tours/tours.js';
 import { SavedVisualizations } from '../data/visualizations/saved.js';
-import { getVisualizationFolders, Visualizations } from '../data/visualizations/visualizations.js';
+import { getVisualizationFolders, VisualizationPlugins } from '../data/visualizations/visualizations.js';
 import type { JobEmailNotifier } from '../jobs/notices.js';
 import { ToolRequests } from '../jobs/submit/tool-requests.js';
 import type { Ledger } from '../network/replication/ledger.js';
@@ -127,7 +127,7 @@ async function createSiteServices(core: NodeCore) {
   );
   const visualizations = lifecycle.add(
     'visualisations',
-    new Visualizations(
+    new VisualizationPlugins(
       { clock, log: logger },
       { folders: getVisualizationFolders(options.dataFolder), ...(core.runtime.visualizations ? {} : { pins: [] }) },
     ),

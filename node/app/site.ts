@@ -1,19 +1,19 @@
 /** The state of a node's HTTP server, shared with the services that are built before the server. */
 
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { waited } from '../../protocol/runtime/waiting/deferred.js';
-import type { OnRequest } from '../api/http/active-requests.js';
-import type { NetworkAccountsClient, NetworkClientRef, NetworkRouting } from '../network/network-client.js';
+import { createDeferred } from '../../protocol/runtime/waiting/deferred.js';
+import type { RequestStartListener } from '../api/http/active-requests.js';
+import type { NetworkAccountsClient, NetworkClientRef, NetworkRequestRouting } from '../network/network-client.js';
 import type { NodeOptions } from '../options.js';
 
 interface HttpServerStateDeps {
-  neighbours: NetworkClientRef<NetworkAccountsClient & NetworkRouting>;
+  neighbours: NetworkClientRef<NetworkAccountsClient & NetworkRequestRouting>;
   clock: Clock;
 }
 
 export class HttpServerState {
   /** `opening.ended` resolves when the node starts to serve requests. */
-  readonly opening = waited();
+  readonly opening = createDeferred();
   /** The URL that the HTTP server listens on. Empty until the server has started. */
   listenUrl = '';
   /** When the last request of a browser page ended, on the monotonic clock. */
@@ -33,7 +33,7 @@ export class HttpServerState {
     this.options.publicUrl ??
     (this.listenUrl || `http://${this.options.listen}`);
 
-  readonly onRequest: OnRequest = ({ account, isPage, isWork }) => {
+  readonly onRequest: RequestStartListener = ({ account, isPage, isWork }) => {
     const end = account === undefined ? undefined : this.deps.neighbours.now.asks(account, isWork);
     return () => {
       if (isPage) this.lastPolledAt = this.deps.clock.monotonic();

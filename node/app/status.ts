@@ -1,11 +1,11 @@
 /** Builds the status reports that the API and the control socket share. Called by node.ts. */
 
-import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import type { HealthAndMetricsService } from '../../protocol/ops/monitor/monitor.js';
 import { findStandbyRuleViolation } from '../../protocol/placement/decisions.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import { countUnreplicatedWork } from '../network/away/absence.js';
-import { canStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
+import { createCanStopCommand, describeUnreplicatedWork } from '../network/away/command.js';
 import { NodeStatusReporter } from '../status/node-status.js';
 import { AdminOverview } from '../status/overview.js';
 import { DataLocationDescriber } from '../status/user-copies.js';
@@ -13,7 +13,7 @@ import type { NodeServices } from './network-services.js';
 
 export function createStatusReports(
   { core, domain, replication, secondHolder, drain }: NodeServices,
-  monitor: Monitor,
+  monitor: HealthAndMetricsService,
   url: () => string,
 ) {
   const { options, key, blobs, membership, neighbours } = core;
@@ -49,7 +49,7 @@ export function createStatusReports(
     status,
   });
   const localData = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
-  const canStop = canStopCommand({
+  const canStop = createCanStopCommand({
     ...localData,
     absence: () => neighbours.now.absence,
     leaving: () => neighbours.now.leaving,

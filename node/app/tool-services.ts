@@ -4,13 +4,13 @@ import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { LocalBundleStore } from '../network/bundles/held.js';
 import type { LocalToolboxAccess } from '../network/bundles/local-tools.js';
-import { ToolCapabilities } from '../toolbox/capabilities.js';
+import { RunRequirementChecker } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
-import { ReferenceData } from '../toolbox/data-tables/reference-data.js';
-import { CondaCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
+import { ReferenceDataDigests } from '../toolbox/data-tables/reference-data.js';
+import { CondaEnvironmentCreator, needsCondaEnvironment } from '../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../toolbox/requirements/job-path.js';
 import { condaFolder, createRequirementResolver } from '../toolbox/requirements/programs.js';
-import { ShedService } from '../toolbox/shed/shed-service.js';
+import { ToolShedInstallService } from '../toolbox/shed/shed-service.js';
 import type { Tool } from '../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
 import { createToolbox } from '../toolbox/toolbox.js';
@@ -54,15 +54,15 @@ export async function createToolServices(core: NodeCore) {
     adopted: options['tools.dataTables'],
   }));
   const tables = createDataTables(tablesPlace);
-  const references = new ReferenceData(
+  const references = new ReferenceDataDigests(
     { tables, store, disk: core.runtime.referenceDisk, clock, log: logger },
     { peerId: key.peerId },
   );
   const capabilities = lifecycle.add(
     'capabilities',
-    new ToolCapabilities({ toolbox, tables, references, clock, log: logger }),
+    new RunRequirementChecker({ toolbox, tables, references, clock, log: logger }),
   );
-  const conda = new CondaCreator(
+  const conda = new CondaEnvironmentCreator(
     { clock, random: core.runtime.random },
     { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
   );
@@ -82,7 +82,7 @@ export async function createToolServices(core: NodeCore) {
   };
   const sheds = lifecycle.add(
     'tool sheds',
-    new ShedService(
+    new ToolShedInstallService(
       { clock, path: machine.path, datatypes, toolbox, log: logger, createPrograms: createEnvironments },
       live.follow(() => ({
         tools: folder.file(TOOL_FOLDERS.installed),

@@ -2,7 +2,7 @@
  * Builds a node's usage tables, which cover the jobs and data created on it. A member uses the network's key for them.
  */
 import { PSEUDONYM_KEY_LABEL } from '../../protocol/ops/usage/rows.js';
-import { Usage } from '../../protocol/ops/usage/usage.js';
+import { UsageStatisticsService } from '../../protocol/ops/usage/usage.js';
 import type { NodeCore } from './core.js';
 
 export function createUsageTables({
@@ -18,8 +18,8 @@ export function createUsageTables({
   membership,
   tombstones,
   evicted,
-}: NodeCore): Usage {
-  return new Usage(
+}: NodeCore): UsageStatisticsService {
+  return new UsageStatisticsService(
     {
       folder,
       clock: runtime.clock,

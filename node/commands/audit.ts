@@ -1,7 +1,7 @@
 /** The `audit` command, and the wrapper that records all other commands in the audit log. */
 import { z } from 'zod';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { extractEntityIds } from '../accounts/audit-entries.js';
@@ -42,18 +42,22 @@ const auditArgs = z.object({
 });
 
 /** Returns the commands wrapped so that each call is recorded, and the `audit` command. */
-export function withAudit<C extends { [K in keyof C]: ControlHandler }>(
+export function withAudit<C extends { [K in keyof C]: ControlCommandHandler }>(
   deps: AuditCommandDeps,
   commands: C,
 ): C & AuditCommands {
-  const wrapped = Object.entries<ControlHandler>(commands).map(([name, handler]) => [
+  const wrapped = Object.entries<ControlCommandHandler>(commands).map(([name, handler]) => [
     name,
     NOT_RECORDED.test(name) ? handler : recorded(deps, name, handler),
   ]);
   return { ...(Object.fromEntries(wrapped) as C), audit: (args: Record<string, unknown>) => report(deps, args) };
 }
 
-function recorded({ audit, accounts }: AuditCommandDeps, action: string, handler: ControlHandler): ControlHandler {
+function recorded(
+  { audit, accounts }: AuditCommandDeps,
+  action: string,
+  handler: ControlCommandHandler,
+): ControlCommandHandler {
   return async (args, progress, signal) => {
     const login = args.login ?? args.email;
     const owner = typeof login === 'string' ? await accounts.heldByLogin(login) : undefined;

@@ -1,6 +1,6 @@
 /** The control commands behind `galaxy-node bundle`. */
 import { z } from 'zod';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { nameSchema } from '../../protocol/trust/credential.js';
 import type { BundleService } from '../network/bundles/bundles.js';
 import { bundleErrors } from '../network/bundles/errors.js';
@@ -34,7 +34,7 @@ function selection(given: string[], all: boolean): string[] | 'all' {
 }
 
 /** Creates the handlers of the `bundle` commands. `current` returns undefined while the node is standalone. */
-export function createBundleHandlers(current: () => BundleService | undefined): Record<string, ControlHandler> {
+export function createBundleHandlers(current: () => BundleService | undefined): Record<string, ControlCommandHandler> {
   const bundles = () => {
     const found = current();
     if (found === undefined) throw bundleErrors('alone');

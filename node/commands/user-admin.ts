@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { formatGalaxySize, pluralise } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { runUserAction } from '../accounts/administration/user-actions.js';
+import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { PurgeUserDeps } from '../accounts/purge-user.js';
 import { getPersonalQuotaName, PERSONAL_QUOTA_DESCRIPTION, parseQuotaAmount, type Quotas } from '../accounts/quotas.js';
 import { listUserSummaries, summarizeUser, type UserSummary } from '../accounts/user-summary.js';
@@ -90,7 +90,7 @@ export function createUserAdminHandlers({
     async 'user-revoke'(args) {
       const account = await writable(args);
       const { identities } = parseArguments(z.object({ identities: z.boolean().optional() }), args);
-      const revoked = await runUserAction({ accounts }, account, {
+      const revoked = await runAdminActionOnUser({ accounts }, account, {
         type: 'revoke-access',
         identities: identities ?? false,
       });
@@ -98,13 +98,13 @@ export function createUserAdminHandlers({
     },
     async 'user-verify'(args) {
       const account = await writable(args);
-      await runUserAction({ accounts }, account, { type: 'verify' });
+      await runAdminActionOnUser({ accounts }, account, { type: 'verify' });
       return summary(account);
     },
     async 'user-disable'(args) {
       const request = parseArguments(z.object({ login, disabled: z.boolean() }), args);
       const account = await writable(request);
-      await runUserAction({ accounts }, account, { type: 'disable', disabled: request.disabled });
+      await runAdminActionOnUser({ accounts }, account, { type: 'disable', disabled: request.disabled });
       return summary(account);
     },
     async 'user-delete'(args) {
@@ -121,9 +121,9 @@ export function createUserAdminHandlers({
         };
         throw commandErrors('not-confirmed', { login: before.email, ...usage });
       }
-      await runUserAction({ accounts }, account, { type: 'disable', disabled: true });
+      await runAdminActionOnUser({ accounts }, account, { type: 'disable', disabled: true });
       await accounts.revokeAdmin(account);
-      await runUserAction({ accounts, histories }, account, { type: 'purge' });
+      await runAdminActionOnUser({ accounts, histories }, account, { type: 'purge' });
       return summary(account);
     },
     async 'user-quota'(args) {

@@ -5,10 +5,10 @@
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { HolderErasureStatus } from '../../protocol/calls/erasure.js';
-import type { Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { defineErrors, isDomainError } from '../../protocol/runtime/errors.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
@@ -16,7 +16,7 @@ import { entityIdSchema } from '../../protocol/wire/ids.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { findMergedAnonymousAccounts } from '../accounts/anonymous-data-copy.js';
 import type { AuditLog } from '../accounts/audit-log.js';
-import type { LibraryHost } from '../data/libraries/library-finder.js';
+import type { LibraryNodeServices } from '../data/libraries/library-finder.js';
 import { moveLibrariesBeforeErasure } from '../data/libraries/rescue.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
 import { commandErrors, parseArguments } from './users.js';
@@ -63,17 +63,17 @@ export interface UserEraseDeps {
   log: AccountLog;
   audit: Pick<AuditLog, 'record'>;
   clock: Clock;
-  tombstones: Pick<Tombstones, 'has'>;
+  tombstones: Pick<AccountTombstoneStore, 'has'>;
   isInDirectory: (account: string) => Promise<boolean>;
   authorityFor: (account: string) => ErasureAuthority;
   /** Fetches the newest log entries of an account whose home is another node. */
   refresh: (account: string) => Promise<void>;
   /** Disables or enables the account at its home. */
   setDisabled?: (account: string, disabled: boolean) => Promise<unknown>;
-  libraryHost?: LibraryHost;
+  libraryHost?: LibraryNodeServices;
 }
 
-export function createUserEraseHandler(deps: UserEraseDeps): ControlHandler {
+export function createUserEraseHandler(deps: UserEraseDeps): ControlCommandHandler {
   // Two erasures at once could give libraries to a user who is being erased.
   const oneAtATime = new Semaphore(1);
   return async (args, _progress, signal): Promise<ErasureReport> => {

@@ -7,14 +7,14 @@ import { KeyedMutex } from '../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { runUserAction } from '../accounts/administration/user-actions.js';
+import { runAdminActionOnUser } from '../accounts/administration/user-actions.js';
 import type { Notifications } from '../accounts/notifications/notifications.js';
 import type { NetworkClient, NetworkClientRef } from '../network/network-client.js';
 import type { OutsideHolderErasureStatus } from '../network/placement/outside-copies.js';
 import { findAdministeredAccount } from './user-admin.js';
 import { commandErrors, parseArguments } from './users.js';
 
-export interface PlacementReport {
+export interface UserDataPlacementReport {
   id: string;
   institution: string | null;
   localOnly: boolean;
@@ -48,7 +48,7 @@ export class UserPlacementService {
 
   constructor(private readonly deps: UserPlacementServiceDeps) {}
 
-  readonly command = async (args: Record<string, unknown>): Promise<PlacementReport> => {
+  readonly command = async (args: Record<string, unknown>): Promise<UserDataPlacementReport> => {
     const { accounts } = this.deps;
     const { login, localOnly } = parseArguments(commandArgs, args);
     // Placement rules are stored locally, so they can be shown while the user's home node is unreachable.
@@ -57,7 +57,7 @@ export class UserPlacementService {
     return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
   };
 
-  async report(account: string): Promise<PlacementReport> {
+  async report(account: string): Promise<UserDataPlacementReport> {
     const { policy, neighbours } = this.deps;
     await policy.learn(account);
     const { institution = null, isLocalOnly: localOnly, maySendTo } = policy.factsOf(account);
@@ -77,7 +77,7 @@ export class UserPlacementService {
    * rule as soon as it is signed. Turning it on again repeats the erasure of outside copies.
    * @throws `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`, and errors from the move
    */
-  set(account: string, isLocalOnly: boolean, login = account): Promise<PlacementReport> {
+  set(account: string, isLocalOnly: boolean, login = account): Promise<UserDataPlacementReport> {
     const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
     return this.locks.take(account, async () => {
       const isRemote = await accounts.remote.has(account);
@@ -97,7 +97,7 @@ export class UserPlacementService {
           subject: `Your account is ${isLocalOnly ? 'now' : 'no longer'} local-only`,
           message: report.explanation,
         };
-        await runUserAction({ accounts, notifications }, account, {
+        await runAdminActionOnUser({ accounts, notifications }, account, {
           type: 'notify',
           notification: { source: 'admin', variant: 'urgent', category: 'message', content },
         });
@@ -112,7 +112,7 @@ function explain({
   localOnly,
   maySendTo,
   siblings,
-}: Omit<PlacementReport, 'explanation' | 'outside'>): string {
+}: Omit<UserDataPlacementReport, 'explanation' | 'outside'>): string {
   const own = institution ?? 'your institution';
   if (localOnly) {
     return [

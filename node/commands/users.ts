@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../protocol/runtime/text/schema-messages.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { sendUserActionToHome } from '../accounts/administration/user-actions.js';
+import { sendAdminActionToHome } from '../accounts/administration/user-actions.js';
 import type { PasswordResetLinks } from '../accounts/auth/password-links.js';
 
 export const commandErrors = defineErrors('command', {
@@ -96,7 +96,7 @@ export function createUserCommandHandlers(
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account))) {
-        await sendUserActionToHome(remote, found.account, { type: 'set-password', password });
+        await sendAdminActionToHome(remote, found.account, { type: 'set-password', password });
       } else await accounts.changePassword(found.account, { password });
       return { changed: true };
     },
@@ -120,7 +120,7 @@ export function createPasswordLinkHandlers(
       const { remote } = accounts;
       await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account)))
-        return sendUserActionToHome(remote, found.account, { type: 'password-link' });
+        return sendAdminActionToHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);
     },
   };

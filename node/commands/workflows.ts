@@ -13,7 +13,7 @@ import { resolveStepTool } from '../workflows/step-model.js';
 import { getLatestVersionIds, loadWorkflowDefinition } from '../workflows/versions.js';
 import { commandErrors, parseArguments } from './users.js';
 
-export interface CommandSession {
+export interface CliUserSession {
   /** The node's URL as seen from this machine. */
   url: string;
   username: string;
@@ -42,7 +42,7 @@ export interface WorkflowCommands {
    * Opens a session for `login`, or for the node's only user if `login` is null.
    * @throws `command/no-user`, `command/which-user`, `accounts/elsewhere`
    */
-  session(args: Record<string, unknown>): Promise<CommandSession>;
+  session(args: Record<string, unknown>): Promise<CliUserSession>;
   'tools-there'(args: Record<string, unknown>): Promise<WorkflowToolAvailability>;
 }
 

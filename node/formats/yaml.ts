@@ -1,6 +1,7 @@
 /**
- * Reads and writes users' YAML within the limits of docs/reference/limits.md. The library's own guards are not enough: its alias count
- * misses empty lists, its search for duplicate keys is quadratic, and it collects every error of a document.
+ * Reads and writes users' YAML within the limits of docs/reference/limits.md. The library's own guards are not enough:
+ * its alias count misses empty lists, its search for duplicate keys is quadratic, and it collects every error of a
+ * document.
  */
 import {
   Composer,
@@ -18,7 +19,7 @@ import {
   type Tags,
 } from 'yaml';
 import { InputBudget } from '../../protocol/runtime/input/limits.js';
-import { createTooDeepError, DOCUMENT_DEPTH_MAX } from '../../protocol/runtime/json-bounds.js';
+import { createTooDeepError, USER_JSON_DEPTH_MAX } from '../../protocol/runtime/json-bounds.js';
 
 /** Size limits for serialising with the YAML library, which takes about half a second for this much. */
 const WRITTEN_LINES_MAX = 40_000;
@@ -70,8 +71,9 @@ function* tokensOf(text: string, budget: InputBudget): Generator<CST.Token> {
   const parser = new Parser();
   for (const lexeme of lexemes) {
     yield* parser.next(lexeme);
-    // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack too.
-    if (parser.stack.length > DOCUMENT_DEPTH_MAX + 2) throw createTooDeepError(budget.what);
+    // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack
+    // too.
+    if (parser.stack.length > USER_JSON_DEPTH_MAX + 2) throw createTooDeepError(budget.what);
   }
   yield* parser.end();
 }

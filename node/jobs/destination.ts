@@ -18,22 +18,22 @@ export interface JobDestination {
   setUp?: string;
   /** Extra arguments for the batch system's submit command. */
   submitArguments: string[];
-  claim: SchedulingPolicy;
+  claim: JobSchedulingPolicy;
 }
 
 /** A job's priority, fair-share weight and concurrency limits in the queue. */
-export interface SchedulingPolicy {
+export interface JobSchedulingPolicy {
   /** Orders the jobs of one account. A higher value starts first. */
   priority: number;
   /** The account's fair-share weight within its group or, without a group, against groups and ungrouped accounts. */
   weight: number;
   group?: { name: string; weight: number } | undefined;
   /** Concurrency limits. The job starts only if none of them has been reached. */
-  limits: readonly JobLimit[];
+  limits: readonly JobConcurrencyLimit[];
 }
 
 /** At most `max` jobs with this `key` run at a time. */
-export interface JobLimit {
+export interface JobConcurrencyLimit {
   key: string;
   max: number;
   /** Describes the limit to the job's owner, as a clause: "each user may run 4 jobs at a time". */

@@ -80,7 +80,7 @@ export interface DiskSpace {
   diskBytes: number;
 }
 
-export interface SpaceCheckOptions {
+export interface DiskSpaceCheckOptions {
   /** Disk space to leave free for the rest of the node. */
   minFreeBytes?: number;
   signal: AbortSignal;
@@ -104,7 +104,7 @@ const CHECK_INTERVAL_BYTES = 4 * 2 ** 20;
 export async function writeWithSpaceCheck(
   content: AsyncIterable<Uint8Array>,
   target: string,
-  options: SpaceCheckOptions,
+  options: DiskSpaceCheckOptions,
 ) {
   const { minFreeBytes = 0, signal, spaceAt = diskSpaceAt } = options;
   const folder = dirname(target);
@@ -156,4 +156,4 @@ async function ownBytes(folder: string): Promise<number> {
 /** Runs a write of `bytes` to disk. An implementation may wait for free space first, and retry if the disk fills up. */
 export type DiskSpaceGuard = <T>(write: () => Promise<T>, bytes?: number) => Promise<T>;
 
-export const writeImmediately: DiskSpaceGuard = (write) => write();
+export const noopDiskSpaceGuard: DiskSpaceGuard = (write) => write();

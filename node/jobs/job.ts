@@ -14,7 +14,7 @@ import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { EmptyNestedList } from '../toolbox/tool.js';
 
-export interface QueueEstimate {
+export interface JobQueueEstimate {
   /** The job's 1-based position in the queue. */
   position: number;
   /** Estimated time until the job starts, or undefined if there is no estimate. */
@@ -34,7 +34,7 @@ export interface JobService extends JobStateSource {
     account: string,
     submissions: JobSubmission[],
     implicit?: ImplicitCollection[],
-    options?: SubmitOptions,
+    options?: JobSubmitOptions,
   ): Promise<SubmittedJob[]>;
   /** Submits an upload job. It has the same lifecycle as a tool job, but the node runs it itself. */
   submitFetch(account: string, fetch: UploadJobSubmission): Promise<SubmittedJob>;
@@ -42,7 +42,7 @@ export interface JobService extends JobStateSource {
   /** Re-checks the inputs of a paused job. Has no effect on a job in another state. */
   resume?(account: string, job: string): Promise<void>;
   /** Returns the job's queue position and estimated wait, or undefined if the job is not queued on this node. */
-  prospect?(job: string): QueueEstimate | undefined;
+  prospect?(job: string): JobQueueEstimate | undefined;
   /** Reads a running tool's stdout or stderr. Returns undefined if the job is not running on this node. */
   liveLog?(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
@@ -51,7 +51,7 @@ export interface JobService extends JobStateSource {
   readonly isLocked: boolean;
 }
 
-export interface SubmitOptions {
+export interface JobSubmitOptions {
   /**
    * Whether the jobs wait for missing programs instead of being rejected. Set for workflows that another node accepted.
    */
@@ -75,12 +75,12 @@ export interface JobSubmission extends Pick<JobRecord, 'outputChanges' | 'skippe
   history: string;
   state: JsonObject;
   inputs: Record<string, { kind: 'dataset' | 'collection'; id: string }[]>;
-  outputs: SubmittedOutput[];
-  collections?: SubmittedCollection[];
+  outputs: JobOutputDeclaration[];
+  collections?: JobCollectionDeclaration[];
   /** Tags to add to every output of the job. */
   tags?: string[];
   /** The job's outcome if it is known in advance (a skipped step or a job cache hit). The job is then not run. */
-  known?: PrecomputedOutcome;
+  known?: PrecomputedJobOutcome;
   /** Id of the earlier job whose outcome is reused. */
   copiedFrom?: string;
   /** Whether the outputs are validated against their datatypes before the job finishes. */
@@ -88,9 +88,9 @@ export interface JobSubmission extends Pick<JobRecord, 'outputChanges' | 'skippe
 }
 
 /** A job outcome that is known without running the job. Outputs are keyed by output name. */
-export type PrecomputedOutcome = Pick<JobOutcome, 'state' | 'outputs'> & Partial<JobOutcome>;
+export type PrecomputedJobOutcome = Pick<JobOutcome, 'state' | 'outputs'> & Partial<JobOutcome>;
 
-export interface SubmittedOutput {
+export interface JobOutputDeclaration {
   name: string;
   label: string;
   extension: string;
@@ -104,7 +104,7 @@ export interface SubmittedOutput {
   metadata?: JsonObject;
 }
 
-export interface SubmittedCollection {
+export interface JobCollectionDeclaration {
   name: string;
   label: string;
   collectionType: string;
@@ -153,7 +153,7 @@ export interface UploadArchiveOptions {
 }
 
 /** An extra file of a dataset. If `archive` is set, all files of the archive are extracted into the folder `path`. */
-export interface ExtraFile<Source = UploadSource> {
+export interface UploadExtraFile<Source = UploadSource> {
   path: string;
   source: Source;
   archive?: UploadArchiveOptions | undefined;
@@ -174,7 +174,7 @@ export interface UploadJobItem {
   tags: string[];
   source: UploadSource;
   /** Extra files of the dataset, such as the images of an HTML page. They are stored unchanged. */
-  extra?: ExtraFile[];
+  extra?: UploadExtraFile[];
   /** Whether this is the generated index page of a composite dataset, which is stored unchanged. */
   isPage?: boolean | undefined;
   /** Whether a file name that the server suggests replaces `name`. */

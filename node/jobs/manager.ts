@@ -19,7 +19,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
-import type { ToolCapabilities } from '../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { CollectionOperationRunnerDeps } from './collection-ops/operator.js';
@@ -37,16 +37,16 @@ import { ResultConflictResolver } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   ImplicitCollection,
+  JobQueueEstimate,
   JobService,
   JobSubmission,
-  QueueEstimate,
-  SubmitOptions,
+  JobSubmitOptions,
   SubmittedJob,
   TextRange,
   UploadJobSubmission,
 } from './job.js';
 import { withJobRequestIds } from './job-log.js';
-import { type JobComponents, returnWaitingJobsToBorrowers } from './lending/job-side.js';
+import { type JobManagerComponents, returnWaitingJobsToBorrowers } from './lending/job-side.js';
 import { createLinkedFiles, type JobManagerOptions, toJobTrackerOptions } from './manager-options.js';
 import { JOB_NAMESPACES } from './namespaces.js';
 import { buildOutcomeWithoutRun } from './outputs/outcome.js';
@@ -70,7 +70,7 @@ export interface JobManagerDeps
   /** Resolves the environment in which a tool runs, and rejects tools whose programs are not installed. */
   programs?: ProgramResolver;
   /** This node's tools and reference data. If omitted, reference data is not identified and missing tools fail jobs. */
-  capabilities?: ToolCapabilities | undefined;
+  capabilities?: RunRequirementChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
@@ -108,7 +108,7 @@ export class JobManager implements JobService, LifecycleService {
   /** Hands jobs over when an account moves to another home node. */
   readonly across: JobHandover;
   /** The job components used by recovery and, if it is enabled, by lending. */
-  readonly jobSide: JobComponents;
+  readonly jobSide: JobManagerComponents;
   private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: JobOutcomeOutbox;
@@ -217,7 +217,7 @@ export class JobManager implements JobService, LifecycleService {
     account: string,
     submissions: JobSubmission[],
     implicit?: ImplicitCollection[],
-    options?: SubmitOptions,
+    options?: JobSubmitOptions,
   ): Promise<SubmittedJob[]> {
     return this.submitter.submit(account, submissions, implicit, options);
   }
@@ -287,7 +287,7 @@ export class JobManager implements JobService, LifecycleService {
     return { keeper: this.keeper, executor: this.deps.executor };
   }
 
-  prospect(job: string): QueueEstimate | undefined {
+  prospect(job: string): JobQueueEstimate | undefined {
     const item = this.keeper.get(job);
     return item && this.keeper.prospects.of(item);
   }

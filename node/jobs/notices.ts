@@ -13,7 +13,7 @@ import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/l
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { pluralise } from '../../protocol/runtime/text/amounts.js';
-import type { Mail } from '../accounts/mail/mail.js';
+import type { OutgoingMailQueue } from '../accounts/mail/mail.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 
 export interface JobEmailNotifierDeps {
@@ -21,7 +21,7 @@ export interface JobEmailNotifierDeps {
   leases: LeaseSource;
   store: Pick<Store, 'commit' | 'iterate'>;
   ids: { next(): string };
-  mail: Pick<Mail, 'isOn' | 'send'>;
+  mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   url: () => string;
   clock: Clock;
   logger: Logger;

@@ -21,7 +21,7 @@ import type { FileSource } from '../data/file-sources/file-sources.js';
 import type { FileSizeAndMtime } from '../data/file-sources/linked-files.js';
 import type { RemoteFileRequest } from '../remote/download.js';
 import type { ContainerEngine } from '../toolbox/requirements/requirement-engine.js';
-import type { DiscoverRule, PreparedCommand } from '../toolbox/tool.js';
+import type { DatasetDiscoveryRule, PreparedCommand } from '../toolbox/tool.js';
 import type { JobDestination } from './destination.js';
 import type { FileHash, UploadArchiveOptions, UploadCollectionSpec, UploadItemTarget } from './job.js';
 
@@ -37,7 +37,7 @@ export interface RunOutputSpec {
   label?: string;
   /** Metadata that overrides the values detected from the content. */
   metadata?: JsonObject;
-  discover?: DiscoverRule[];
+  discover?: DatasetDiscoveryRule[];
   /** Whether to create the output's extra files folder before the tool runs. */
   precreateFolder?: boolean;
   /** Whether the output's extra files become this node's reference data instead of part of the dataset. */
@@ -45,10 +45,10 @@ export interface RunOutputSpec {
 }
 
 /** An output collection whose elements are discovered after the run. */
-export interface RunCollectionSpec {
+export interface DiscoveredCollectionSpec {
   name: string;
   collectionType: string;
-  discover: DiscoverRule[];
+  discover: DatasetDiscoveryRule[];
 }
 
 /** A link to a local file, created before the tool runs. */
@@ -99,7 +99,7 @@ export type RunWorkload =
       kind: 'command';
       command: PreparedCommand;
       outputs: RunOutputSpec[];
-      collections?: RunCollectionSpec[];
+      collections?: DiscoveredCollectionSpec[];
       /** Whether every output is validated against its datatype. */
       validates?: boolean;
       links?: RunInputLink[];
@@ -115,7 +115,7 @@ export type RunWorkload =
        * File system isolation settings. Set for a local job without a sandbox or container, unless the node cannot
        * isolate jobs.
        */
-      isolation?: IsolationSpec;
+      isolation?: JobIsolationSpec;
     }
   | { kind: 'fetch'; items: UploadRunItem[]; collections?: UploadRunCollection[] };
 
@@ -159,7 +159,7 @@ export interface ContainerSpec extends ReadOnlyMounts {
 }
 
 /** The parts of the file system that an installed tool can access (see isolation/). */
-export interface IsolationSpec {
+export interface JobIsolationSpec {
   bubblewrap: BubblewrapInfo;
   rules: PathAccessRule[];
   /** The paths of the blobs that the job reads. */
@@ -351,7 +351,7 @@ export const handlerMessageSchema = z.discriminatedUnion('type', [
 
 export type MessageFromHandler = z.output<typeof handlerMessageSchema>;
 
-export interface RunEvents {
+export interface JobRunCallbacks {
   started(at: number): void;
   /** Called when the run's outputs cannot be collected until disk space is freed. */
   waiting(): void;
@@ -386,14 +386,14 @@ export interface JobExecutor {
   /** Reports whether this machine can isolate runs. Undefined for an executor that starts no processes. */
   isolationSupport?(): IsolationSupport | undefined;
   /** Reattaches to a run from before the node restarted. If not implemented, runs stop when the node does. */
-  follow?(spec: RunSpec, events: RunEvents): void;
+  follow?(spec: RunSpec, events: JobRunCallbacks): void;
   /**
    * Sets up a run, without starting any process, while its start is being fsynced. `run` may follow with the same
    * `work`.
    */
   prepare?(spec: RunSpec): void;
   /** Starts a run. Returns false, with nothing started, if no handler could accept it. */
-  run(spec: RunSpec, events: RunEvents): boolean;
+  run(spec: RunSpec, events: JobRunCallbacks): boolean;
   cancel(job: string, attempt: number): void;
   /** Registers a listener that is called when slots may have become free. */
   onFree(listener: () => void): () => void;
@@ -428,4 +428,4 @@ export function getRunFolderPaths(folder: string) {
 }
 
 /** Environment variable set in every process of a run, used to find processes that left the run's process group. */
-export const RUN_MARKER_VARIABLE = 'GALAXY_JOB_FOLDER';
+export const RUN_MARKER_ENV_VARIABLE = 'GALAXY_JOB_FOLDER';

@@ -5,7 +5,7 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { NetworkSnapshot } from './network-snapshot.js';
 
 const CHECK_TIMEOUT_MS = 2000;
@@ -31,7 +31,7 @@ export function createNetworkUrlCheck({ facts, fetch, clock, logger }: NetworkUr
     const { url } = network;
     if (failure?.url === url && clock.monotonic() < failure.untilMs) return true;
     try {
-      const { status } = await within(clock, CHECK_TIMEOUT_MS, undefined, (signal) =>
+      const { status } = await runWithTimeout(clock, CHECK_TIMEOUT_MS, undefined, (signal) =>
         fetch(`${url}/readyz`, { method: 'HEAD', redirect: 'manual', signal }),
       );
       if (status >= 500) throw new Error(`the server responded with HTTP status ${status}`);

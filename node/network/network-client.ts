@@ -7,8 +7,8 @@
 
 import type { RunRequirement } from '../../protocol/account/needs.js';
 import type { IncomingBlobCallback } from '../../protocol/blobs/blob.js';
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
-import type { Reachability } from '../../protocol/calls/join.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
+import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import type { LeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { P2pHostStats } from '../../protocol/runtime/p2p/host.js';
@@ -16,10 +16,10 @@ import type { UserHomeClient } from '../accounts/administration/remote-users.js'
 import type { RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { RemotePasswordReset } from '../accounts/auth/password-links.js';
 import { DelegatingUserDirectory } from '../accounts/current-directory.js';
-import type { Directory } from '../accounts/directory.js';
+import type { UserDirectory } from '../accounts/directory.js';
 import { accountErrors } from '../accounts/errors.js';
 import type { RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
-import type { RemoteLandings } from '../data/landings/landings.js';
+import type { RemoteLandingRequestClient } from '../data/landings/landings.js';
 import type { RemoteLibraries } from '../data/sharing/copy-restrictions.js';
 import type { RemoteAccounts } from '../data/sharing/owners.js';
 import { type HomeNodeClient, standaloneHomeNodeClient } from '../jobs/handover/outbox.js';
@@ -33,7 +33,7 @@ import { type AccountHomeGate, SwitchableAccountHomeGate } from './homes/home-ga
 import type { MissingItemExplainer } from './homes/waiting-ids.js';
 import type { LibraryLogLookup } from './institutions/library-links.js';
 import type { NetworkSnapshot } from './network-snapshot.js';
-import type { OutsideCopyEraser } from './placement/outside-copies.js';
+import type { OutsideInstitutionCopyEraser } from './placement/outside-copies.js';
 import type { ReplicationSendStats } from './replication/blob-replicator.js';
 import { SwitchableHolderList } from './replication/current-holders.js';
 import type { HolderList } from './replication/holders.js';
@@ -84,7 +84,7 @@ export interface NetworkDataClient {
   readonly bundles?: BundleService | undefined;
   /** Starts and tracks account erasures through the coordinator. Absent on a standalone node. */
   readonly erasures?: ErasureAuthority | undefined;
-  readonly outsideCopies?: Pick<OutsideCopyEraser, 'begin' | 'list'>;
+  readonly outsideCopies?: Pick<OutsideInstitutionCopyEraser, 'begin' | 'list'>;
   /** The replication state of entries that other nodes wrote for accounts whose home is this node. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */
@@ -98,7 +98,7 @@ export interface NetworkAccountsClient {
   readonly accountCalls: RemotePasswordReset &
     RemoteOpenIdSignIn &
     RemoteAnonymousDataImporter &
-    RemoteLandings &
+    RemoteLandingRequestClient &
     RemoteLibraries;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: RemoteAccounts;
@@ -136,7 +136,7 @@ export interface NetworkToolsClient {
 }
 
 /** How users' requests reach this node, and which peers may forward them. */
-export interface NetworkRouting {
+export interface NetworkRequestRouting {
   /** Proxies users' requests to other nodes. Undefined on a standalone node. */
   readonly detour: RequestProxyServices | undefined;
   /** Whether the coordinator is or recently was down, in which case sessions issued by temporary homes are accepted. */
@@ -164,7 +164,7 @@ export interface NetworkStartupSignals {
   /** Resolves when this node has verified which accounts it is still the home of. */
   whenChecked(): Promise<void>;
   /** Resolves when this node is registered, with the result of the coordinator's check of its public URL. */
-  whenRegistered(signal: AbortSignal): Promise<Reachability | undefined>;
+  whenRegistered(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined>;
 }
 
 export interface NetworkShutdownControl {
@@ -183,7 +183,7 @@ export interface NetworkClient
     NetworkAccountsClient,
     NetworkJobsClient,
     NetworkToolsClient,
-    NetworkRouting,
+    NetworkRequestRouting,
     NetworkStatus,
     NetworkStartupSignals,
     NetworkShutdownControl {}
@@ -198,7 +198,7 @@ export interface JoinedNetworkClient extends NetworkClient {
   readonly holders: HolderList;
   /** Decides which accounts this node serves, as their home or as their temporary home. */
   readonly served: AccountHomeGate;
-  readonly directory: Directory;
+  readonly directory: UserDirectory;
 }
 
 export const standaloneNetworkClient: NetworkClient = {
@@ -231,7 +231,7 @@ export const standaloneNetworkClient: NetworkClient = {
   namesOfNodesWith: async () => [],
   seekTools: async () => {},
   prefer: async (_account, node) => {
-    if (node !== undefined) throw directoryErrors('no-such-node');
+    if (node !== undefined) throw accountDirectoryErrors('no-such-node');
     return { preferred: null, nodes: [] };
   },
   isPaused: () => false,
@@ -256,7 +256,7 @@ export class SwitchableNetworkClient {
   readonly directory: DelegatingUserDirectory;
   private current = standaloneNetworkClient;
 
-  constructor(deps: { leases: LeaseSource; directory: Directory }) {
+  constructor(deps: { leases: LeaseSource; directory: UserDirectory }) {
     this.homes = new SwitchableAccountHomeGate(deps);
     // On a member, epoch 0 marks an account that was created before joining and that the network's directory has not
     // accepted.

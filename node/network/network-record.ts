@@ -17,7 +17,7 @@ const recordErrors = defineErrors('network', {
 const NS = 'network';
 const KEY = 'record';
 
-export const networkRecordSchema = z.object({
+export const joinedNetworkRecordSchema = z.object({
   network: z.string(),
   /** The coordinator's PeerId. */
   coordinator: z.string(),
@@ -35,13 +35,13 @@ export const networkRecordSchema = z.object({
   location: locationSchema.nullable(),
   joinedAt: z.number(),
 });
-export type NetworkRecord = z.output<typeof networkRecordSchema>;
+export type JoinedNetworkRecord = z.output<typeof joinedNetworkRecordSchema>;
 
 /**
  * Reads the stored network record, or returns undefined on a standalone node.
  * @throws `network/damaged-record`
  */
-export async function readNetworkRecord(store: Pick<Store, 'get'>): Promise<NetworkRecord | undefined> {
+export async function readJoinedNetworkRecord(store: Pick<Store, 'get'>): Promise<JoinedNetworkRecord | undefined> {
   const bytes = await store.get(NS, KEY);
   if (bytes === undefined) return undefined;
   let value: unknown;
@@ -50,11 +50,11 @@ export async function readNetworkRecord(store: Pick<Store, 'get'>): Promise<Netw
   } catch (cause) {
     throw recordErrors('damaged-record', { reason: 'it is not JSON' }, { cause });
   }
-  const { data, problem } = validateWithSchema(networkRecordSchema, value);
+  const { data, problem } = validateWithSchema(joinedNetworkRecordSchema, value);
   if (problem !== undefined) throw recordErrors('damaged-record', { reason: formatSchemaProblem(problem) });
   return data;
 }
 
-export async function writeNetworkRecord(store: Store, record: NetworkRecord): Promise<void> {
-  await store.commit([{ ns: NS, key: KEY, value: JSON.stringify(networkRecordSchema.parse(record)) }]);
+export async function writeJoinedNetworkRecord(store: Store, record: JoinedNetworkRecord): Promise<void> {
+  await store.commit([{ ns: NS, key: KEY, value: JSON.stringify(joinedNetworkRecordSchema.parse(record)) }]);
 }

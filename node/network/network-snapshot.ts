@@ -29,7 +29,7 @@ export interface NetworkSnapshot {
   /** Number of failed-over accounts that this node served as a temporary home and has not handed back yet. */
   guests?: number;
   statuses: readonly PeerStatus[];
-  repair?: RepairStatus;
+  repair?: ReplicaRepairStatus;
   /** Returns a peer's liveness, as reported by the coordinator or, while that is down, by the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
   /** Returns the account's known changes that exist only on other nodes and have not reached this home node. */
@@ -47,7 +47,7 @@ export interface ConnectionDiagnostics {
   fastLane?: FastChannelCounters | undefined;
 }
 
-export interface RepairStatus extends BlobRepairTotals {
+export interface ReplicaRepairStatus extends BlobRepairTotals {
   /** Holders whose copies are not counted because the holder is not responding. */
   missing: MissingHolder[];
   /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */

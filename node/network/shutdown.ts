@@ -4,8 +4,8 @@
  */
 
 import { type Clock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
-import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
+import type { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { Drain, DrainState } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
@@ -37,29 +37,31 @@ export function chooseSigtermAction(state: SigtermContext): TerminateMode | 'sto
   return state.drain === 'draining' ? 'interrupt' : 'away';
 }
 
-export interface ShutdownDeps {
+export interface NodeShutdownControllerDeps {
   drain: Pick<Drain, 'state' | 'done' | 'stop' | 'ensure' | 'outcome'>;
   neighbours: NetworkClientRef<NetworkShutdownControl>;
-  lifecycle: Pick<Lifecycle, 'stop'>;
+  lifecycle: Pick<ServiceLifecycleManager, 'stop'>;
   clock: Clock;
 }
 
-export interface ShutdownOptions {
+export interface NodeShutdownControllerOptions {
   awayMs(): number;
   onTerminate(): TerminateMode | null;
   folderDefault: TerminateMode | undefined;
 }
 
-export class Shutdown {
-  /** Settles when the process should exit after a command, a drain or a fatal error. An interrupted drain rejects it. */
+export class NodeShutdownController {
+  /**
+   * Settles when the process should exit after a command, a drain or a fatal error. An interrupted drain rejects it.
+   */
   readonly done: Promise<void>;
   private readonly responses = new Set<Promise<unknown>>();
   private resolve: () => void = () => {};
   private reject: (error: Error) => void = () => {};
 
   constructor(
-    private readonly deps: ShutdownDeps,
-    private readonly options: ShutdownOptions,
+    private readonly deps: NodeShutdownControllerDeps,
+    private readonly options: NodeShutdownControllerOptions,
   ) {
     this.done = new Promise((resolve, reject) => {
       this.resolve = resolve;
@@ -74,7 +76,7 @@ export class Shutdown {
   }
 
   /** Wraps a command's handler. If the command ends the process, the process waits for its response. */
-  track(name: string, handler: ControlHandler): ControlHandler {
+  track(name: string, handler: ControlCommandHandler): ControlCommandHandler {
     if (!EXITING_COMMANDS.has(name)) return handler;
     return (...args) => {
       const response = handler(...args);

@@ -3,36 +3,44 @@
  * node.
  */
 
-import type { LandingContent } from '../../protocol/account/kinds/landing.js';
-import { accountCalls, type RestrictionChange } from '../../protocol/calls/account.js';
-import { administerUserCall, type UserAction, type UserActionResult } from '../../protocol/calls/administration.js';
+import type { LandingRequestContent } from '../../protocol/account/kinds/landing.js';
+import { accountCalls, type DatasetRestrictionChange } from '../../protocol/calls/account.js';
+import {
+  type AdminActionOnUser,
+  type AdminActionResult,
+  administerUserCall,
+} from '../../protocol/calls/administration.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { SignInResult } from '../accounts/accounts.js';
 import type { AnonymousUsers, RemoteAnonymousDataImporter } from '../accounts/anonymous-users.js';
 import type { PasswordResetLinks, RemotePasswordReset } from '../accounts/auth/password-links.js';
 import { accountErrors } from '../accounts/errors.js';
 import type { OpenIdSignIn, RemoteOpenIdSignIn } from '../accounts/openid/sign-in.js';
-import type { LandingQuery, LandingRequests, RemoteLandings } from '../data/landings/landings.js';
-import type { CopyRestrictions } from '../data/sharing/copy-restrictions.js';
+import type { LandingRequestQuery, LandingRequests, RemoteLandingRequestClient } from '../data/landings/landings.js';
+import type { CopyPermissionPropagator } from '../data/sharing/copy-restrictions.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type { WriteConfirmationWaiter } from '../network/replication/second-holder.js';
 
-export class AccountCalls
-  implements RemotePasswordReset, RemoteOpenIdSignIn, RemoteAnonymousDataImporter, RemoteLandings
+export class AccountRpcEndpoint
+  implements RemotePasswordReset, RemoteOpenIdSignIn, RemoteAnonymousDataImporter, RemoteLandingRequestClient
 {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'handle' | 'openStream'>;
+      host: Pick<P2pHost, 'handle' | 'openStream'>;
       passwords: Pick<PasswordResetLinks, 'mailTo' | 'choose'>;
       entrance: Pick<OpenIdSignIn, 'enter'>;
       visitors: Pick<AnonymousUsers, 'takeIn'>;
       landings: Pick<LandingRequests, 'answer'>;
-      copies?: Pick<CopyRestrictions, 'inLibrariesOf'>;
+      copies?: Pick<CopyPermissionPropagator, 'inLibrariesOf'>;
       secondHolder?: Pick<WriteConfirmationWaiter, 'wrap'> | undefined;
-      administer?: (peer: string, account: string, action: UserAction) => Promise<UserActionResult<UserAction>>;
+      administer?: (
+        peer: string,
+        account: string,
+        action: AdminActionOnUser,
+      ) => Promise<AdminActionResult<AdminActionOnUser>>;
       courier: Pick<AccountLogTransport, 'pull'>;
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;
@@ -112,13 +120,13 @@ export class AccountCalls
     await callPeer(this.deps.host, await this.home(account), accountCalls.takeVisitor, { account, visitor });
   }
 
-  async landing(node: number, request: LandingQuery): Promise<LandingContent | undefined> {
+  async landing(node: number, request: LandingRequestQuery): Promise<LandingRequestContent | undefined> {
     const peer = this.deps.member(node);
     if (peer === undefined) return undefined;
     return (await callPeer(this.deps.host, peer, accountCalls.landing, request)).content;
   }
 
-  async restrictCopies(account: string, changes: RestrictionChange[]): Promise<void> {
+  async restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void> {
     await callPeer(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
   }
 

@@ -7,7 +7,7 @@ import {
 } from '../../protocol/calls/bundles.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { SignedBundle } from '../../protocol/trust/bundle.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
@@ -16,15 +16,15 @@ import type {
   BundleListPage,
   BundleListRequest,
   BundlePeer,
-  BundlePeers,
+  BundlePeerClient,
 } from '../network/bundles/discovery.js';
 import type { BundleSubscriber } from '../network/bundles/subscriptions.js';
 import type { PeerBook } from './peer-book.js';
 
-export class BundleCalls implements BundlePeers {
+export class BundleRpcEndpoint implements BundlePeerClient {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'handle' | 'openStream'>;
+      host: Pick<P2pHost, 'handle' | 'openStream'>;
       peers: Pick<PeerBook, 'statuses' | 'get' | 'onChange'>;
       clock: Clock;
       log: Logger;

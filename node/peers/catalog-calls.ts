@@ -1,9 +1,9 @@
 /** A node's client and server of `/galaxy/catalog/1`, which reports and finds tools and reference data. */
 import type { z } from 'zod';
 import {
-  CapabilityCatalog,
   fingerprintRequirement,
   type RequirementFingerprint,
+  ToolAndReferenceCatalog,
 } from '../../protocol/account/catalog.js';
 import { getShortNodeHash, type RunRequirement } from '../../protocol/account/needs.js';
 import {
@@ -15,20 +15,20 @@ import {
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { type CallDef, callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
+import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../protocol/wire/rpc.js';
 import { isAtLeastVersion030 } from '../../protocol/wire/versions.js';
 import type { ToolCoverageQueries } from '../network/drain/unserved.js';
 import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../network/replication/holders.js';
 import type { CoordinatorRegistration } from './registration.js';
 
-export interface CatalogCallsDeps {
-  host: Pick<Host, 'peerId' | 'handle' | 'openStream'>;
+export interface ToolCatalogRpcEndpointDeps {
+  host: Pick<P2pHost, 'peerId' | 'handle' | 'openStream'>;
   coordinator: string;
   registration: Pick<CoordinatorRegistration, 'registered' | 'coordinatorVersion'>;
   peers: Pick<HolderList, 'list'>;
-  catalog(): CapabilityCatalog;
+  catalog(): ToolAndReferenceCatalog;
   newerDigest(need: RunRequirement): string | undefined;
   isLeaving(): boolean;
   clock: Clock;
@@ -37,14 +37,14 @@ export interface CatalogCallsDeps {
 
 const RESPONSE_TIMEOUT_MS = 3000;
 
-export class CatalogCalls implements ToolCoverageQueries, LifecycleService {
-  constructor(private readonly deps: CatalogCallsDeps) {}
+export class ToolCatalogRpcEndpoint implements ToolCoverageQueries, LifecycleService {
+  constructor(private readonly deps: ToolCatalogRpcEndpointDeps) {}
 
   async start(): Promise<void> {
     const { host, catalog, isLeaving } = this.deps;
     await serveCalls(this.deps, 'catalog', [
       defineRpcHandler(catalogCalls.nodesWith, async ({ needs }) => ({
-        nodes: isLeaving() || CapabilityCatalog.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
+        nodes: isLeaving() || ToolAndReferenceCatalog.lacking(needs)(catalog()).length > 0 ? [] : [host.peerId],
       })),
       defineRpcHandler(catalogCalls.newerDigests, async ({ needs }) => ({
         digests: needs.map((need) => this.deps.newerDigest(need) ?? null),
@@ -87,7 +87,7 @@ export class CatalogCalls implements ToolCoverageQueries, LifecycleService {
     }
   }
 
-  async advertise({ bytes }: CapabilityCatalog, signal: AbortSignal): Promise<void> {
+  async advertise({ bytes }: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void> {
     await this.callCoordinator(catalogCalls.advertise, { catalog: bytes.toString('base64') }, signal);
   }
 
@@ -117,7 +117,7 @@ export class CatalogCalls implements ToolCoverageQueries, LifecycleService {
     const queryOne = async (peer: string) => {
       try {
         return (
-          await within(clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
+          await runWithTimeout(clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
             callPeer(host, peer, catalogCalls.nodesWith, { needs }, limit),
           )
         ).nodes;
@@ -135,7 +135,7 @@ export class CatalogCalls implements ToolCoverageQueries, LifecycleService {
   }
 
   private callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(
-    def: CallDef<Req, Res>,
+    def: RpcMethodDefinition<Req, Res>,
     request: z.input<Req>,
     signal?: AbortSignal,
   ) {

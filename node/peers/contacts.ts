@@ -8,10 +8,10 @@ import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs, getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
-import { raceWithAbortSignal, within } from '../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
@@ -40,7 +40,7 @@ export interface DialableMember extends GossipContactCandidate {
 }
 
 export interface PeerConnectionManagerDeps {
-  host: Pick<Host, 'connect' | 'isConnected' | 'onPeer' | 'peerId'> & Partial<Pick<Host, 'disconnect'>>;
+  host: Pick<P2pHost, 'connect' | 'isConnected' | 'onPeer' | 'peerId'> & Partial<Pick<P2pHost, 'disconnect'>>;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -65,7 +65,7 @@ interface ConnectionState {
 }
 
 /** A member whose permanent connection was lost and could not be re-established. */
-export interface LostContact {
+export interface LostPeerConnection {
   peer: string;
   /** Whether the connection was refused, which means that the machine is up but the process is not. */
   isRefused: boolean;
@@ -80,7 +80,7 @@ export class PeerConnectionManager implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: Cancel[] = [];
-  private readonly losses = new Listeners<LostContact>();
+  private readonly losses = new Listeners<LostPeerConnection>();
   private readonly choices = new Listeners<readonly string[]>();
   private members = new Map<string, DialableMember>();
   private chosen: ReadonlySet<string> = new Set();
@@ -192,7 +192,7 @@ export class PeerConnectionManager implements LifecycleService {
     this.connections.get(peer)?.uses.delete(use);
   }
 
-  onLost(listener: (lost: LostContact) => void): Cancel {
+  onLost(listener: (lost: LostPeerConnection) => void): Cancel {
     return this.losses.add(listener);
   }
 
@@ -270,7 +270,7 @@ export class PeerConnectionManager implements LifecycleService {
     // Start after the dial is in `dials`, so that the host's connection event is recognised as outbound.
     const dial = Promise.resolve().then(async () => {
       try {
-        await within(clock, DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
+        await runWithTimeout(clock, DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
         line.failures = 0;
       } catch (error) {
         if (!signal.aborted) this.failed(peer, line, error);
@@ -353,7 +353,10 @@ function isConnectionRefused(error: unknown): boolean {
 }
 
 /** Wraps a host so that opening a stream first dials the peer if it is not connected. */
-export function dialOnDemand(host: Host, contacts: () => Pick<PeerConnectionManager, 'reach' | 'use' | 'unuse'>): Host {
+export function dialOnDemand(
+  host: P2pHost,
+  contacts: () => Pick<PeerConnectionManager, 'reach' | 'use' | 'unuse'>,
+): P2pHost {
   return {
     peerId: host.peerId,
     clock: host.clock,

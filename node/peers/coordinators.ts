@@ -14,7 +14,7 @@ import { describeError } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import { BackgroundTasks } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
 import type { SignedCoordinatorList } from '../../protocol/trust/coordinator-list.js';
@@ -23,7 +23,7 @@ import {
   getStandbyCoordinatorEntry,
   isNewerCoordinatorList,
   isOrWasCoordinatorMachine,
-  SINGLE_COORDINATOR_NUMBER,
+  SOLE_COORDINATOR_MACHINE_NUMBER,
   verifyCoordinatorList,
 } from '../../protocol/trust/coordinator-list.js';
 import type { MemberList } from '../../protocol/trust/members.js';
@@ -35,7 +35,7 @@ import { StandbyChangeStore } from './deposits.js';
 const KEY = 'newest';
 
 export interface CoordinatorListTrackerDeps {
-  host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
+  host: Pick<P2pHost, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'disconnect'>;
   members: Pick<MemberList, 'network' | 'coordinator' | 'get'>;
   store: Store;
   /** Called when a newer coordinator list has been stored, or the coordinator has contacted this node. */
@@ -79,7 +79,7 @@ export class CoordinatorListTracker implements LifecycleService {
 
   /** Whether the network has or had a standby, so that two machines may use the coordinator's PeerId. */
   get hasSeats(): boolean {
-    return this.roster !== undefined && this.roster.active !== SINGLE_COORDINATOR_NUMBER;
+    return this.roster !== undefined && this.roster.active !== SOLE_COORDINATOR_MACHINE_NUMBER;
   }
 
   isSeat(peer: string): boolean {
@@ -166,7 +166,7 @@ export class CoordinatorListTracker implements LifecycleService {
     const isTakeover =
       before !== undefined &&
       roster.term > before.term &&
-      (this.hasSeats || before.active !== SINGLE_COORDINATOR_NUMBER);
+      (this.hasSeats || before.active !== SOLE_COORDINATOR_MACHINE_NUMBER);
     if (isTakeover && from !== members.coordinator) await host.disconnect(members.coordinator);
     // Push the new list, because members still registered with the former coordinator would not request it.
     if (isTakeover) for (const peer of this.connectedMembers()) if (peer !== from) this.exchange(peer);

@@ -50,7 +50,7 @@ export class StandbyChangeStore {
  * Blocks a downgrade while this node stores changes for the standby, because 0.2.0 would not return them after a
  * takeover.
  */
-export async function findDepositDowngradeBlockers(store: Store): Promise<string[]> {
+export async function findStandbyChangeDowngradeBlockers(store: Store): Promise<string[]> {
   for await (const _ of store.iterate(NS, { limit: 1 })) {
     return [
       "it stores changes for the coordinator's standby (start the node, and let the standby catch up or remove it)",

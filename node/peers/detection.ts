@@ -14,7 +14,7 @@ import {
 } from '../../protocol/membership/announcement.js';
 import { MemberAnnouncementStore, syncAnnouncementsCall } from '../../protocol/membership/announcement-store.js';
 import {
-  DETECTOR_TICK_MS,
+  FAILURE_DETECTOR_TICK_MS,
   FailureDetector,
   type FailureDetectorAction,
   LIVENESS_PROBE_TIMEOUT_MS,
@@ -25,9 +25,9 @@ import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js'
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { GossipValidationResult, Host } from '../../protocol/runtime/p2p/host.js';
+import type { GossipValidationResult, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
@@ -52,7 +52,7 @@ const EXCHANGE_PAGES_MAX = 40;
 export type OwnAnnouncedStatus = Omit<MemberAnnouncement, 'peer' | 'refutation' | 'sequence' | 'leaves'>;
 
 export interface FailureDetectionServiceDeps {
-  host: Pick<Host, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
+  host: Pick<P2pHost, 'peerId' | 'clock' | 'subscribe' | 'publish' | 'openStream' | 'onPeer' | 'connectedPeers'>;
   signer: Signer;
   members: Pick<MemberList, 'admits' | 'get' | 'onChange'>;
   contacts: Pick<PeerConnectionManager, 'onChosen' | 'onLost'>;
@@ -103,7 +103,7 @@ export class FailureDetectionService implements LifecycleService {
       members.onChange(({ peers }) => {
         for (const peer of peers) if (members.get(peer) === undefined) this.forget(peer);
       }),
-      clock.every(DETECTOR_TICK_MS, () => this.applyEffects(this.detector.tick(clock.monotonic()))),
+      clock.every(FAILURE_DETECTOR_TICK_MS, () => this.applyEffects(this.detector.tick(clock.monotonic()))),
       clock.every(STATUS_POLL_MS, () => this.announceIfChanged()),
     );
   }
@@ -112,7 +112,8 @@ export class FailureDetectionService implements LifecycleService {
   async stop(): Promise<void> {
     const isRunning = this.cancels.length > 0;
     for (const cancel of this.cancels.splice(0)) cancel();
-    if (isRunning) await within(this.deps.clock, LEAVE_TIMEOUT_MS, undefined, (limit) => this.announceLeave(limit));
+    if (isRunning)
+      await runWithTimeout(this.deps.clock, LEAVE_TIMEOUT_MS, undefined, (limit) => this.announceLeave(limit));
     await this.background.stop();
   }
 
@@ -229,7 +230,7 @@ export class FailureDetectionService implements LifecycleService {
   private async probe(peer: string): Promise<void> {
     const { host, clock } = this.deps;
     try {
-      await within(clock, PING_WAIT_MS, this.background.signal, async (limit) => {
+      await runWithTimeout(clock, PING_WAIT_MS, this.background.signal, async (limit) => {
         const stream = await host.openStream(peer, PING, limit);
         const onLate = () => stream.abort(new Error('no answer'));
         limit.addEventListener('abort', onLate, { once: true });

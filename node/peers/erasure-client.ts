@@ -8,27 +8,27 @@ import {
   type UnerasedBackups,
 } from '../../protocol/calls/erasure.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
-import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import type { ErasedAccountBlobList } from '../../protocol/erasure/erased-files.js';
 import { ERASURE_RETRY_BACKOFF } from '../../protocol/erasure/eraser.js';
-import type { AccountErasureState, Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { AccountErasureState, AccountTombstoneStore } from '../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import { checkTombstone, signErasureOrder } from '../../protocol/trust/erasure.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { type CallDef, callPeer } from '../../protocol/wire/rpc.js';
+import { callPeer, type RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
 
 export interface ErasureClientDeps {
-  host: Pick<Host, 'openStream' | 'isConnected'>;
+  host: Pick<P2pHost, 'openStream' | 'isConnected'>;
   coordinator: string;
   signer: Signer;
-  tombstones: Tombstones;
-  files: Pick<ErasedFiles, 'pages'>;
+  tombstones: AccountTombstoneStore;
+  files: Pick<ErasedAccountBlobList, 'pages'>;
   /** Returns the repository's store id, if the repository has everything that this node wrote up to `time`. */
   storeWithLogUntil: (time: number) => Promise<string | undefined>;
   /**
@@ -186,7 +186,7 @@ export class ErasureClient implements ErasureAuthority, LifecycleService {
   }
 
   private async callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(
-    def: CallDef<Req, Res>,
+    def: RpcMethodDefinition<Req, Res>,
     request: z.input<Req>,
   ) {
     const { host, coordinator } = this.deps;

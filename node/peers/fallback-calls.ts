@@ -11,7 +11,7 @@ import {
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { ProxyDeps } from '../../protocol/wire/http-proxy.js';
 import { KeyedSemaphore, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
@@ -22,12 +22,12 @@ const CONCURRENT_REQUESTS_MAX = 256;
 const REQUESTS_WAITING_MAX = 1024;
 const HINTS_MAX = 4;
 
-export class FallbackRoutingCalls implements LifecycleService {
+export class FallbackRoutingRpcEndpoint implements LifecycleService {
   readonly tunnel: ProxyDeps;
 
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'peerId' | 'handle' | 'openStream' | 'findProviders'>;
+      host: Pick<P2pHost, 'peerId' | 'handle' | 'openStream' | 'findProviders'>;
       whereabouts: (target: AccountIdOrLogin) => Promise<AccountLocationResponse>;
       /** Returns the PeerId of the member with the given node number. */
       member: (node: number) => string | undefined;

@@ -1,17 +1,17 @@
 /**
- * Injects faults into this node during a game day (docs/operate/dashboard.md), only if its administrator allows that and only
- * at the coordinator's request. A simulated partition closes all connections and rejects new ones until a local timer
- * expires, so no message is needed to end it.
+ * Injects faults into this node during a game day (docs/operate/dashboard.md), only if its administrator allows that
+ * and only at the coordinator's request. A simulated partition closes all connections and rejects new ones until a
+ * local timer expires, so no message is needed to end it.
  */
 
-import { FAULT_DELAY_MS, type InjectedFault, injectFaultCall } from '../../protocol/calls/fault.js';
+import { FAULT_INJECTION_DELAY_MS, type InjectedFault, injectFaultCall } from '../../protocol/calls/fault.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { defineRpcHandler, type RpcHandler } from '../../protocol/wire/rpc.js';
 
-type ConnectionControl = Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
+type ConnectionControl = Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
 
 export class GameDayFaultInjector implements LifecycleService {
   private isCut = false;
@@ -42,7 +42,9 @@ export class GameDayFaultInjector implements LifecycleService {
     const { die, clock, log } = this.deps;
     if (die === undefined || peer !== this.options.coordinator || this.cancel !== undefined) return false;
     log.warn({ fault }, "game day: injecting a fault at the coordinator's request");
-    this.cancel = clock.after(FAULT_DELAY_MS, () => (fault.kind === 'kill' ? die() : this.cut(host, fault.seconds)));
+    this.cancel = clock.after(FAULT_INJECTION_DELAY_MS, () =>
+      fault.kind === 'kill' ? die() : this.cut(host, fault.seconds),
+    );
     return true;
   }
 

@@ -3,10 +3,14 @@
  * `drain/away`.
  */
 import type { z } from 'zod';
-import { handoverCalls, type InventoryComparisonResponse, type InventoryItem } from '../../protocol/calls/handover.js';
+import {
+  type DrainInventoryItem,
+  handoverCalls,
+  type InventoryComparisonResponse,
+} from '../../protocol/calls/handover.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import type { CallDef } from '../../protocol/wire/rpc.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { drainErrors } from '../network/drain/errors.js';
 import type { CoordinatorDrainApi } from '../network/drain/handover.js';
@@ -17,7 +21,7 @@ import '../../protocol/calls/directory-errors.js';
 export class HandoverClient implements CoordinatorDrainApi {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'openStream' | 'isConnected'>;
+      host: Pick<P2pHost, 'openStream' | 'isConnected'>;
       coordinator: string;
       /** Whether this node is registered with the coordinator, which rejects handover calls until then. */
       registered: () => boolean;
@@ -59,7 +63,12 @@ export class HandoverClient implements CoordinatorDrainApi {
     return this.callCoordinator(handoverCalls.goHome, { account }, signal);
   }
 
-  async inventory(page: number, items: readonly InventoryItem[], last: boolean, signal: AbortSignal): Promise<number> {
+  async inventory(
+    page: number,
+    items: readonly DrainInventoryItem[],
+    last: boolean,
+    signal: AbortSignal,
+  ): Promise<number> {
     return (await this.callCoordinator(handoverCalls.inventory, { page, items: [...items], last }, signal)).items;
   }
 
@@ -76,7 +85,7 @@ export class HandoverClient implements CoordinatorDrainApi {
   }
 
   private async callCoordinator<Req extends z.ZodType, Res extends z.ZodType>(
-    def: CallDef<Req, Res>,
+    def: RpcMethodDefinition<Req, Res>,
     request: z.input<Req>,
     signal: AbortSignal,
   ): Promise<z.output<Res>> {

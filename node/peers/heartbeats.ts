@@ -14,11 +14,11 @@ import { PeerTable } from '../../protocol/membership/peer-table.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 
-export interface HeartbeatsDeps {
-  host: Pick<Host, 'subscribe' | 'publish' | 'peerId'>;
+export interface LegacyGossipHeartbeatsDeps {
+  host: Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'>;
   members: Pick<MemberList, 'admits' | 'list' | 'onChange' | 'get'>;
   clock: Clock;
   log: Logger;
@@ -30,7 +30,7 @@ export interface HeartbeatsDeps {
 
 const TICK_MS = 1000;
 
-export class Heartbeats implements LifecycleService {
+export class LegacyGossipHeartbeats implements LifecycleService {
   readonly table: PeerTable;
   private readonly background: BackgroundTasks;
   private readonly cancels: Cancel[] = [];
@@ -38,7 +38,7 @@ export class Heartbeats implements LifecycleService {
   private publishedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly deps: HeartbeatsDeps,
+    private readonly deps: LegacyGossipHeartbeatsDeps,
     private readonly options: { network: string; onlyForOlder?: boolean },
   ) {
     this.background = new BackgroundTasks({ log: deps.log });

@@ -7,17 +7,17 @@ import { jobAbandonedCall, jobStatusCall } from '../../protocol/calls/job-status
 import { reportJobOutcomeCall } from '../../protocol/calls/outcome.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { JobHandover } from '../jobs/handover/job-handover.js';
 import type { HomeNodeClient } from '../jobs/handover/outbox.js';
 import type { RemoteJob, RemoteJobStatus } from '../jobs/handover/remote-runs.js';
 
-export class JobCalls implements HomeNodeClient {
+export class JobHandoverRpcEndpoint implements HomeNodeClient {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'handle' | 'openStream'>;
+      host: Pick<P2pHost, 'handle' | 'openStream'>;
       across: Pick<JobHandover, 'acceptOutcome' | 'acceptGaveUp' | 'wordsOn'>;
       /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;

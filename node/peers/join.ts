@@ -4,15 +4,15 @@
  * Safe to repeat if the response is lost.
  */
 
-import { joinCall, type Reachability, revocationStatusCall } from '../../protocol/calls/join.js';
-import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
+import { joinCall, type ReachabilityCheckResult, revocationStatusCall } from '../../protocol/calls/join.js';
+import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors, getErrorMessage } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost, type P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { checkCredential } from '../../protocol/trust/credential.js';
 import { createSinglePeerGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
@@ -22,7 +22,11 @@ import { CLOCK_SKEW_MAX_MS, PROTOCOL_LIMITS } from '../../protocol/wire/limits.j
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../network/network-record.js';
+import {
+  type JoinedNetworkRecord,
+  readJoinedNetworkRecord,
+  writeJoinedNetworkRecord,
+} from '../network/network-record.js';
 
 export const joinErrors = defineErrors('join', {
   'other-network': {
@@ -52,7 +56,7 @@ export const joinErrors = defineErrors('join', {
   },
 });
 
-export interface JoinResult {
+export interface NetworkJoinResult {
   network: string;
   name: string;
   nodeNumber: number;
@@ -71,11 +75,11 @@ export async function joinNetwork(
   },
   onProgress: (progress: { step: number; steps: number; doing: string }) => void,
   signal?: AbortSignal,
-): Promise<JoinResult> {
+): Promise<NetworkJoinResult> {
   const { key, store, clock, log } = deps;
   const invitation = parseInvitation(line);
   assertInvitationNotExpired(invitation, clock.now());
-  const before = await readNetworkRecord(store);
+  const before = await readJoinedNetworkRecord(store);
   // Two networks can have the same name, so compare the coordinator's PeerId too.
   if (
     before !== undefined &&
@@ -97,7 +101,7 @@ export async function joinNetwork(
   try {
     await lobby.start();
     reportStep(1, `connecting to the coordinator of "${invitation.network}"`);
-    const response = await within(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
+    const response = await runWithTimeout(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
       await lobby.connect(invitation.coordinator, invitation.lobby, limit).catch((cause: unknown) => {
         throw joinErrors('unreachable', { network: invitation.network, reason: reasonOf(cause) }, { cause });
       });
@@ -107,7 +111,7 @@ export async function joinNetwork(
         secret: invitation.secret,
         version: packageVersion(),
         oldest: OLDEST_PEER_VERSION,
-        addresses: (about.listening ?? lobby.addresses()).slice(0, ADDRESSES_MAX),
+        addresses: (about.listening ?? lobby.addresses()).slice(0, PEER_ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };
       return callPeer(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {
@@ -132,7 +136,7 @@ export async function joinNetwork(
     );
     await members.start();
     await members.merge([response.credential, ...response.members]);
-    const record: NetworkRecord = {
+    const record: JoinedNetworkRecord = {
       network: invitation.network,
       coordinator: response.coordinator,
       addresses: response.addresses,
@@ -145,7 +149,7 @@ export async function joinNetwork(
       location: credential.location,
       joinedAt: clock.now(),
     };
-    await writeNetworkRecord(store, record);
+    await writeJoinedNetworkRecord(store, record);
     return {
       network: record.network,
       name: record.name,
@@ -166,7 +170,7 @@ export async function joinNetwork(
  */
 export async function checkOwnRevocation(
   deps: { key: NodeKey; members: MemberList; clock: Clock; log: Logger; createHost?: P2pHostFactory },
-  record: Pick<NetworkRecord, 'network' | 'coordinator' | 'lobby' | 'credential'>,
+  record: Pick<JoinedNetworkRecord, 'network' | 'coordinator' | 'lobby' | 'credential'>,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { key, members, clock, log } = deps;
@@ -179,7 +183,7 @@ export async function checkOwnRevocation(
   );
   try {
     await host.start();
-    const { revocation } = await within(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
+    const { revocation } = await runWithTimeout(clock, PROTOCOL_LIMITS.join.deadlineMs, signal, async (limit) => {
       await host.connect(coordinator, lobby, limit);
       return callPeer(host, coordinator, revocationStatusCall, { network, credential }, limit);
     });
@@ -193,7 +197,7 @@ export async function checkOwnRevocation(
   }
 }
 
-export function describeReachability({ ok, reason }: Reachability): string {
+export function describeReachability({ ok, reason }: ReachabilityCheckResult): string {
   return ok ? 'directly' : `through the coordinator only (${reason})`;
 }
 

@@ -7,7 +7,7 @@ import { queryHeldBlobs } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
 import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { LogExchangeClient, type LogOfferResult } from '../../protocol/log/exchange.js';
+import { LogExchangeClient, type LogTransferResult } from '../../protocol/log/exchange.js';
 import type { VersionVector } from '../../protocol/log/segment.js';
 import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js';
 import type { PlacementRuleExchange } from '../../protocol/placement/exchange.js';
@@ -16,7 +16,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogTransport } from '../network/homes/log-collector.js';
 import type {
@@ -24,11 +24,11 @@ import type {
   BlobPushResult,
   BlobTransferChannel,
   JournalPushChannel,
-  LogPush,
+  LogEntryPushBatch,
   TransferRateLimiter,
 } from '../network/replication/holders.js';
 
-type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
+type LanesHost = Pick<P2pHost, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 
 /** Returns the peers that probably have a blob, most likely first, without querying the DHT. */
 export type LikelyHolderLookup = (blob: string) => BlobSource[];
@@ -36,7 +36,7 @@ export type LikelyHolderLookup = (blob: string) => BlobSource[];
 /**
  * The placement rules against which each transfer is checked again, because they may have changed while it was queued.
  */
-export interface TransferRules {
+export interface TransferPlacementRules {
   policy: PlacementPolicy;
   blobRules: BlobPlacementRules;
   exchange: Pick<PlacementRuleExchange, 'tell'>;
@@ -79,7 +79,7 @@ export class ReplicationTransport
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolderLookup;
-      placement?: (() => TransferRules | undefined) | undefined;
+      placement?: (() => TransferPlacementRules | undefined) | undefined;
       /** The other nodes of this institution, which hold its local-only files. */
       siblings?: () => BlobSource[];
       /**
@@ -111,7 +111,11 @@ export class ReplicationTransport
     await this.fetcher.stop();
   }
 
-  async push(peer: string, push: LogPush, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
+  async push(
+    peer: string,
+    push: LogEntryPushBatch,
+    signal: AbortSignal,
+  ): Promise<{ position: number; storeId: string }> {
     if (this.rules)
       await this.requireAllowed(
         peer,
@@ -136,13 +140,13 @@ export class ReplicationTransport
     return this.exchange.pull(peer, account, signal, onVector);
   }
 
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogOfferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogTransferResult> {
     if (this.rules) await this.requireAllowed(peer, [account], signal);
     return this.exchange.offerAccount(peer, account, signal);
   }
 
   /** The placement rules to enforce, or undefined if the network has none. */
-  private get rules(): TransferRules | undefined {
+  private get rules(): TransferPlacementRules | undefined {
     const rules = this.deps.placement?.();
     return rules?.policy.isUnused ? undefined : rules;
   }
@@ -156,7 +160,7 @@ export class ReplicationTransport
    * Returns the peers to fetch a blob from if it is local-only.
    * @throws `placement/forbidden` if this node may not hold the blob
    */
-  private async localSources({ policy, blobRules }: TransferRules, blob: string): Promise<BlobSource[]> {
+  private async localSources({ policy, blobRules }: TransferPlacementRules, blob: string): Promise<BlobSource[]> {
     const { localTo, whyNot } = blobRules.ruleFor(await blobRules.localOwners(blob));
     const reason = whyNot(policy.self) && (await blobRules.whyNotGiven(blob, policy.self));
     if (reason !== undefined) throw placementErrors('forbidden', { reason });

@@ -5,7 +5,7 @@ import {
   type LendingRejection,
   type LendingSlotRequest,
   type LendingSlotResponse,
-  type LentAttempt,
+  type LentJobAttemptRef,
   offerJobCall,
   queryLendingSlotCall,
   recallLentJobCall,
@@ -13,16 +13,16 @@ import {
 } from '../../protocol/calls/lending.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Lender } from '../jobs/lending/lender.js';
 import type { LenderClient } from '../jobs/lending/lent-jobs.js';
 
-export class LendingCalls implements LenderClient {
+export class JobLendingRpcEndpoint implements LenderClient {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'handle' | 'openStream'>;
+      host: Pick<P2pHost, 'handle' | 'openStream'>;
       /** Returns the PeerId of the account's home node. Rejects or returns undefined if it is unknown. */
       homeOf: (account: string) => Promise<string | undefined>;
       clock: Clock;
@@ -55,11 +55,11 @@ export class LendingCalls implements LenderClient {
     return refusal && printable(refusal);
   }
 
-  async recall(peer: string, attempt: LentAttempt, signal: AbortSignal): Promise<void> {
+  async recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void> {
     await callPeer(this.deps.host, peer, recallLentJobCall, attempt, signal);
   }
 
-  async renew(attempt: LentAttempt, signal: AbortSignal): Promise<boolean> {
+  async renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean> {
     const home = await this.deps.homeOf(attempt.account);
     if (home === undefined) throw new Error(`the home node of account ${attempt.account} is unknown`);
     return (await callPeer(this.deps.host, home, renewLentJobCall, attempt, signal)).isOver;

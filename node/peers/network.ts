@@ -7,30 +7,30 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
-import type { PublishedBlobs } from '../../protocol/blobs/serve.js';
+import type { ServableExternalBlobs } from '../../protocol/blobs/serve.js';
 import { fetchMemberList } from '../../protocol/calls/fetch-members.js';
-import type { Reachability } from '../../protocol/calls/join.js';
+import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import type { ErasureSyncState } from '../../protocol/calls/register.js';
 import {
   type CoordinatorAccountCommand,
   HELLO_BOOT_HISTORY_MAX,
   LOG_HEADS_PER_HEARTBEAT_MAX,
 } from '../../protocol/calls/register.js';
-import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
+import { PEER_ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { ANNOUNCED_LOG_PARTNERS_MAX } from '../../protocol/membership/announcement.js';
 import { getLivenessTimeouts } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
-import { BackgroundTasks, Lifecycle, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
+import { BackgroundTasks, type LifecycleService, ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
-import type { ByteStream, ConnectionGate, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, ConnectionGate, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { DataFolderLineage } from '../../protocol/runtime/store/lineage.js';
+import type { DataFolderStartHistory } from '../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { getActiveCoordinatorEntry, getStandbyCoordinatorEntry } from '../../protocol/trust/coordinator-list.js';
@@ -42,16 +42,16 @@ import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import type { DrainGate } from '../network/drain/gate.js';
-import type { NetworkRecord } from '../network/network-record.js';
+import type { DrainIncomingDataGate } from '../network/drain/gate.js';
+import type { JoinedNetworkRecord } from '../network/network-record.js';
 import { rankLikelyHolders } from '../network/replication/placement.js';
 import { dialOnDemand } from './contacts.js';
 import { CoordinatorListTracker } from './coordinators.js';
 import { FailureDetectionService } from './detection.js';
 import { GameDayFaultInjector } from './faults.js';
-import { Heartbeats } from './heartbeats.js';
+import { LegacyGossipHeartbeats } from './heartbeats.js';
 import { checkOwnRevocation } from './join.js';
-import type { TransferRules } from './lanes.js';
+import type { TransferPlacementRules } from './lanes.js';
 import { ReplicationTransport } from './lanes.js';
 import { AccountOriginValidator } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
@@ -63,7 +63,7 @@ import {
   type RegistrationHello,
   type RegistrationWelcome,
 } from './registration.js';
-import { RemoteDirectory } from './remote-directory.js';
+import { AccountDirectoryClient } from './remote-directory.js';
 import { StandbyTakeoverRetrier } from './takeover-wait.js';
 import { UnreportedSegmentHeads } from './written-heads.js';
 
@@ -82,19 +82,19 @@ export interface NodePeerNetworkDeps {
   createHost: P2pHostFactory;
   accountLog: AccountLog;
   blobs: BlobStore;
-  published?: PublishedBlobs | undefined;
+  published?: ServableExternalBlobs | undefined;
   pacePublished?: BandwidthThrottle | undefined;
   leases: HeldLeases;
   /** Returns the node that created an account, according to the leases known to this node. */
   originOf: (account: string) => string | undefined;
-  placement?: () => TransferRules | undefined;
+  placement?: () => TransferPlacementRules | undefined;
   /** Decides which incoming data this node rejects during a drain. */
-  gate: Pick<DrainGate, 'refusal'>;
-  info: FolderInfo;
-  lineage: Pick<DataFolderLineage, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
+  gate: Pick<DrainIncomingDataGate, 'refusal'>;
+  info: DataFolderInfo;
+  lineage: Pick<DataFolderStartHistory, 'announce' | 'earlierStarts' | 'now' | 'keep' | 'noted' | 'note'>;
   /** The path of the file that caches the list of peers. */
   peersFile: string;
-  record: NetworkRecord;
+  record: JoinedNetworkRecord;
   /** Returns this node's current load and state, for heartbeats. */
   digest: () => NodeLoad;
   logPartners: () => string[];
@@ -117,7 +117,7 @@ export interface NodePeerNetworkDeps {
   /** Kills the process immediately. Present only if the node allows game days (failure drills). */
   die?: (() => void) | undefined;
   /** Saves the network record after a change, such as a renewed credential or new coordinator addresses. */
-  saveRecord: (record: NetworkRecord) => Promise<void>;
+  saveRecord: (record: JoinedNetworkRecord) => Promise<void>;
 }
 
 export interface NodePeerNetworkOptions extends PeerAccessPolicyOptions {
@@ -141,19 +141,19 @@ export class NodePeerNetwork implements LifecycleService {
   readonly peers: PeerBook;
   readonly registration: CoordinatorRegistration;
   readonly coordinators: CoordinatorListTracker;
-  readonly directory: RemoteDirectory;
+  readonly directory: AccountDirectoryClient;
   readonly lanes: ReplicationTransport;
-  readonly heartbeats: Heartbeats;
+  readonly heartbeats: LegacyGossipHeartbeats;
   readonly detection: FailureDetectionService;
-  readonly host: Host;
+  readonly host: P2pHost;
   readonly fastLane: FastTransferChannel;
   private readonly origins: AccountOriginValidator;
-  private readonly lifecycle: Lifecycle;
+  private readonly lifecycle: ServiceLifecycleManager;
   private readonly heads: UnreportedSegmentHeads;
   private readonly background: BackgroundTasks;
-  private record: NetworkRecord;
-  private reached: Reachability | undefined;
-  private readonly urlChecks = new Listeners<Reachability>();
+  private record: JoinedNetworkRecord;
+  private reached: ReachabilityCheckResult | undefined;
+  private readonly urlChecks = new Listeners<ReachabilityCheckResult>();
 
   static async create(deps: NodePeerNetworkDeps, options: NodePeerNetworkOptions): Promise<NodePeerNetwork> {
     const { key, store, clock, log, record } = deps;
@@ -183,13 +183,13 @@ export class NodePeerNetwork implements LifecycleService {
     private readonly options: NodePeerNetworkOptions,
     members: MemberList,
     private readonly admitting: ConnectionGate,
-    connected: Host,
+    connected: P2pHost,
     private readonly faults: GameDayFaultInjector,
   ) {
     const { clock, random, log, record, info, lineage } = deps;
     this.members = members;
     this.record = record;
-    this.lifecycle = new Lifecycle({ log });
+    this.lifecycle = new ServiceLifecycleManager({ log });
     this.background = new BackgroundTasks({ log });
     this.heads = new UnreportedSegmentHeads({ accountLog: deps.accountLog, onWritten: () => this.registration.news() });
     const host = dialOnDemand(connected, () => this.peers.contacts);
@@ -224,7 +224,7 @@ export class NodePeerNetwork implements LifecycleService {
         log,
         saying: () => {
           const { state, publicUrl, freeBytes } = deps.digest();
-          const addresses = host.addresses().slice(0, ADDRESSES_MAX);
+          const addresses = host.addresses().slice(0, PEER_ADDRESSES_MAX);
           const { capacityBytes } = options;
           const followers = deps
             .followers?.()
@@ -274,7 +274,7 @@ export class NodePeerNetwork implements LifecycleService {
       stopping: () => this.background.signal,
       clock,
     });
-    this.directory = new RemoteDirectory({
+    this.directory = new AccountDirectoryClient({
       takeover,
       host,
       coordinator: record.coordinator,
@@ -284,7 +284,7 @@ export class NodePeerNetwork implements LifecycleService {
       },
     });
     this.origins = new AccountOriginValidator({ known: deps.originOf, directory: this.directory });
-    this.heartbeats = new Heartbeats(
+    this.heartbeats = new LegacyGossipHeartbeats(
       {
         host,
         members,
@@ -401,7 +401,7 @@ export class NodePeerNetwork implements LifecycleService {
   }
 
   /** The result of the coordinator's check that browsers can reach the public URL. Undefined until it has run. */
-  get reachable(): Reachability | undefined {
+  get reachable(): ReachabilityCheckResult | undefined {
     return this.reached;
   }
 
@@ -409,7 +409,7 @@ export class NodePeerNetwork implements LifecycleService {
    * Waits for the coordinator's check of the public URL. Returns undefined if there is no public URL or `signal` aborts
    * first.
    */
-  whenReachable(signal: AbortSignal): Promise<Reachability | undefined> {
+  whenReachable(signal: AbortSignal): Promise<ReachabilityCheckResult | undefined> {
     if (this.reached !== undefined || this.options.publicUrl === null || signal.aborted)
       return Promise.resolve(this.reached);
     return this.urlChecks.next(signal).catch(() => this.reached);
@@ -443,7 +443,7 @@ export class NodePeerNetwork implements LifecycleService {
       version: packageVersion(),
       oldest: OLDEST_PEER_VERSION,
       publicUrl: options.publicUrl,
-      addresses: host.addresses().slice(0, ADDRESSES_MAX),
+      addresses: host.addresses().slice(0, PEER_ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,
       readsGuests: true,
       credential: this.credential,
@@ -514,7 +514,7 @@ export class NodePeerNetwork implements LifecycleService {
 
   private async onWelcome(welcome: RegistrationWelcome): Promise<void> {
     const seat = welcome.roster === undefined ? undefined : getActiveCoordinatorEntry(this.coordinators.roster);
-    const next: NetworkRecord = {
+    const next: JoinedNetworkRecord = {
       ...this.record,
       ...(seat && { addresses: seat.addresses, lobby: seat.lobby }),
       networkUrl: welcome.networkUrl,

@@ -8,17 +8,17 @@ import type { BlobPlacementRules } from '../../protocol/placement/blob-rules.js'
 import type { AccountOrBlobOwner } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import type { DrainGate } from '../network/drain/gate.js';
-import type { TransferRules } from './lanes.js';
+import type { DrainIncomingDataGate } from '../network/drain/gate.js';
+import type { TransferPlacementRules } from './lanes.js';
 import type { PeerBook } from './peer-book.js';
 
 export interface PeerAccessPolicyDeps {
   members: Pick<MemberList, 'admits'>;
   peers: Pick<PeerBook, 'nameOf'>;
-  gate: Pick<DrainGate, 'refusal'>;
+  gate: Pick<DrainIncomingDataGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
   isHome?: (account: string) => boolean;
-  placement?: Pick<TransferRules, 'policy' | 'blobRules'> | undefined;
+  placement?: Pick<TransferPlacementRules, 'policy' | 'blobRules'> | undefined;
   /** The coordinator's PeerId. */
   coordinator: string;
 }

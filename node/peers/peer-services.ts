@@ -5,40 +5,40 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { FastTransferChannel } from '../../protocol/blobs/fast-lane.js';
 import type { BandwidthThrottle } from '../../protocol/blobs/pace.js';
-import { type PublishedBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
-import { indirectProbeCall, MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/calls/members.js';
+import { type ServableExternalBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
+import { fetchMemberListCall, indirectProbeCall, MEMBERS_PAGE_CHARS } from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveAccountLogProtocol } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 import type { FailureDetectionService } from './detection.js';
 import type { GameDayFaultInjector } from './faults.js';
-import type { TransferRules } from './lanes.js';
+import type { TransferPlacementRules } from './lanes.js';
 import type { AccountOriginValidator } from './origin-check.js';
 import type { PeerBook } from './peer-book.js';
 import type { PeerAccessPolicy } from './peer-rights.js';
 
 export interface PeerServicesDeps {
-  host: Host;
+  host: P2pHost;
   fastLane: FastTransferChannel;
   coordinator: string;
   members: MemberList;
   peers: Pick<PeerBook, 'status'>;
   rights: PeerAccessPolicy;
-  placement?: TransferRules | undefined;
+  placement?: TransferPlacementRules | undefined;
   origins: Pick<AccountOriginValidator, 'whyNot'>;
   detection: Pick<FailureDetectionService, 'call'>;
   faults: Pick<GameDayFaultInjector, 'call'>;
   accountLog: AccountLog;
   blobs: BlobStore;
   /** The files of bundles, which every member may fetch. */
-  published?: PublishedBlobs | undefined;
+  published?: ServableExternalBlobs | undefined;
   pacePublished?: BandwidthThrottle | undefined;
   store: Store;
   storeId: string;
@@ -56,7 +56,7 @@ const REACH_MS = 2000;
 export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   const { host, fastLane, members, rights, placement, blobs, store, storeId, clock, log } = deps;
   await serveCalls({ host, clock, log }, 'members', [
-    defineRpcHandler(membersCall, async ({ version, after }) => {
+    defineRpcHandler(fetchMemberListCall, async ({ version, after }) => {
       const ours = members.version();
       if (ours.digest === version.digest) return { version: ours, tokens: [] };
       const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
@@ -109,9 +109,9 @@ async function probePeer(deps: PeerServicesDeps, peer: string, signal: AbortSign
   const { host, members, peers, clock } = deps;
   if (!members.admits(peer, clock.now())) return false;
   try {
-    await within(clock, REACH_MS, signal, async (limit) => {
+    await runWithTimeout(clock, REACH_MS, signal, async (limit) => {
       if (!host.isConnected(peer)) await host.connect(peer, peers.status(peer)?.addresses ?? [], limit);
-      await callPeer(host, peer, membersCall, { version: members.version() }, limit);
+      await callPeer(host, peer, fetchMemberListCall, { version: members.version() }, limit);
     });
     return true;
   } catch {

@@ -10,8 +10,8 @@ import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import { runWithTimeout } from '../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 
 const PROVIDE_MS = 20_000;
@@ -33,7 +33,7 @@ export function getAccountDhtKey(account: string): string {
 }
 
 export interface DhtProviderPublisherDeps {
-  host: Pick<Host, 'provide' | 'onPeer'>;
+  host: Pick<P2pHost, 'provide' | 'onPeer'>;
   blobs: Pick<BlobStore, 'list' | 'onAdded'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
@@ -149,7 +149,7 @@ export class DhtProviderPublisher implements LifecycleService {
   private async provide(key: string, signal: AbortSignal): Promise<void> {
     const { clock, host } = this.deps;
     try {
-      await within(clock, PROVIDE_MS, signal, (limit) => host.provide(key, limit));
+      await runWithTimeout(clock, PROVIDE_MS, signal, (limit) => host.provide(key, limit));
     } catch (error) {
       if (!signal.aborted) this.deps.log.debug({ key, err: error }, 'failed to publish a DHT provider record');
     }

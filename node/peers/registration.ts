@@ -6,15 +6,15 @@
  * action.
  */
 import type { z } from 'zod';
-import type { Reachability } from '../../protocol/calls/join.js';
+import type { ReachabilityCheckResult } from '../../protocol/calls/join.js';
 import {
   type CoordinatorAccountCommand,
   type CoordinatorToNodeMessage,
   type ErasureSyncState,
-  type HelloMessage,
+  type NodeRegistrationHelloMessage,
+  nodeRegistrationChannel,
   type nodeToCoordinatorSchema,
   type PeerStatus,
-  registerChannel,
   type registerHeartbeatSchema,
   type registerWelcomeSchema,
 } from '../../protocol/calls/register.js';
@@ -29,7 +29,7 @@ import {
 } from '../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { raceWithAbortSignal, startDeadline } from '../../protocol/runtime/waiting/deadline.js';
@@ -58,13 +58,13 @@ export const registrationErrors = defineErrors('registration', {
   },
 });
 
-export type RegistrationHello = Omit<HelloMessage, 'kind' | 'time' | 'members'>;
+export type RegistrationHello = Omit<NodeRegistrationHelloMessage, 'kind' | 'time' | 'members'>;
 export type RegistrationWelcome = z.output<typeof registerWelcomeSchema>;
 export type HeartbeatFields = Omit<z.input<typeof registerHeartbeatSchema>, 'kind' | 'sequence'>;
-type Channel = MessageChannel<typeof nodeToCoordinatorSchema, typeof registerChannel.down>;
+type Channel = MessageChannel<typeof nodeToCoordinatorSchema, typeof nodeRegistrationChannel.down>;
 
 export interface CoordinatorRegistrationDeps {
-  host: Pick<Host, 'peerId' | 'connect' | 'openStream' | 'isConnected'> & Partial<Pick<Host, 'disconnect'>>;
+  host: Pick<P2pHost, 'peerId' | 'connect' | 'openStream' | 'isConnected'> & Partial<Pick<P2pHost, 'disconnect'>>;
   members: MemberList;
   clock: Clock;
   random: Random;
@@ -94,7 +94,7 @@ export interface CoordinatorRegistrationDeps {
    */
   onWitness?: (witness: string) => void;
   /** Called with the result of the coordinator's check of this node's public URL. */
-  onReachable: (url: Reachability) => void;
+  onReachable: (url: ReachabilityCheckResult) => void;
   /** Called when the coordinator rejects this data folder as a copy. Two processes must not run with the same key. */
   onClone: (refusal: DomainError) => void;
   /**
@@ -270,7 +270,7 @@ export class CoordinatorRegistration implements LifecycleService {
       await this.connect(limit.signal);
       let oldest: string | undefined;
       const greet = async (requestedStart?: string): Promise<[Channel, CoordinatorToNodeMessage | undefined]> => {
-        const opened = await openChannel(host, coordinator, registerChannel, limit.signal, clock);
+        const opened = await openChannel(host, coordinator, nodeRegistrationChannel, limit.signal, clock);
         channel = opened;
         const hello = await this.deps.hello(requestedStart);
         oldest = hello.oldest;

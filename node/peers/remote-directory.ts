@@ -4,13 +4,13 @@
  */
 
 import type { z } from 'zod';
-import { directoryCalls } from '../../protocol/calls/directory.js';
-import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { accountDirectoryCalls } from '../../protocol/calls/directory.js';
+import { accountDirectoryErrors } from '../../protocol/calls/directory-errors.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
-import type { CallDef } from '../../protocol/wire/rpc.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
+import type { RpcMethodDefinition } from '../../protocol/wire/rpc.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
-import type { Directory, DirectoryAccount } from '../accounts/directory.js';
+import type { DirectoryAccount, UserDirectory } from '../accounts/directory.js';
 import type { StrandedChanges } from '../network/homes/stranded-changes.js';
 import type { StandbyTakeoverRetrier } from './takeover-wait.js';
 
@@ -22,10 +22,10 @@ export interface AccountHomeLocation {
   reasons: string[];
 }
 
-export class RemoteDirectory implements Directory {
+export class AccountDirectoryClient implements UserDirectory {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'openStream' | 'isConnected'>;
+      host: Pick<P2pHost, 'openStream' | 'isConnected'>;
       coordinator: string;
       takeover?: Pick<StandbyTakeoverRetrier, 'retry'>;
       /** Stores a lease that arrived in a response. Awaited before the response is returned. */
@@ -39,42 +39,43 @@ export class RemoteDirectory implements Directory {
     username: string;
     passwordHash: string;
   }): Promise<DirectoryAccount> {
-    const response = await this.callDirectory(directoryCalls.claim, claim);
+    const response = await this.callDirectory(accountDirectoryCalls.claim, claim);
     await this.deps.onLease(response.account.account, response.account.epoch, response.lease);
     return response.account;
   }
 
   async find(login: string): Promise<DirectoryAccount | undefined> {
-    if (!isValidRequest(directoryCalls.find, { login })) return undefined;
-    return (await this.callDirectory(directoryCalls.find, { login })).account ?? undefined;
+    if (!isValidRequest(accountDirectoryCalls.find, { login })) return undefined;
+    return (await this.callDirectory(accountDirectoryCalls.find, { login })).account ?? undefined;
   }
 
   async byId(account: string): Promise<DirectoryAccount | undefined> {
-    if (!isValidRequest(directoryCalls.byId, { account })) return undefined;
-    return (await this.callDirectory(directoryCalls.byId, { account })).account ?? undefined;
+    if (!isValidRequest(accountDirectoryCalls.byId, { account })) return undefined;
+    return (await this.callDirectory(accountDirectoryCalls.byId, { account })).account ?? undefined;
   }
 
   async byKeyHash(hash: string): Promise<DirectoryAccount | 'revoked' | undefined> {
-    const { account, revoked } = await this.callDirectory(directoryCalls.byKeyHash, { hash });
+    const { account, revoked } = await this.callDirectory(accountDirectoryCalls.byKeyHash, { hash });
     // An older coordinator does not distinguish unknown keys from revoked ones.
     return account ?? (revoked === false ? undefined : 'revoked');
   }
 
   async putKey(key: { account: string; hash: string; revoked: boolean; isReminder?: boolean }): Promise<void> {
-    await this.callDirectory(directoryCalls.putKey, key);
+    await this.callDirectory(accountDirectoryCalls.putKey, key);
   }
 
   async update(account: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<void> {
-    await this.callDirectory(directoryCalls.update, { account, change });
+    await this.callDirectory(accountDirectoryCalls.update, { account, change });
   }
 
   async signIn(login: string, password: string): Promise<{ account: DirectoryAccount; handOff: string }> {
-    if (!isValidRequest(directoryCalls.signIn, { login, password })) throw directoryErrors('wrong-password');
-    return this.callDirectory(directoryCalls.signIn, { login, password });
+    if (!isValidRequest(accountDirectoryCalls.signIn, { login, password }))
+      throw accountDirectoryErrors('wrong-password');
+    return this.callDirectory(accountDirectoryCalls.signIn, { login, password });
   }
 
   async endSessions(account: string): Promise<boolean> {
-    const { sessionsEnded = false } = await this.callDirectory(directoryCalls.update, {
+    const { sessionsEnded = false } = await this.callDirectory(accountDirectoryCalls.update, {
       account,
       change: {},
       endSessions: true,
@@ -83,7 +84,7 @@ export class RemoteDirectory implements Directory {
   }
 
   async handOff(account: string): Promise<string> {
-    return (await this.callDirectory(directoryCalls.handOff, { account })).handOff;
+    return (await this.callDirectory(accountDirectoryCalls.handOff, { account })).handOff;
   }
 
   retryDuringTakeover<T>(request: () => Promise<T>): Promise<T> {
@@ -92,23 +93,25 @@ export class RemoteDirectory implements Directory {
 
   /** Returns the account's preferred home node, after setting it to `node` if given. */
   async prefer(account: string, node?: string): Promise<string> {
-    return (await this.callDirectory(directoryCalls.prefer, { account, node })).preferred;
+    return (await this.callDirectory(accountDirectoryCalls.prefer, { account, node })).preferred;
   }
 
   async recall(account: string): Promise<void> {
-    await this.callDirectory(directoryCalls.recall, { account });
+    await this.callDirectory(accountDirectoryCalls.recall, { account });
   }
 
   locate(account: string): Promise<AccountHomeLocation> {
-    return this.callDirectory(directoryCalls.locate, { account });
+    return this.callDirectory(accountDirectoryCalls.locate, { account });
   }
 
   /** Returns which of the API key hashes are revoked, and the time before which the account's sessions are invalid. */
   revocations(account: string, hashes: string[]): Promise<{ revoked: string[]; sessionsNotBefore: number }> {
-    return this.callDirectory(directoryCalls.revocations, { account, hashes });
+    return this.callDirectory(accountDirectoryCalls.revocations, { account, hashes });
   }
 
-  /** Registers an account again with a directory that was restored from a backup (network/homes/directory-resync.ts). */
+  /**
+   * Registers an account again with a directory that was restored from a backup (network/homes/directory-resync.ts).
+   */
   async restore(account: {
     account: string;
     email: string;
@@ -116,36 +119,36 @@ export class RemoteDirectory implements Directory {
     passwordHash: string;
     lease: string;
   }): Promise<DirectoryAccount> {
-    return (await this.callDirectory(directoryCalls.restore, account)).account;
+    return (await this.callDirectory(accountDirectoryCalls.restore, account)).account;
   }
 
   /** Reports to a restored directory that the account has since moved to `home`. */
   async wentOn(account: string, { epoch, home }: { epoch: number; home: string }): Promise<void> {
-    await this.callDirectory(directoryCalls.wentOn, { account, epoch, home });
+    await this.callDirectory(accountDirectoryCalls.wentOn, { account, epoch, home });
   }
 
   async ownerOf(id: string): Promise<string | undefined> {
-    return (await this.callDirectory(directoryCalls.ownerOf, { id })).account ?? undefined;
+    return (await this.callDirectory(accountDirectoryCalls.ownerOf, { id })).account ?? undefined;
   }
 
   /** Returns the accounts that share items with the given account, whose home must be this node. */
   async sharedWith(account: string): Promise<string[]> {
-    return (await this.callDirectory(directoryCalls.sharedWith, { account })).owners;
+    return (await this.callDirectory(accountDirectoryCalls.sharedWith, { account })).owners;
   }
 
   /** Returns the accounts that have published items. */
   async published(): Promise<string[]> {
-    return (await this.callDirectory(directoryCalls.published, {})).owners;
+    return (await this.callDirectory(accountDirectoryCalls.published, {})).owners;
   }
 
   async libraryLogs(libraries: string[]): Promise<string[]> {
-    return (await this.callDirectory(directoryCalls.libraryLogs, { libraries })).logs;
+    return (await this.callDirectory(accountDirectoryCalls.libraryLogs, { libraries })).logs;
   }
 
   /** Lists the users of this node's institution whose home is another node. */
   async *remoteUsers(): AsyncIterable<string> {
     for (let after: string | undefined; ; ) {
-      const { accounts, next } = await this.callDirectory(directoryCalls.remoteUsers, { after });
+      const { accounts, next } = await this.callDirectory(accountDirectoryCalls.remoteUsers, { after });
       yield* accounts;
       if (next === undefined || next <= (after ?? '')) return;
       after = next;
@@ -154,7 +157,7 @@ export class RemoteDirectory implements Directory {
 
   /** Returns the account's changes that still exist only on the other nodes that wrote them. */
   async waiting(account: string): Promise<StrandedChanges[]> {
-    const { waiting } = await this.callDirectory(directoryCalls.waiting, { account });
+    const { waiting } = await this.callDirectory(accountDirectoryCalls.waiting, { account });
     return waiting.map(({ name, changes, things }) => ({ name, changes, things }));
   }
 
@@ -162,7 +165,7 @@ export class RemoteDirectory implements Directory {
   async *leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }> {
     let after: string | undefined;
     for (;;) {
-      const page = await this.callDirectory(directoryCalls.leases, after === undefined ? {} : { after });
+      const page = await this.callDirectory(accountDirectoryCalls.leases, after === undefined ? {} : { after });
       yield* page.leases;
       const last = page.leases.at(-1)?.account;
       // Pages are sorted by account. Stop if one does not advance, to avoid an endless loop.
@@ -172,17 +175,17 @@ export class RemoteDirectory implements Directory {
   }
 
   private async callDirectory<Req extends z.ZodType, Res extends z.ZodType>(
-    def: CallDef<Req, Res>,
+    def: RpcMethodDefinition<Req, Res>,
     request: z.input<Req>,
   ): Promise<z.output<Res>> {
-    if (!this.deps.host.isConnected(this.deps.coordinator)) throw directoryErrors('away');
+    if (!this.deps.host.isConnected(this.deps.coordinator)) throw accountDirectoryErrors('away');
     try {
       return await callPeer(this.deps.host, this.deps.coordinator, def, request);
     } catch (cause) {
       // Rethrow the directory's own rejections. Transport failures become `directory/away`.
       if (cause instanceof DomainError && !/^(wire|host|stream)\//.test(cause.code)) throw cause;
       if (!isValidRequest(def, request)) throw cause;
-      throw directoryErrors('away', {}, { cause });
+      throw accountDirectoryErrors('away', {}, { cause });
     }
   }
 }

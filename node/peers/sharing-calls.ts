@@ -2,19 +2,19 @@
 import { PUBLISHED_INDEX_KEY } from '../../protocol/account/kind.js';
 import { SHAREABLE_ITEM_KINDS } from '../../protocol/account/records.js';
 import { SHARING_OWNERS_LISTED_MAX } from '../../protocol/calls/directory.js';
-import { type LogExtent, type SharedItemOwnerQuery, sharingCalls } from '../../protocol/calls/sharing.js';
+import { type ExpectedLogPositions, type SharedItemOwnerQuery, sharingCalls } from '../../protocol/calls/sharing.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { listSharingOwners } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../protocol/runtime/p2p/host.js';
 import { callPeer, defineRpcHandler, serveCalls } from '../../protocol/wire/rpc.js';
 
-export class SharingCalls implements LifecycleService {
+export class SharingRpcEndpoint implements LifecycleService {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'handle' | 'openStream'>;
+      host: Pick<P2pHost, 'handle' | 'openStream'>;
       coordinator: string;
       accountLog: Pick<AccountLog, 'ownerOf' | 'listedFor'>;
       clock: Clock;
@@ -32,7 +32,7 @@ export class SharingCalls implements LifecycleService {
     return (await callPeer(this.deps.host, peer, sharingCalls.owners, query, signal)).owners;
   }
 
-  extent(account: string, signal: AbortSignal): Promise<LogExtent> {
+  extent(account: string, signal: AbortSignal): Promise<ExpectedLogPositions> {
     return callPeer(this.deps.host, this.deps.coordinator, sharingCalls.extent, { account }, signal);
   }
 

@@ -6,7 +6,7 @@
 import { type ChangedObject, getChangedObjects } from '../../protocol/account/changed-objects.js';
 import { formatSegmentKey } from '../../protocol/account/entry.js';
 import {
-  type AccountHead,
+  type AccountLogHead,
   CHANGED_ITEMS_PER_HEAD_MAX,
   HEARTBEAT_CHANGED_ITEMS_MAX,
 } from '../../protocol/calls/register.js';
@@ -18,7 +18,7 @@ import type { LifecycleService } from '../../protocol/runtime/lifecycle.js';
  */
 const SEGMENTS_MAX = 50_000;
 
-interface PendingHead extends Omit<AccountHead, 'things'> {
+interface PendingHead extends Omit<AccountLogHead, 'things'> {
   /** The changed items, keyed by kind and id, with the most recently changed last. */
   things: Map<string, ChangedObject & { seq: number }>;
 }
@@ -64,8 +64,8 @@ export class UnreportedSegmentHeads implements LifecycleService {
    * Removes and returns up to `max` unreported segment heads, limited by the number of items that one heartbeat can
    * list.
    */
-  take(max: number): AccountHead[] {
-    const heads: AccountHead[] = [];
+  take(max: number): AccountLogHead[] {
+    const heads: AccountLogHead[] = [];
     let things = 0;
     for (const [key, written] of this.changed) {
       if (heads.length >= max || things + written.things.size > HEARTBEAT_CHANGED_ITEMS_MAX) break;

@@ -13,15 +13,15 @@ import { decodeContentEncoding } from './content-coding.js';
 import { HostRateLimits, retryAfterMs } from './host-pauses.js';
 import { describeHttpStatus, followRedirects, rangeHeaders, responseToDownload } from './http.js';
 import {
-  allowedAddresses,
   type DownloadDeps,
   type DownloadOptions,
   type DownloadRange,
   describeDownloadFailure,
-  FILE_CHANGED_MESSAGE,
   type OpenDownload,
+  REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
-  TransientError,
+  resolveAllowedHostAddresses,
+  TransientDownloadError,
 } from './transfer.js';
 import { parseZipMemberUrl, readZipMember, resolveDownloadUrl } from './zip-member.js';
 
@@ -101,7 +101,7 @@ function checkSize(bytes: number, { bytesMax }: DownloadOptions): void {
 }
 
 function isTransient(error: unknown): boolean {
-  return error instanceof TransientError || TRANSIENT_CODES.has((error as NodeJS.ErrnoException).code ?? '');
+  return error instanceof TransientDownloadError || TRANSIENT_CODES.has((error as NodeJS.ErrnoException).code ?? '');
 }
 
 class RemoteFile {
@@ -158,12 +158,12 @@ class RemoteFile {
           arrived += chunk.length;
           failures = 0;
           checkSize(arrived, this.options);
-          if (size !== undefined && arrived > size) throw new Error(FILE_CHANGED_MESSAGE);
+          if (size !== undefined && arrived > size) throw new Error(REMOTE_FILE_CHANGED_MESSAGE);
           onProgress?.(arrived, size);
           yield chunk;
         }
         if (size === undefined || arrived === size) return;
-        throw new TransientError('the connection closed before the whole file was received');
+        throw new TransientDownloadError('the connection closed before the whole file was received');
       } catch (error) {
         if (signal.aborted || !isTransient(error) || failures >= FAILURES_MAX || tries >= RESUMED_MAX) throw error;
         if (arrived > 0 && version === undefined)
@@ -183,7 +183,7 @@ class RemoteFile {
       if (response === undefined) {
         // The FTP library is loaded on demand, because most processes never need it.
         const { openFtp } = await import('./ftp.js');
-        return openFtp(url, await allowedAddresses(deps, url, options), span, options.signal);
+        return openFtp(url, await resolveAllowedHostAddresses(deps, url, options), span, options.signal);
       }
       const pauseMs = requestedPause(response, refusals, deps.clock.now());
       if (pauseMs === undefined) {

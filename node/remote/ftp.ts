@@ -1,6 +1,6 @@
 /**
- * Opens a file on an FTP server, in binary and passive mode. The data connection always goes to the address of the control
- * connection, which has passed the address rules.
+ * Opens a file on an FTP server, in binary and passive mode. The data connection always goes to the address of the
+ * control connection, which has passed the address rules.
  */
 import { isIP } from 'node:net';
 import { unescape as percentDecoded } from 'node:querystring';
@@ -12,16 +12,16 @@ import {
   DOWNLOAD_IDLE_TIMEOUT_MS,
   type DownloadRange,
   describeDownloadFailure,
-  FILE_CHANGED_MESSAGE,
   type OpenDownload,
-  TransientError,
+  REMOTE_FILE_CHANGED_MESSAGE,
+  TransientDownloadError,
 } from './transfer.js';
 
 const DEFAULT_PORT = 21;
 const ADDRESSES_MAX = 4;
 const REPLY_CHARS_MAX = 200;
 
-/** Opens an FTP transfer. `addresses` are the host's IP addresses, already checked by `allowedAddresses`. */
+/** Opens an FTP transfer. `addresses` are the host's IP addresses, already checked by `resolveAllowedHostAddresses`. */
 export async function openFtp(
   url: URL,
   addresses: readonly string[],
@@ -50,7 +50,7 @@ export async function openFtp(
   }
   if (span.version !== undefined && span.version !== file.version) {
     close();
-    throw new Error(FILE_CHANGED_MESSAGE);
+    throw new Error(REMOTE_FILE_CHANGED_MESSAGE);
   }
   const size = file.size === undefined ? undefined : file.size - span.from;
   return { body: retrieve(client, path, span.from, signal), size, version: file.version, close };
@@ -141,7 +141,8 @@ function classified(cause: unknown): Error {
       .slice(0, REPLY_CHARS_MAX)
       .replace(/\p{Cc}+/gu, ' ')
       .replace(/\.$/, '');
-  if (!(cause instanceof FTPError)) return new TransientError(oneLine(describeDownloadFailure(cause)), { cause });
+  if (!(cause instanceof FTPError))
+    return new TransientDownloadError(oneLine(describeDownloadFailure(cause)), { cause });
   const reason = `its server answered ${oneLine(cause.message)}`;
-  return cause.code >= 500 ? new Error(reason, { cause }) : new TransientError(reason, { cause });
+  return cause.code >= 500 ? new Error(reason, { cause }) : new TransientDownloadError(reason, { cause });
 }

@@ -1,4 +1,6 @@
-/** Remembers which servers have asked for a pause (`Retry-After`), so that other downloads do not prolong a rate limit. */
+/**
+ * Remembers which servers have asked for a pause (`Retry-After`), so that other downloads do not prolong a rate limit.
+ */
 import { LruCache } from '../../protocol/runtime/lru-cache.js';
 
 const HOSTS_MAX = 1000;

@@ -5,15 +5,15 @@ import { isIP, type LookupFunction } from 'node:net';
 import { parse as parseDisposition } from 'content-disposition';
 import { parseDownloadUrl } from './allowed-hosts.js';
 import {
-  allowedAddresses,
   DOWNLOAD_IDLE_TIMEOUT_MS,
   type DownloadDeps,
   type DownloadOptions,
   type DownloadRange,
-  FILE_CHANGED_MESSAGE,
   type OpenDownload,
+  REMOTE_FILE_CHANGED_MESSAGE,
   type RemoteFileRequest,
-  TransientError,
+  resolveAllowedHostAddresses,
+  TransientDownloadError,
 } from './transfer.js';
 
 const REDIRECTS_MAX = 10;
@@ -23,7 +23,7 @@ const TRANSIENT_STATUSES = [408, 425, 429, 500, 502, 503, 504];
 const GZIP_NAME = /\.(gz|tgz|bgz|bgzip|bam|bcf)$/i;
 const NAME_CHARS_MAX = 255;
 
-export interface RequestOptions extends Pick<DownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
+export interface DownloadRequestOptions extends Pick<DownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
   isHead?: boolean;
   /** Headers that are also sent after a redirect to another server. */
   publicHeaders?: Record<string, string>;
@@ -34,7 +34,7 @@ export interface RequestOptions extends Pick<DownloadOptions, 'privateHosts' | '
 export async function followRedirects(
   deps: DownloadDeps,
   remote: RemoteFileRequest,
-  options: RequestOptions,
+  options: DownloadRequestOptions,
 ): Promise<{ url: URL; response?: IncomingMessage }> {
   let url = parseDownloadUrl(remote.url);
   let { headers = {}, form } = remote;
@@ -88,10 +88,10 @@ export function responseToDownload(
     : status === 206 && headers['content-range']?.startsWith(`bytes ${span.from}-`);
   if (!isSpan) {
     response.destroy();
-    if (TRANSIENT_STATUSES.includes(status)) throw new TransientError(describeHttpStatus(response));
+    if (TRANSIENT_STATUSES.includes(status)) throw new TransientDownloadError(describeHttpStatus(response));
     if (isWhole(span) || status >= 300) throw new Error(describeHttpStatus(response));
     throw new Error(
-      span.version === undefined ? 'its server does not support partial downloads' : FILE_CHANGED_MESSAGE,
+      span.version === undefined ? 'its server does not support partial downloads' : REMOTE_FILE_CHANGED_MESSAGE,
     );
   }
   const length = /^\d+$/.test(headers['content-length'] ?? '') ? Number(headers['content-length']) : undefined;
@@ -124,9 +124,9 @@ async function send(
   deps: DownloadDeps,
   url: URL,
   { headers, form }: Pick<RemoteFileRequest, 'headers' | 'form'>,
-  options: RequestOptions,
+  options: DownloadRequestOptions,
 ): Promise<IncomingMessage> {
-  const addresses = await allowedAddresses(deps, url, options);
+  const addresses = await resolveAllowedHostAddresses(deps, url, options);
   const idleMs = form === undefined ? DOWNLOAD_IDLE_TIMEOUT_MS : FORM_IDLE_MS;
   const { request } = url.protocol === 'https:' ? https : http;
   const method = form === undefined ? 'GET' : 'POST';
@@ -149,7 +149,7 @@ async function send(
     outgoing.on('response', settle);
     outgoing.on('error', fail);
     outgoing.on('timeout', () =>
-      outgoing.destroy(new TransientError(`its server sent nothing for ${idleMs / 1000} seconds`)),
+      outgoing.destroy(new TransientDownloadError(`its server sent nothing for ${idleMs / 1000} seconds`)),
     );
     outgoing.end(form);
   });

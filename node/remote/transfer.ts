@@ -64,16 +64,16 @@ export interface OpenDownload {
 
 /** How long a server may send nothing before the connection times out. */
 export const DOWNLOAD_IDLE_TIMEOUT_MS = 60_000;
-export const FILE_CHANGED_MESSAGE = 'the file changed during the download';
+export const REMOTE_FILE_CHANGED_MESSAGE = 'the file changed during the download';
 
 /** A download error that a retry may fix, such as a busy server or a broken connection. */
-export class TransientError extends Error {}
+export class TransientDownloadError extends Error {}
 
 /**
- * Resolves the URL's host and applies the address rules. The caller connects to exactly these addresses, so a name server
- * cannot give one answer to the check and another to the socket.
+ * Resolves the URL's host and applies the address rules. The caller connects to exactly these addresses, so a name
+ * server cannot give one answer to the check and another to the socket.
  */
-export async function allowedAddresses(
+export async function resolveAllowedHostAddresses(
   { resolve = addressesOf }: DownloadDeps,
   url: URL,
   { privateHosts, signal }: Pick<DownloadOptions, 'privateHosts' | 'signal'>,

@@ -1,6 +1,6 @@
 /**
- * Reads one file of a remote ZIP archive by range requests. Galaxy's client lists the archive through `/api/proxy`, and then
- * names each chosen file as `zip://extract?source=URL&header_offset=N&compress_size=N&compression_method=N`.
+ * Reads one file of a remote ZIP archive by range requests. Galaxy's client lists the archive through `/api/proxy`, and
+ * then names each chosen file as `zip://extract?source=URL&header_offset=N&compress_size=N&compression_method=N`.
  */
 import { buffer } from 'node:stream/consumers';
 import { crc32, createInflateRaw } from 'node:zlib';

@@ -4,7 +4,7 @@ import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatBytes, formatDuration, pluralise } from '../../protocol/runtime/text/amounts.js';
 import { formatIsolationWarning } from '../jobs/isolation/job-isolation.js';
 import type { IsolationProblem } from '../jobs/run-spec.js';
-import type { NodeReport } from './node-status.js';
+import type { NodeStatusReport } from './node-status.js';
 
 export interface NodeHealthIssue {
   /** Severity. `problem`: users are affected or data may be lost. `notice`: worth checking. */
@@ -50,7 +50,7 @@ const FAULTS: Partial<Record<NotReadyReason, [what: string, mend: string]>> = {
 };
 
 export function findNodeHealthIssues(
-  report: Pick<NodeReport, 'network' | 'copies' | 'scrub' | 'peers'>,
+  report: Pick<NodeStatusReport, 'network' | 'copies' | 'scrub' | 'peers'>,
   inputs: NodeHealthInputs,
 ): NodeHealthIssue[] {
   const { network, copies, scrub, peers } = report;

@@ -12,16 +12,16 @@ import {
 } from '../../protocol/account/records.js';
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
-import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
+import type { BlobDeletionStatus } from '../../protocol/deletion/deletion.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
-import type { ContentsQuery } from '../data/datasets/contents.js';
-import { type JobActivity, NO_JOB_ACTIVITY } from '../data/datasets/item-info.js';
-import { listItems } from '../data/datasets/listing.js';
+import type { HistoryContentsQuery } from '../data/datasets/contents.js';
+import { type LiveJobStates, NO_LIVE_JOB_STATES } from '../data/datasets/item-info.js';
+import { listHistoryItems } from '../data/datasets/listing.js';
 import { refreshHistoryIndexes } from '../data/histories/account-indexes.js';
 import type { DrainStatus } from '../network/drain/report.js';
-import type { NetworkSnapshot, PendingRemoteChanges, RepairStatus } from '../network/network-snapshot.js';
+import type { NetworkSnapshot, PendingRemoteChanges, ReplicaRepairStatus } from '../network/network-snapshot.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
 
 export interface NodeStatusReporterDeps {
@@ -33,8 +33,8 @@ export interface NodeStatusReporterDeps {
   jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
   blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
   /** Job activity tracker. Without it, listing the latest datasets scans their whole history. */
-  activity?: JobActivity;
-  deletion?: { status(): DeletionStatus };
+  activity?: LiveJobStates;
+  deletion?: { status(): BlobDeletionStatus };
   scrub?: { status(): ScrubStatus };
   replication: {
     status(): ReplicationStatus;
@@ -49,7 +49,7 @@ export interface NodeStatusReporterDeps {
   drain?: () => DrainStatus | undefined;
 }
 
-export interface PeerReport {
+export interface PeerStatusReport {
   name: string;
   kind: 'node' | 'repository';
   state: PeerStatus['state'] | 'unknown';
@@ -74,7 +74,7 @@ export interface PeerReport {
   };
 }
 
-export interface NodeReport {
+export interface NodeStatusReport {
   node: {
     name: string;
     peerId: string;
@@ -101,7 +101,7 @@ export interface NodeReport {
     coordinatorVersion?: string;
     isBehind?: boolean;
   } | null;
-  peers: PeerReport[];
+  peers: PeerStatusReport[];
   /** Job counts. `bounds` names the mechanism that enforces memory, core and process limits. */
   jobs: { queued: number; running: number; slots: number; bounds?: string };
   copies: {
@@ -120,11 +120,11 @@ export interface NodeReport {
   };
   disk: { objects: number; bytes: number; freeBytes: number };
   /** The amount of unreferenced data awaiting deletion, and the members that delay it. */
-  deletion: DeletionStatus | null;
+  deletion: BlobDeletionStatus | null;
   /** Damaged files found by the scrub, and the age of its last complete pass. */
   scrub: ScrubStatus | null;
   /** Progress of replacing lost or possibly lost copies. Null on a standalone node. */
-  repair: RepairStatus | null;
+  repair: ReplicaRepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
   waitingElsewhere: PendingRemoteChanges[];
 }
@@ -154,7 +154,7 @@ export class NodeStatusReporter {
     this.startedAt = deps.clock.monotonic();
   }
 
-  report({ admin, account }: { admin: boolean; account?: string | undefined }): NodeReport {
+  report({ admin, account }: { admin: boolean; account?: string | undefined }): NodeStatusReport {
     const { clock, identity, version, url, jobs, blobs, deletion, replication, secondHolder } = this.deps;
     const network = this.deps.network();
     const drain = this.deps.drain?.();
@@ -223,10 +223,15 @@ export class NodeStatusReporter {
     const id = history ?? view.get('account', view.account)?.currentHistory ?? undefined;
     const record = id === undefined ? undefined : view.get('history', id);
     if (id === undefined || record === undefined) return { history: null, name: null, items: [] };
-    const { activity = NO_JOB_ACTIVITY } = this.deps;
+    const { activity = NO_LIVE_JOB_STATES } = this.deps;
     await refreshHistoryIndexes([{ view, record }], activity);
-    const wanted: ContentsQuery = { types: ['dataset'], deleted: false, order: 'hid-dsc', limit: STATUS_DATASETS_MAX };
-    const found = listItems(view, [id], wanted, activity).items;
+    const wanted: HistoryContentsQuery = {
+      types: ['dataset'],
+      deleted: false,
+      order: 'hid-dsc',
+      limit: STATUS_DATASETS_MAX,
+    };
+    const found = listHistoryItems(view, [id], wanted, activity).items;
     const latest = found.flatMap((item) => (item.kind === 'dataset' ? item.record : []));
     const items = await Promise.all(latest.map((dataset) => this.copiesOf(view, dataset)));
     return { history: id, name: record.name, items };
@@ -254,7 +259,7 @@ export class NodeStatusReporter {
 export function buildPeerReports(
   { holders, statuses, livenessOf }: Pick<NetworkSnapshot, 'holders' | 'statuses' | 'livenessOf'>,
   admin: boolean,
-): PeerReport[] {
+): PeerStatusReport[] {
   const byId = new Map(statuses.map((status) => [status.peerId, status]));
   return [...holders]
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.domain < b.domain ? -1 : 1))

@@ -7,7 +7,7 @@ import type { JobStateChange } from '../jobs/dispatch/tracker.js';
 import { phaseToJobState, type TrackedJob } from '../jobs/tracked.js';
 import type { NodeOptions } from '../options.js';
 import { findNodeHealthIssues, formatHealthSummary, type NodeHealthInputs, type NodeHealthIssue } from './health.js';
-import type { NodeReport } from './node-status.js';
+import type { NodeStatusReport } from './node-status.js';
 
 /** The options that administrators can change on the /node page. */
 export const WEB_EDITABLE_OPTIONS = [
@@ -19,7 +19,7 @@ export const WEB_EDITABLE_OPTIONS = [
 ] as const;
 
 export interface AdminOverviewDeps {
-  report: () => NodeReport;
+  report: () => NodeStatusReport;
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobStateChange) => void): unknown };
   /** Describes the data that exists only on this node. Returns an empty string if the machine can be switched off. */
   onlyHere: () => string;

@@ -5,14 +5,17 @@ import { formatDeletionStatus } from '../../protocol/deletion/deletion-text.js';
 import { sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 import { getPublicUrlHint } from '../../protocol/runtime/http/public-url.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../protocol/runtime/text/amounts.js';
-import type { RepairStatus } from '../network/network-snapshot.js';
-import type { NodeReport } from './node-status.js';
+import type { ReplicaRepairStatus } from '../network/network-snapshot.js';
+import type { NodeStatusReport } from './node-status.js';
 import { formatVersionMismatch } from './version-text.js';
 
 /** Maximum number of peers listed by name. */
 const NAMED_MAX = 5;
 
-export function formatNodeStatus(report: NodeReport, problems: readonly { file: string; message: string }[]): string[] {
+export function formatNodeStatus(
+  report: NodeStatusReport,
+  problems: readonly { file: string; message: string }[],
+): string[] {
   const { node, network, peers, jobs, copies, drain } = report;
   const doing = node.state === 'away' ? 'stopping temporarily' : node.state;
   const lines = [`${node.name} (version ${node.version}) is ${doing} at ${node.url}`];
@@ -75,7 +78,7 @@ export function formatNodeStatus(report: NodeReport, problems: readonly { file: 
   return lines;
 }
 
-function repairText({ awaited, due, missing }: RepairStatus): string[] {
+function repairText({ awaited, due, missing }: ReplicaRepairStatus): string[] {
   const lines = due.objects > 0 ? [`Repair: lost copies of ${files(due)} are to be replaced`] : [];
   const expected = missing.filter(({ repairInMs }) => repairInMs > 0);
   if (awaited.objects > 0 && expected.length > 0) {
@@ -88,7 +91,7 @@ function repairText({ awaited, due, missing }: RepairStatus): string[] {
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
 }
 
-function comparisonText({ comparedAgoMs }: RepairStatus): string[] {
+function comparisonText({ comparedAgoMs }: ReplicaRepairStatus): string[] {
   if (comparedAgoMs === undefined) return [];
   return [
     `Last check of a holder's copies: ${comparedAgoMs === null ? 'none yet' : `${formatDuration(comparedAgoMs)} ago`}`,

@@ -1,11 +1,13 @@
-/** Checks the tools and reference data of this node against the requirements (`RunRequirement`) of jobs and workflows. */
+/**
+ * Checks the tools and reference data of this node against the requirements (`RunRequirement`) of jobs and workflows.
+ */
 import {
   BUNDLED_TOOL_DIGEST,
   describeRunRequirement,
-  getAcceptingNodeTag,
   getDigestWithoutNode,
+  getNodeHashFromDigest,
   getRunRequirementKey,
-  LOCAL_DIGEST_PREFIX,
+  NODE_LOCAL_DIGEST_PREFIX,
   type RunRequirement,
 } from '../../protocol/account/needs.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -16,23 +18,23 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../protocol/runtime/waiting/wakeup.js';
 import type { DataTable, DataTables } from './data-tables/data-tables.js';
 import { groupRowsByKey } from './data-tables/line-files.js';
-import type { ReferenceData, ReferenceState } from './data-tables/reference-data.js';
+import type { ReferenceDataAvailability, ReferenceDataDigests } from './data-tables/reference-data.js';
 import { getLegacyToolVersions } from './parameters/former.js';
 import type { Tool, Toolbox } from './tool.js';
 import { toolCodeDigest } from './tool-digest.js';
 
-export interface ToolCapabilitiesDeps {
+export interface RunRequirementCheckerDeps {
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
   tables: Pick<DataTables, 'table' | 'names'>;
-  references: ReferenceData;
+  references: ReferenceDataDigests;
   clock: Clock;
   log: Logger;
 }
 
 /** A required tool or reference data that this node cannot provide. */
-export interface UnmetNeed {
+export interface UnmetRunRequirement {
   need: RunRequirement;
-  /** Description of the missing tool or reference data, as returned by `ToolCapabilities.lack`. */
+  /** Description of the missing tool or reference data, as returned by `RunRequirementChecker.lack`. */
   text: string;
   /** Looks up a user-defined tool, which the toolbox does not contain. */
   findTool?: (() => Tool | undefined) | undefined;
@@ -47,21 +49,21 @@ const PREHASH_BYTES_MAX = 16 * 1024 ** 3;
 /** The CernVM-FS mount point. Its files are not hashed in advance, because reading them downloads them. */
 const CVMFS_ROOT = '/cvmfs/';
 
-const UNMET_REASONS: Record<Exclude<ReferenceState, 'present'>, string> = {
+const UNMET_REASONS: Record<Exclude<ReferenceDataAvailability, 'present'>, string> = {
   missing: 'which this node does not have',
   different: 'whose content on this node differs from the content at the time of submission',
   checking: 'whose content this node is still checking',
   unreadable: 'whose files this node cannot read',
 };
 
-export class ToolCapabilities implements LifecycleService {
-  readonly references: ReferenceData;
+export class RunRequirementChecker implements LifecycleService {
+  readonly references: ReferenceDataDigests;
   private readonly listeners = new Listeners();
   /**
    * Unmet tool and reference data requirements, with their listeners. Each is checked once, however many jobs wait for
    * it.
    */
-  private readonly watched = new Map<string, { lack: UnmetNeed; listeners: Listeners }>();
+  private readonly watched = new Map<string, { lack: UnmetRunRequirement; listeners: Listeners }>();
   private readonly watchWakeup: WakeupSignal;
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -73,7 +75,7 @@ export class ToolCapabilities implements LifecycleService {
   /** The tools and data tables at the last poll. Compared by identity: a file change replaces the object. */
   private seen: (Tool | DataTable)[] = [];
 
-  constructor(private readonly deps: ToolCapabilitiesDeps) {
+  constructor(private readonly deps: RunRequirementCheckerDeps) {
     this.references = deps.references;
     this.background = new BackgroundTasks(deps);
     this.wakeup = new WakeupSignal(deps.clock);
@@ -115,7 +117,7 @@ export class ToolCapabilities implements LifecycleService {
    * Describes why a tool or reference data requirement is unmet, as a phrase to follow "waits for". Undefined if it is
    * met.
    */
-  lack(need: RunRequirement, findTool?: UnmetNeed['findTool']): string | undefined {
+  lack(need: RunRequirement, findTool?: UnmetRunRequirement['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
       const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
@@ -129,7 +131,7 @@ export class ToolCapabilities implements LifecycleService {
       );
     }
     const state = this.references.stateOf(need);
-    if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST_PREFIX)) {
+    if (state === 'different' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX)) {
       return `${describeRunRequirement(need)}, whose content on this node is not known to match the content at the time of submission`;
     }
     return state === 'present' ? undefined : `${describeRunRequirement(need)}, ${UNMET_REASONS[state]}`;
@@ -153,7 +155,7 @@ export class ToolCapabilities implements LifecycleService {
    * the job, so that its administrator can fix a tool while jobs are queued.
    */
   hasCode(tool: Tool, digest: string | undefined): boolean {
-    if (digest === undefined || getAcceptingNodeTag({ digest }) === this.references.node) return true;
+    if (digest === undefined || getNodeHashFromDigest({ digest }) === this.references.node) return true;
     return getDigestWithoutNode({ digest }) === getDigestWithoutNode({ digest: this.codeOf(tool) });
   }
 
@@ -162,7 +164,7 @@ export class ToolCapabilities implements LifecycleService {
    * data was hashed. Undefined if there is no update.
    */
   newerDigest(need: RunRequirement): string | undefined {
-    if (getAcceptingNodeTag(need) !== this.references.node) return undefined;
+    if (getNodeHashFromDigest(need) !== this.references.node) return undefined;
     if (need.kind === 'reference') return this.references.contentFor(need);
     const tool = this.deps.toolbox.tool(need.id, need.version);
     const code = tool && this.codeOf(tool);
@@ -179,7 +181,10 @@ export class ToolCapabilities implements LifecycleService {
     }
   }
 
-  firstLack(needs: readonly RunRequirement[], findTool?: UnmetNeed['findTool']): UnmetNeed | undefined {
+  firstLack(
+    needs: readonly RunRequirement[],
+    findTool?: UnmetRunRequirement['findTool'],
+  ): UnmetRunRequirement | undefined {
     for (const need of needs) {
       const text = this.lack(need, findTool);
       if (text !== undefined) return { need, text, findTool };
@@ -191,7 +196,7 @@ export class ToolCapabilities implements LifecycleService {
    * Calls the listener when the requirement is met, or is unmet for a different reason. Returns an unsubscribe
    * function.
    */
-  watch(lack: UnmetNeed, listener: () => void): () => void {
+  watch(lack: UnmetRunRequirement, listener: () => void): () => void {
     const key = getRunRequirementKey(lack.need) + lack.text;
     const entry = this.watched.get(key) ?? { lack, listeners: new Listeners() };
     if (this.watched.size === 0) this.watchWakeup.wake();

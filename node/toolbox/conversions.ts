@@ -6,17 +6,17 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from './dataset-attributes.js';
-import type { LoadedParameter } from './loaded.js';
+import type { LoadedToolParameter } from './loaded.js';
 import { isObject } from './parameters/data-reference.js';
 import { getActiveCaseInputs } from './parameters/state-map.js';
 import type {
-  Conversion,
-  Converter,
-  ExpandedJob,
-  ToolCollection,
+  DatatypeConverter,
+  ExpandedJobParameters,
+  ImplicitConversion,
   ToolContext,
   ToolDataset,
-  ToolElement,
+  ToolInputCollection,
+  ToolInputCollectionElement,
 } from './tool.js';
 
 /**
@@ -74,7 +74,7 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
 type DatatypeLookup = Pick<Datatypes, 'accepts' | 'get'>;
 
 /** Finds a converter from `extension` to one of `formats`. Returns undefined if none is needed or available. */
-export type FindConverter = (formats: readonly string[], extension: string) => Converter | undefined;
+export type FindConverter = (formats: readonly string[], extension: string) => DatatypeConverter | undefined;
 
 export const NO_CONVERTERS: FindConverter = () => undefined;
 
@@ -83,7 +83,7 @@ export function createConverterFinder(
   datatypes: DatatypeLookup,
   isInstalled: (tool: string) => boolean,
 ): FindConverter {
-  const oneStep = (formats: readonly string[], extension: string): Converter | undefined => {
+  const oneStep = (formats: readonly string[], extension: string): DatatypeConverter | undefined => {
     for (const { to, tool, only } of listCandidates(datatypes, extension)) {
       const wanted = only ? formats.filter((format) => only(format.toLowerCase(), to)) : formats;
       if (datatypes.accepts(wanted, to) && isInstalled(tool)) return { to, tool };
@@ -103,14 +103,14 @@ export function createConverterFinder(
 }
 
 /** A possible conversion. If set, `only` selects the requested formats that may trigger it. */
-type Candidate = Converter & { only?: ((format: string, to: string) => boolean) | undefined };
+type Candidate = DatatypeConverter & { only?: ((format: string, to: string) => boolean) | undefined };
 
 /** Lists the single-step conversions of a datatype, which Galaxy's client offers for whole collections. */
 export function listConverters(
   datatypes: DatatypeLookup,
   isInstalled: (tool: string) => boolean,
   extension: string,
-): Converter[] {
+): DatatypeConverter[] {
   const found = listCandidates(datatypes, extension.toLowerCase()).filter(({ tool }) => isInstalled(tool));
   return [...new Map(found.map(({ to, tool }) => [to, { to, tool }])).values()];
 }
@@ -145,7 +145,7 @@ const TABIX_CONTENTS = new Map([
   ['juicer_medium_tabix.gz', 'tabular'],
 ]);
 
-function findDecompressor(datatypes: DatatypeLookup, extension: string): Converter | undefined {
+function findDecompressor(datatypes: DatatypeLookup, extension: string): DatatypeConverter | undefined {
   const contents = TABIX_CONTENTS.get(extension);
   if (contents) return { to: contents, tool: DECOMPRESS_GZIP };
   const [, plain = '', compression = ''] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];
@@ -173,15 +173,15 @@ export function createUnconvertibleCheck(
 
 /** Lists the conversions that a job needs, based on the currently known datatypes of its inputs. */
 export function findRequiredConversions(
-  parameters: readonly LoadedParameter[],
-  job: ExpandedJob,
+  parameters: readonly LoadedToolParameter[],
+  job: ExpandedJobParameters,
   context: ToolContext,
   find: FindConverter,
   checkUnconvertible: (formats: readonly string[], extension: string) => string | undefined = () => undefined,
-): Conversion[] {
-  const found: Conversion[] = [];
+): ImplicitConversion[] {
+  const found: ImplicitConversion[] = [];
   for (const [path, { formats = ['data'] }] of dataParameters(parameters, job.state, '')) {
-    const known = new Map<string, Converter | undefined>();
+    const known = new Map<string, DatatypeConverter | undefined>();
     for (const source of resolveInputDatasets(job.inputs[path] ?? [], context)) {
       // A dataset in the `empty` state needs no conversion.
       if (source.content?.state === 'empty') continue;
@@ -196,7 +196,10 @@ export function findRequiredConversions(
   return found;
 }
 
-export function resolveInputDatasets(references: ExpandedJob['inputs'][string], context: ToolContext): ToolDataset[] {
+export function resolveInputDatasets(
+  references: ExpandedJobParameters['inputs'][string],
+  context: ToolContext,
+): ToolDataset[] {
   return references.flatMap(({ kind, id }) => {
     if (kind === 'collection') return context.collection(id)?.elements.map(({ dataset }) => dataset) ?? [];
     return context.dataset(id) ?? [];
@@ -205,10 +208,10 @@ export function resolveInputDatasets(references: ExpandedJob['inputs'][string], 
 
 /** Yields the dataset and collection parameters that are active in the tool state, with their paths. */
 function* dataParameters(
-  parameters: readonly LoadedParameter[],
+  parameters: readonly LoadedToolParameter[],
   state: JsonObject,
   prefix: string,
-): Iterable<[path: string, parameter: LoadedParameter]> {
+): Iterable<[path: string, parameter: LoadedToolParameter]> {
   for (const parameter of parameters) {
     const { name, type, inputs = [] } = parameter;
     const current = state[name] ?? null;
@@ -226,7 +229,7 @@ function* dataParameters(
 }
 
 /** Returns a placeholder for the result of a conversion, so that outputs can be planned before the converter runs. */
-export function predictConvertedDataset({ source, to }: Conversion): ToolDataset {
+export function predictConvertedDataset({ source, to }: ImplicitConversion): ToolDataset {
   const { record, hid } = source;
   const genomeBuild = getEffectiveGenomeBuild(source);
   return { hid, content: undefined, record: { ...record, extension: to, metadata: {}, genomeBuild } };
@@ -237,14 +240,14 @@ export function predictConvertedDataset({ source, to }: Conversion): ToolDataset
  * replaced per parameter: one may read the original dataset and another the converted one.
  */
 export function substituteConvertedInputs(
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
-  conversions: readonly Conversion[],
-  getConverted: (conversion: Conversion) => ToolDataset,
-): { job: ExpandedJob; context: ToolContext } {
+  conversions: readonly ImplicitConversion[],
+  getConverted: (conversion: ImplicitConversion) => ToolDataset,
+): { job: ExpandedJobParameters; context: ToolContext } {
   if (conversions.length === 0) return { job, context };
   const datasets = new Map<string, ToolDataset>();
-  const collections = new Map<string, ToolCollection>();
+  const collections = new Map<string, ToolInputCollection>();
   const byPath = new Map<string, Map<string, ToolDataset>>();
   for (const conversion of conversions) {
     const { path, source, to } = conversion;
@@ -281,15 +284,15 @@ export function substituteConvertedInputs(
 }
 
 function convertedCollection(
-  collection: ToolCollection,
+  collection: ToolInputCollection,
   id: string,
   converted: ReadonlyMap<string, ToolDataset>,
-): ToolCollection {
+): ToolInputCollection {
   const one = <T extends { dataset: ToolDataset }>(element: T): T => ({
     ...element,
     dataset: converted.get(element.dataset.record.id) ?? element.dataset,
   });
-  const all = (elements: readonly ToolElement[]): ToolElement[] =>
+  const all = (elements: readonly ToolInputCollectionElement[]): ToolInputCollectionElement[] =>
     elements.map((element) => ('dataset' in element ? one(element) : { ...element, elements: all(element.elements) }));
   const { tree, elements, ...rest } = collection;
   return { ...rest, id, elements: elements.map(one), ...(tree ? { tree: all(tree) } : {}) };

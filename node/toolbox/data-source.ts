@@ -3,15 +3,15 @@
  * callback URL, and returns with parameters that locate and describe the selected data. No I/O.
  */
 import type { JsonObject } from '../../protocol/account/entry.js';
-import type { LoadedParameter, LoadedTool } from './loaded.js';
+import type { LoadedTool, LoadedToolParameter } from './loaded.js';
 import { noSanitize } from './parameters/sanitizer.js';
-import type { DataSource, DataSourceTranslation } from './tool.js';
+import type { DataSourceToolConfig, DataSourceTranslation } from './tool.js';
 
 /** The parameters that a data source site sends back, by name. */
 export type DataSourceResponse = Readonly<Record<string, string>>;
 
 /** Builds the URL that sends the user to the data source. `toAbsoluteUrl` resolves a path on this node. */
-export function buildDataSourceUrl(source: DataSource, toAbsoluteUrl: (path: string) => string): string {
+export function buildDataSourceUrl(source: DataSourceToolConfig, toAbsoluteUrl: (path: string) => string): string {
   const url = new URL(source.url);
   for (const { name, value, isAddress } of source.parameters) {
     url.searchParams.set(name, isAddress ? toAbsoluteUrl(value) : value);
@@ -20,7 +20,10 @@ export function buildDataSourceUrl(source: DataSource, toAbsoluteUrl: (path: str
 }
 
 /** Returns the data source's response parameters plus their translations into Galaxy's names and values. */
-export function translateDataSourceResponse(source: DataSource, response: DataSourceResponse): DataSourceResponse {
+export function translateDataSourceResponse(
+  source: DataSourceToolConfig,
+  response: DataSourceResponse,
+): DataSourceResponse {
   const translated = new Map(Object.entries(response));
   for (const translation of source.words) translated.set(translation.name, translateParameter(translation, response));
   return Object.fromEntries(translated);
@@ -48,7 +51,7 @@ export function addDataSourceInputs(tool: LoadedTool, response: JsonObject): Loa
   const inputs = Object.keys(response)
     .filter((name) => /^[a-zA-Z]\w*$/.test(name))
     .map(
-      (name): LoadedParameter => ({
+      (name): LoadedToolParameter => ({
         name,
         type: 'hidden',
         label: '',

@@ -1,6 +1,6 @@
 /** Serialises a tool in Galaxy's format for GET /api/tools/{id}. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import type { LoadedOutput, LoadedTool } from './loaded.js';
+import type { LoadedTool, LoadedToolOutput } from './loaded.js';
 import { ParameterModelBuilder, type ParameterModelDeps } from './parameters/parameter-model.js';
 import { indexSubmittedInputs } from './parameters/parameters.js';
 
@@ -62,7 +62,7 @@ function repositoryModel({ repository }: LoadedTool): JsonValue {
   return { name, owner, changeset_revision: revision, tool_shed: shed };
 }
 
-function outputModel(output: LoadedOutput, { datatypes }: Pick<ParameterModelDeps, 'datatypes'>): JsonValue {
+function outputModel(output: LoadedToolOutput, { datatypes }: Pick<ParameterModelDeps, 'datatypes'>): JsonValue {
   if (output.kind === 'collection') return collectionModel(output);
   const type = datatypes.get(output.format);
   return {
@@ -81,7 +81,7 @@ function outputModel(output: LoadedOutput, { datatypes }: Pick<ParameterModelDep
   };
 }
 
-function collectionModel(output: LoadedOutput): JsonValue {
+function collectionModel(output: LoadedToolOutput): JsonValue {
   return {
     model_class: 'ToolOutputCollection',
     name: output.name,

@@ -1,5 +1,6 @@
 /**
- * Toolbox error definitions. A wrapper that fails to load is reported as a `ToolProblem` and does not stop the node.
+ * Toolbox error definitions. A wrapper that fails to load is reported as a `ToolLoadProblem` and does not stop the
+ * node.
  */
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { TemplateError } from './cheetah/template.js';

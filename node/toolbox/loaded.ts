@@ -3,28 +3,28 @@
  * metadata of every tool stays in memory; the body is loaded only for tools in use.
  */
 
-import type { CompiledExpression, Template } from './cheetah/template.js';
+import type { CompiledExpression, CompiledTemplate } from './cheetah/template.js';
 import type { WrapperLocation } from './errors.js';
 import type { OutputAction } from './outputs/output-actions.js';
 import type { ValidateDataset } from './parameters/dataset-validator.js';
 import type { DynamicOptions } from './parameters/options-xml.js';
-import type { Sanitize } from './parameters/sanitizer.js';
+import type { TextSanitizer } from './parameters/sanitizer.js';
 import type { ValueValidator } from './parameters/validator.js';
 import type { ValidatorModel } from './parameters/validator-model.js';
 import type { WrapperWarning } from './problem.js';
-import type { DiscoverRule, FailureRule, Tool, ToolOutput, ToolParameter } from './tool.js';
+import type { DatasetDiscoveryRule, Tool, ToolFailureRule, ToolOutput, ToolParameter } from './tool.js';
 import type { TextOrExpression } from './user-tool/expression.js';
-import type { CodeHook } from './wrapper/code-xml.js';
-import type { ProfileRules } from './wrapper/profile.js';
+import type { ToolPythonHook } from './wrapper/code-xml.js';
+import type { ToolProfileBehaviour } from './wrapper/profile.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
-export interface LoadedParameter extends ToolParameter {
+export interface LoadedToolParameter extends ToolParameter {
   spot: WrapperLocation;
   validators: ValueValidator[];
   /** The constraints of `validators` as plain data. */
   validatorModels?: ValidatorModel[];
   datasetValidators?: ValidateDataset[];
-  sanitize: Sanitize;
+  sanitize: TextSanitizer;
   /** Choices that depend on tables, datasets or other parameters. */
   dynamic?: DynamicOptions;
   /** Whether a text parameter is optional only because no validator rejects the empty string. */
@@ -35,36 +35,36 @@ export interface LoadedParameter extends ToolParameter {
   conversions?: { name: string; formats: string[] }[];
   /** Whether failed datasets are accepted. Set for collection operations, whose purpose may be to filter them out. */
   takesFailed?: boolean;
-  test?: LoadedParameter;
-  cases?: { value: string; inputs: LoadedParameter[] }[];
-  inputs?: LoadedParameter[];
+  test?: LoadedToolParameter;
+  cases?: { value: string; inputs: LoadedToolParameter[] }[];
+  inputs?: LoadedToolParameter[];
 }
 
-export interface LoadedOutput extends ToolOutput {
+export interface LoadedToolOutput extends ToolOutput {
   precreateFolder: boolean;
   /** Whether the elements inherit their datatypes from the `structured_like` collection. */
   inheritFormat: boolean;
   /** The collection elements that the wrapper declares statically. */
-  elements: LoadedOutput[];
-  discover: DiscoverRule[];
+  elements: LoadedToolOutput[];
+  discover: DatasetDiscoveryRule[];
   /** The error that prevents this output from being created. Jobs whose filters exclude the output still run. */
   refusal?: Error;
   actions: OutputAction[];
-  labelTemplate: Template | undefined;
+  labelTemplate: CompiledTemplate | undefined;
   filterExpressions: CompiledExpression[];
   /** `change_format` rules by parameter value: a rule applies if `input` renders to `value`. */
-  changeByValue: { input: Template; value: string; format: string }[];
+  changeByValue: { input: CompiledTemplate; value: string; format: string }[];
   /** `change_format` rules with `input_dataset`: a rule applies if that dataset's attribute equals `value`. */
   changeByDataset: { input: string; attribute: string; value: string; format: string }[];
 }
 
-export type ConfigFile =
+export type ToolConfigFile =
   | {
       kind: 'template';
       name: string;
       /** File name in the working folder. If undefined, a path is generated. */
       filename: string | undefined;
-      template: Template;
+      template: CompiledTemplate;
     }
   | {
       /** A config file that contains the values of all parameters as JSON. */
@@ -76,13 +76,13 @@ export type ConfigFile =
       spot: WrapperLocation;
     };
 
-export interface EnvironmentVariable {
+export interface ToolEnvironmentVariable {
   name: string;
-  template: Template;
+  template: CompiledTemplate;
   strip: boolean;
 }
 
-export interface ToolCreator {
+export interface ToolAuthorInfo {
   kind: 'person' | 'organization';
   /** The creator's schema.org properties: name, givenName, url, identifier, email, … */
   attributes: Record<string, string>;
@@ -91,7 +91,7 @@ export interface ToolCreator {
 /** The tool metadata that lists, search and the tool panel need. Available without parsing the wrapper again. */
 export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 'source'> {
   license: string | undefined;
-  creators: ToolCreator[];
+  creators: ToolAuthorInfo[];
   notes: WrapperWarning[];
   /** Location where the wrapper declares itself a data manager. Absent for other tools. */
   managesData?: WrapperLocation;
@@ -99,22 +99,24 @@ export interface ToolMetadata extends Omit<Tool, 'section' | 'inputs' | 'outputs
 
 /** The parts of a tool needed to show its form and run it. Parsed from the wrapper on first use. */
 export interface ToolBody {
-  inputs: LoadedParameter[];
-  outputs: LoadedOutput[];
+  inputs: LoadedToolParameter[];
+  outputs: LoadedToolOutput[];
   /** File in which the tool may describe its outputs, relative to the working folder. */
   providedMetadataFile: string;
-  command: { template: Template; interpreter: string | undefined; strict: boolean; spot: WrapperLocation } | undefined;
+  command:
+    | { template: CompiledTemplate; interpreter: string | undefined; strict: boolean; spot: WrapperLocation }
+    | undefined;
   /**
    * The command of a GalaxyUserTool, used instead of `command`: text with JavaScript that is evaluated for each job.
    */
   userCommand?: UserToolCommand | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
   expression?: { code: string; spot: WrapperLocation } | undefined;
-  hooks?: CodeHook[] | undefined;
-  configFiles: ConfigFile[];
-  environment: EnvironmentVariable[];
-  failureRules: FailureRule[];
-  rules: ProfileRules;
+  hooks?: ToolPythonHook[] | undefined;
+  configFiles: ToolConfigFile[];
+  environment: ToolEnvironmentVariable[];
+  failureRules: ToolFailureRule[];
+  rules: ToolProfileBehaviour;
   /** Whether HOME is a per-job folder or is shared by all jobs. */
   home: 'job' | 'shared';
   versionCommand: { text: string; interpreter: string | undefined; spot: WrapperLocation } | undefined;

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import { describeError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../../protocol/runtime/errors.js';
 
-export function toToolProblem(file: string, error: unknown): ToolProblem {
+export function toToolLoadProblem(file: string, error: unknown): ToolLoadProblem {
   if (!isDomainError(error)) return { file, line: undefined, message: sanitiseForDisplay(getErrorMessage(error)) };
   const { line, file: named } = error.data;
   const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
@@ -12,7 +12,7 @@ export function toToolProblem(file: string, error: unknown): ToolProblem {
   return { file: named, wrapper: file, ...place, message };
 }
 
-export interface ToolProblem {
+export interface ToolLoadProblem {
   file: string;
   /** The wrapper that failed to load, when `file` is one of its imports. */
   wrapper?: string;

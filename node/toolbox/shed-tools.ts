@@ -5,7 +5,7 @@
 
 import { invalidWrapperError } from './errors.js';
 import type { LoadedTool } from './loaded.js';
-import type { InstalledRepository, RequestedPanelSection } from './shed/installed.js';
+import type { InstalledShedRepository, RequestedPanelSection } from './shed/installed.js';
 import { getShedRepositoryKey, shedHost } from './shed/names.js';
 import type { Tool } from './tool.js';
 import { parseShedToolId, shortToolId, stripToolIdVersion } from './tool-address.js';
@@ -18,7 +18,7 @@ const ID_CHARS_MAX = 255;
  * Returns the full id and the repository details of a tool installed from a Tool Shed.
  * @throws `toolbox/wrapper`
  */
-export function getShedToolIdentity(tool: Tool, repository: InstalledRepository): Pick<Tool, 'id' | 'repository'> {
+export function getShedToolIdentity(tool: Tool, repository: InstalledShedRepository): Pick<Tool, 'id' | 'repository'> {
   const { shed, owner, name, revision } = repository;
   const id = `${getShedRepositoryKey(repository)}/${tool.id}/${tool.version}`;
   if (parseShedToolId(id) === undefined || id.length > ID_CHARS_MAX) {

@@ -6,12 +6,12 @@
 import type { DatasetContent, SampleSheet } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
-import type { StepBudget } from './cheetah/pattern.js';
+import type { InterpreterStepBudget } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
-import type { ToolProblem } from './problem.js';
-import type { ChosenImage } from './requirements/image-choice.js';
-import type { DataManager } from './wrapper/data-manager-conf.js';
+import type { ToolLoadProblem } from './problem.js';
+import type { ChosenContainerImage } from './requirements/image-choice.js';
+import type { DataManagerConfig } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
 export interface ToolParameter {
@@ -47,9 +47,9 @@ export interface ToolParameter {
   /** For data_collection parameters: the accepted collection types. An empty list accepts all. */
   collectionTypes?: string[];
   value?: JsonValue;
-  options?: ToolOption[];
+  options?: ToolSelectOption[];
   /** For drill_down parameters: the tree of options. */
-  tree?: ToolOptionNode[];
+  tree?: DrillDownOptionNode[];
   test?: ToolParameter;
   cases?: { value: string; inputs: ToolParameter[] }[];
   inputs?: ToolParameter[];
@@ -57,14 +57,14 @@ export interface ToolParameter {
   max?: number;
 }
 
-export interface ToolOption {
+export interface ToolSelectOption {
   value: string;
   label: string;
   selected: boolean;
 }
 
-export interface ToolOptionNode extends ToolOption {
-  children: ToolOptionNode[];
+export interface DrillDownOptionNode extends ToolSelectOption {
+  children: DrillDownOptionNode[];
 }
 
 export interface ToolOutput {
@@ -91,7 +91,7 @@ export interface ToolOutput {
 /**
  * A parsed `<discover_datasets>` rule, which selects the files that become datasets. Serialisable for the job runner.
  */
-export interface DiscoverRule {
+export interface DatasetDiscoveryRule {
   /**
    * Python regular expression, matched at the start of the file name. Its named groups set name, designation, ext,
    * identifier_0, …
@@ -118,7 +118,7 @@ export interface DiscoverRule {
 }
 
 /** An external site where users select data, and which redirects them back with parameters that describe the data. */
-export interface DataSource {
+export interface DataSourceToolConfig {
   url: string;
   /** Query parameters sent to the external site. */
   parameters: DataSourceParameter[];
@@ -148,7 +148,7 @@ export interface DataSourceTranslation {
 }
 
 /** A web server in the container of an interactive tool. In a `Tool` name and url are templates. */
-export interface EntryPoint {
+export interface ToolEntryPointDefinition {
   name: string;
   label?: string;
   port: number;
@@ -189,11 +189,11 @@ export interface Tool {
    * collections; `source`: imports data from an external site; `expression`: the node evaluates JavaScript.
    */
   action: 'command' | 'internal' | 'operation' | 'source' | 'expression';
-  dataSource?: DataSource;
+  dataSource?: DataSourceToolConfig;
   /** The web servers of an interactive tool. Such a tool only runs on the machine of the user's own node. */
-  entryPoints?: EntryPoint[];
+  entryPoints?: ToolEntryPointDefinition[];
   /** Set for data managers, which administrators run to populate the data tables of their node. */
-  dataManager?: DataManager;
+  dataManager?: DataManagerConfig;
   /** The repository of a tool installed from a Tool Shed; `id` is then the full Tool Shed id. `shed` is a host name. */
   repository?: { shed: string; owner: string; name: string; revision: string };
   /** Set for the tools that come with this product. */
@@ -212,11 +212,11 @@ export interface ToolDataset {
 }
 
 /** A collection element: a dataset or a nested collection. */
-export type ToolElement =
+export type ToolInputCollectionElement =
   | { identifier: string; dataset: ToolDataset; id?: string }
-  | { identifier: string; id: string; collectionType: string; elements: ToolElement[] };
+  | { identifier: string; id: string; collectionType: string; elements: ToolInputCollectionElement[] };
 
-export interface ToolCollection {
+export interface ToolInputCollection {
   id: string;
   name: string;
   hid: number;
@@ -227,7 +227,7 @@ export interface ToolCollection {
   /** The collection's datasets in order, including those of nested collections. */
   elements: { identifier: string; dataset: ToolDataset }[];
   /** The elements with their nesting. Absent for a flat collection. */
-  tree?: ToolElement[];
+  tree?: ToolInputCollectionElement[];
   tags?: readonly string[];
 }
 
@@ -235,13 +235,13 @@ export interface ToolCollection {
 export interface ToolContext {
   dataset(id: string): ToolDataset | undefined;
   /** Looks up a collection by id, including nested collections. */
-  collection(id: string): ToolCollection | undefined;
+  collection(id: string): ToolInputCollection | undefined;
   /** The target history's datasets, visible and not deleted, newest first: choices for the form. */
   choices(): ToolDataset[];
   /** The target history's visible collections, offered as choices in the form. */
-  collections?(): ToolCollection[];
+  collections?(): ToolInputCollection[];
   /** Looks up a collection element by the id that the client sends (`dce`). */
-  element?(id: string): ToolElement | undefined;
+  element?(id: string): ToolInputCollectionElement | undefined;
   /** Returns the first lines of a text dataset, if its content is on this node. */
   lines?(dataset: string): readonly string[] | undefined;
   /** This node's data tables, which list reference data such as genomes and indexes. */
@@ -260,7 +260,7 @@ export interface ToolContext {
 }
 
 /** One job's worth of parameters after map-over is expanded. */
-export interface ExpandedJob {
+export interface ExpandedJobParameters {
   /** Complete nested state: every parameter with a value, datasets as {src: "hda", id}. */
   state: JsonObject;
   /** Input datasets and collections in order, keyed by parameter path such as `queries_0|input2`. */
@@ -268,15 +268,15 @@ export interface ExpandedJob {
 }
 
 /** A datatype conversion: the target datatype and the id of the converter tool. */
-export interface Converter {
+export interface DatatypeConverter {
   to: string;
   tool: string;
   /** A conversion that must run first to produce this converter's input. */
-  after?: Converter | undefined;
+  after?: DatatypeConverter | undefined;
 }
 
 /** One dataset of one parameter that has to be converted before the job can read it. */
-export interface Conversion extends Converter {
+export interface ImplicitConversion extends DatatypeConverter {
   /** The path of the parameter: `queries_0|input2`. */
   path: string;
   source: ToolDataset;
@@ -285,7 +285,7 @@ export interface Conversion extends Converter {
 }
 
 /** Describes how the outputs of jobs mapped over collections are assembled into collections, one element per job. */
-export interface MapOver {
+export interface MapOverStructure {
   collectionType: string;
   /** For each job, its element identifiers from the outermost list inwards. */
   identifiers: string[][];
@@ -297,7 +297,7 @@ export interface MapOver {
 /** Options for expanding a tool request into jobs. Used by workflows, which expand each job of a step separately. */
 export interface JobExpansionOptions {
   /** Interpreter step budget for regular expressions and Python expressions, shared by several calls. */
-  effort?: StepBudget;
+  effort?: InterpreterStepBudget;
   /** Whether to return an invalid job along with its errors, with null for each invalid value. */
   keepsInvalid?: boolean;
   /** Whether the job is a workflow step, for which Galaxy skips the wrapper's `validate_input` hook. */
@@ -313,10 +313,10 @@ export interface EmptyNestedList {
 }
 
 export interface ToolRequestExpansion {
-  jobs: ExpandedJob[];
-  mapOver?: MapOver;
+  jobs: ExpandedJobParameters[];
+  mapOver?: MapOverStructure;
   /** A prototype job, set when the mapped-over collections are empty and no real job is created. */
-  pattern?: ExpandedJob;
+  pattern?: ExpandedJobParameters;
   /**
    * Error messages by parameter path (`queries_0|input2`). If there are any, no job is submitted and the API responds
    * with 400.
@@ -337,7 +337,7 @@ export interface PlannedOutput {
   element?: { collection: string; identifiers: string[] } | undefined;
   /** Metadata set by `<actions>`, which overrides metadata detected from the content. */
   metadata?: JsonObject | undefined;
-  discover?: DiscoverRule[] | undefined;
+  discover?: DatasetDiscoveryRule[] | undefined;
   /** Whether to create the output's extra files folder before the tool runs. */
   precreateFolder?: boolean | undefined;
 }
@@ -351,10 +351,10 @@ export interface PlannedCollection {
   extension: string;
   genomeBuild: string | undefined;
   /** Rules for discovering elements. If empty, the elements are the planned outputs that refer to this collection. */
-  discover: DiscoverRule[];
+  discover: DatasetDiscoveryRule[];
 }
 
-export interface OutputPlan {
+export interface JobOutputPlan {
   /** All output datasets, including the elements of static collections under generated names. */
   outputs: PlannedOutput[];
   collections: PlannedCollection[];
@@ -370,21 +370,21 @@ export interface PreparedCommand {
   /** Environment variables defined by the tool. The runner adds those for slots, memory and folders. */
   environment: Record<string, string>;
   /** Exit codes and output patterns that mean failure, in order. */
-  failureRules: FailureRule[];
+  failureRules: ToolFailureRule[];
   /** A script for the shell whose output is the tool's version. */
   versionScript?: string;
   /** Whether HOME is a per-job folder or is shared by all jobs on this node. */
   home?: 'job' | 'shared';
   /** File in the working folder in which the tool describes its outputs. */
   providedMetadataFile?: string;
-  entryPoints?: EntryPoint[];
+  entryPoints?: ToolEntryPointDefinition[];
   /** For data managers: how the outputs are added to data tables. */
-  dataManager?: DataManager;
+  dataManager?: DataManagerConfig;
   /** Requires a sandbox, like `Tool.confine`. Setting either is sufficient. */
   confine?: 'sandbox';
 }
 
-export type FailureRule =
+export type ToolFailureRule =
   | {
       when: 'exit-code';
       from: number;
@@ -420,36 +420,36 @@ export interface Toolbox {
   /** Returns how each package that the tool requires is resolved. */
   packages?(tool: Tool): readonly ResolvedPackage[];
   /** Returns the BioContainers image that provides the tool's packages on this node. */
-  packageImage?(tool: Tool): ChosenImage | undefined;
+  packageImage?(tool: Tool): ChosenContainerImage | undefined;
   /**
    * Looks up a tool in the given version, by default the newest. Ids may contain spaces and slashes. A full Tool Shed
    * id is also accepted, and its version is preferred (shed-tools.ts).
    */
   tool(id: string, version?: string): Tool | undefined;
   /** Wrappers that were not loaded, with the reason: shown at start, in the log and by `galaxy-node status`. */
-  problems(): ToolProblem[];
+  problems(): ToolLoadProblem[];
   reload(): Promise<void>;
   /**
    * Validates a request's inputs and expands them into jobs. Accepts Galaxy's legacy (`queries_0|input2`) and nested
    * formats, including batches and `{values: [...]}`.
    */
   expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: JobExpansionOptions): ToolRequestExpansion;
-  outputPlan(tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan;
+  outputPlan(tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobOutputPlan;
   /** Returns only the output datasets of `outputPlan`. */
-  plan(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedOutput[];
+  plan(tool: Tool, job: ExpandedJobParameters, context: ToolContext): PlannedOutput[];
   /** Returns only the output collections of `outputPlan`. */
-  planCollections(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedCollection[];
+  planCollections(tool: Tool, job: ExpandedJobParameters, context: ToolContext): PlannedCollection[];
   /** Lists the implicit datatype conversions that the job's inputs are known to need (conversions.ts). */
-  conversions?(tool: Tool, job: ExpandedJob, context: ToolContext): Conversion[];
+  conversions?(tool: Tool, job: ExpandedJobParameters, context: ToolContext): ImplicitConversion[];
   /** Lists the single-step conversions of a datatype that this node can run. */
-  convertersOf?(extension: string): Converter[];
+  convertersOf?(extension: string): DatatypeConverter[];
   /**
    * Renders a job's command.
    * @throws `toolbox/template`
    */
   prepare(
     tool: Tool,
-    job: ExpandedJob,
+    job: ExpandedJobParameters,
     context: ToolContext,
     files: {
       /** Returns the file path of an input dataset, given its id. */
@@ -460,7 +460,7 @@ export interface Toolbox {
       /** Returns the path of a metadata file, such as a BAM index, or undefined if there is none. */
       metadataPath?(dataset: string, name: string): string | undefined;
       /** The job's result of `outputPlan`. Computed again if absent. */
-      plan?: OutputPlan;
+      plan?: JobOutputPlan;
       /** The current time as seen by templates. */
       now?: number;
       /** Resolves a symlink that is yet to be created in the job's folder, so that a template can read its target. */
@@ -473,7 +473,7 @@ export interface Toolbox {
    */
   evaluate?(
     tool: Tool,
-    job: ExpandedJob,
+    job: ExpandedJobParameters,
     context: ToolContext,
     files: { inputPath(dataset: string): string; workFolder: string; cores?: number; memoryMb?: number },
   ): Promise<PreparedCommand> | undefined;
@@ -481,7 +481,12 @@ export interface Toolbox {
    * Computes the output values of an expression tool, by name.
    * @throws `toolbox/expression`, `toolbox/expression-failed`
    */
-  compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: DatasetHeadReader): Promise<JsonObject>;
+  compute?(
+    tool: Tool,
+    job: ExpandedJobParameters,
+    context: ToolContext,
+    readStart: DatasetHeadReader,
+  ): Promise<JsonObject>;
   /**
    * Fetches `<options from_url>` choices: all of them for a form, or only those in active conditional cases for a run.
    */

@@ -29,14 +29,14 @@ import { buildToolForm } from './parameters/form.js';
 import { getInputsWithLegacyOptions, isLegacyToolVersion, migrateToolState } from './parameters/former.js';
 import { buildParameterDefinitions } from './parameters/parameter-definitions.js';
 import { expandToolRequest } from './parameters/parameters.js';
-import { RemoteChoices } from './parameters/remote-choices.js';
+import { UrlSelectOptionsLoader } from './parameters/remote-choices.js';
 import { createRequestStepBudget } from './parameters/scope.js';
-import { type ToolProblem, toToolProblem } from './problem.js';
+import { type ToolLoadProblem, toToolLoadProblem } from './problem.js';
 import { runValidationHooks } from './rendering/code-hooks.js';
 import { prepareCommand } from './rendering/command.js';
 import { addMissingSoftwareNotice } from './requirements/requirement-notice.js';
 import type { RequirementResolver } from './requirements/requirements.js';
-import { type InstalledRepository, type RequestedPanelSection, ShedFolder } from './shed/installed.js';
+import { type InstalledShedRepository, type RequestedPanelSection, ToolShedRepositoryStore } from './shed/installed.js';
 import {
   assignShedToolSections,
   findToolsMatchingId,
@@ -44,17 +44,17 @@ import {
   getVersionlessToolId,
   indexToolsByShortId,
 } from './shed-tools.js';
-import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from './tool.js';
+import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolContext } from './tool.js';
 import { parseShedToolId } from './tool-address.js';
-import { checkExpressions, prepareUserCommand } from './user-tool/command.js';
+import { checkExpressions, prepareUserToolCommand } from './user-tool/command.js';
 import { getDynamicToolId, normalizeToolClass } from './user-tool/dynamic-tools.js';
-import type { Isolate } from './user-tool/evaluation.js';
+import type { JavaScriptIsolate } from './user-tool/evaluation.js';
 import { evaluateExpressionTool } from './user-tool/expression-tool.js';
-import { ThreadIsolate } from './user-tool/isolate.js';
+import { WorkerJsIsolate } from './user-tool/isolate.js';
 import { UserToolCache } from './user-tool/user-tool-cache.js';
 import { DATA_MANAGERS_SECTION, readDataManagerConfig } from './wrapper/data-manager-conf.js';
 import { WrapperLoadCache } from './wrapper/load-cache.js';
-import { getImportRootFolder, type SourceFile, SourceFileCache } from './wrapper/sources.js';
+import { getMacroImportRootFolder, SourceFileCache, type WrapperSourceFile } from './wrapper/sources.js';
 import {
   DEFAULT_PANEL_SECTION,
   listWrapperFiles,
@@ -70,7 +70,7 @@ export interface ToolboxDeps {
   /** Resolves tool requirements, so that missing ones can be shown with each tool. */
   programs?: Pick<RequirementResolver, 'lacks' | 'resolve'> & Partial<Pick<RequirementResolver, 'packageImage'>>;
   /** Evaluates the expressions of user-defined tools. Defaults to a worker thread that starts on demand. */
-  isolate?: Isolate;
+  isolate?: JavaScriptIsolate;
   /** Called before a reload to rescan environments, so that a newly installed tool finds its programs immediately. */
   beforeReload?(): Promise<void>;
   afterReload?(): void;
@@ -84,7 +84,7 @@ export interface ToolboxOptions {
   /** The folder written by `galaxy-node tool install`. Loaded last, if it exists. */
   installed?: string;
   /** Tool Shed revisions to load in addition to those in `installed`. */
-  repositories?: readonly InstalledRepository[];
+  repositories?: readonly InstalledShedRepository[];
   /** Whether to load the bundled tools. Default: true. */
   bundled?: boolean;
   /** Path of a file that caches the results of loading wrappers across restarts. */
@@ -109,7 +109,7 @@ interface ToolCatalogue {
   /** A second index of the Tool Shed tools, by the id in their wrappers. */
   ofSheds: Map<string, LoadedTool[]>;
   sections: ToolboxSection[];
-  problems: ToolProblem[];
+  problems: ToolLoadProblem[];
 }
 
 const PROBLEMS_MAX = 1000;
@@ -121,8 +121,8 @@ export const BUNDLED_TOOLS_CACHE = join(packageRoot(), '.cache', 'bundled-tools'
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
   const { log } = deps;
   const accepts = (formats: readonly string[], extension: string) => deps.datatypes.accepts(formats, extension);
-  const isolate = deps.isolate ?? new ThreadIsolate({ clock: systemClock });
-  const remoteChoices = new RemoteChoices({
+  const isolate = deps.isolate ?? new WorkerJsIsolate({ clock: systemClock });
+  const remoteChoices = new UrlSelectOptionsLoader({
     clock: systemClock,
     isolate,
     privateHosts: () => options.privateHosts ?? [],
@@ -147,9 +147,9 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     const { installed: own, bundled = true } = options;
     const folders = [...(bundled ? [BUNDLED_TOOLS_FOLDER] : []), ...options.folders];
     if (own !== undefined && existsSync(own)) folders.push(own);
-    const unread: ToolProblem[] = [];
-    const failed = (file: string, error: unknown) => unread.push(toToolProblem(file, error));
-    const repositories = own === undefined ? [] : await new ShedFolder(own).all(failed);
+    const unread: ToolLoadProblem[] = [];
+    const failed = (file: string, error: unknown) => unread.push(toToolLoadProblem(file, error));
+    const repositories = own === undefined ? [] : await new ToolShedRepositoryStore(own).all(failed);
     const next = await loadCatalogue(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
     next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
@@ -168,11 +168,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const isInstalled = (tool: string) => catalogue.versions.has(tool);
   const converterFor = createConverterFinder(deps.datatypes, isInstalled);
   const checkUnconvertible = createUnconvertibleCheck(deps.datatypes);
-  const conversions = (tool: Tool, job: ExpandedJob, context: ToolContext) =>
+  const conversions = (tool: Tool, job: ExpandedJobParameters, context: ToolContext) =>
     findRequiredConversions(loaded(tool).inputs, job, context, converterFor, checkUnconvertible);
   const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
   const planDeps = (context: ToolContext) => ({ context, accepts, edamFormat, log });
-  const outputPlan = (tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan => {
+  const outputPlan = (tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobOutputPlan => {
     if (tool.dataSource) return planOutputs(addDataSourceInputs(loaded(tool), job.state), job, planDeps(context));
     const given = substituteConvertedInputs(job, context, conversions(tool, job, context), predictConvertedDataset);
     return planOutputs(loaded(tool), given.job, planDeps(given.context));
@@ -235,7 +235,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     evaluate(tool, job, context, files) {
       const loadedTool = loaded(tool);
       const { userCommand } = loadedTool;
-      return userCommand && prepareUserCommand(isolate, loadedTool, userCommand, job, context, files);
+      return userCommand && prepareUserToolCommand(isolate, loadedTool, userCommand, job, context, files);
     },
     compute: (tool, ...job) => evaluateExpressionTool(isolate, loaded(tool), ...job),
     ofUser(uuid, representation) {
@@ -307,11 +307,11 @@ const READS_MAX = 16;
  */
 async function loadCatalogue(
   folders: readonly string[],
-  repositories: readonly InstalledRepository[],
+  repositories: readonly InstalledShedRepository[],
   { cache, bodies }: LoadDeps,
 ): Promise<ToolCatalogue> {
-  const problems: ToolProblem[] = [];
-  const note = (problem: ToolProblem) => {
+  const problems: ToolLoadProblem[] = [];
+  const note = (problem: ToolLoadProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
   };
   const library = new SourceFileCache();
@@ -327,9 +327,9 @@ async function loadCatalogue(
       // The path may also name a single wrapper file.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
       if (kind === 'folder' && !repository) sections.push(...(await readSections(folder)));
-      const boundary = repository ? folder : getImportRootFolder(folder, kind);
+      const boundary = repository ? folder : getMacroImportRootFolder(folder, kind);
       const files = kind === 'file' ? [folder] : await listWrapperFiles(folder);
-      for await (const wrapper of readAll(files, library, (file, error) => note(toToolProblem(file, error)))) {
+      for await (const wrapper of readAll(files, library, (file, error) => note(toToolLoadProblem(file, error)))) {
         const known = await cache.find(wrapper, boundary, library);
         const read = known ?? (await readWrapper(wrapper, boundary, library));
         if (!known) cache.put(read, boundary);
@@ -342,14 +342,14 @@ async function loadCatalogue(
           if (tool.managesData) tool.dataManager = readDataManagerConfig(tool.managesData, boundary);
           if (repository) Object.assign(tool, getShedToolIdentity(tool, repository));
         } catch (error) {
-          note(toToolProblem(wrapper.path, error));
+          note(toToolLoadProblem(wrapper.path, error));
           continue;
         }
         if (repository) sectionRequests.set(getVersionlessToolId(tool), repository.section);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
     } catch (error) {
-      note(toToolProblem(folder, error));
+      note(toToolLoadProblem(folder, error));
     }
   }
   await cache.save();
@@ -375,8 +375,8 @@ async function* readAll(
   files: readonly string[],
   library: SourceFileCache,
   failed: (file: string, error: unknown) => void,
-): AsyncGenerator<SourceFile> {
-  const pending: Promise<SourceFile | undefined>[] = [];
+): AsyncGenerator<WrapperSourceFile> {
+  const pending: Promise<WrapperSourceFile | undefined>[] = [];
   const begin = (file: string) =>
     library.read(file).catch((error: unknown) => {
       failed(file, error);

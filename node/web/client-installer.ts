@@ -12,12 +12,12 @@ import { ProgressRateMeter } from '../../protocol/runtime/rate-meter.js';
 import { formatBytes, formatDuration } from '../../protocol/runtime/text/amounts.js';
 import { getExponentialDelayMs } from '../../protocol/runtime/waiting/backoff.js';
 import {
-  CLIENT_ASSET,
-  clientFolder,
-  type FetchClientOptions,
-  fetchClient,
-  hasClient,
-  requireClient,
+  assertWebClientComplete,
+  type FetchWebClientOptions,
+  fetchWebClient,
+  getWebClientFolder,
+  hasWebClient,
+  WEB_CLIENT_PACKAGE,
   type WebClientFetchProgress,
 } from '../remote/assets/client-asset.js';
 
@@ -31,7 +31,7 @@ export interface WebClientInstallerDeps {
   clock: Clock;
   log: Logger;
   /** Replaces the download function in tests. */
-  fetch?: (options: FetchClientOptions) => Promise<{ version: string; fetched: boolean }>;
+  fetch?: (options: FetchWebClientOptions) => Promise<{ version: string; fetched: boolean }>;
 }
 
 export interface WebClientInstallerOptions {
@@ -68,12 +68,12 @@ export class WebClientInstaller implements LifecycleService {
   async start(): Promise<void> {
     const { folder, own } = this.options;
     if (folder !== null) {
-      await requireClient(folder);
+      await assertWebClientComplete(folder);
       this.setState({ is: 'ready', folder });
       return;
     }
     for (const candidate of own) {
-      if (!(await hasClient(candidate))) continue;
+      if (!(await hasWebClient(candidate))) continue;
       this.setState({ is: 'ready', folder: candidate });
       return;
     }
@@ -87,9 +87,9 @@ export class WebClientInstaller implements LifecycleService {
   private async fetchWithRetry(signal: AbortSignal): Promise<void> {
     for (let failures = 0; ; failures++) {
       try {
-        this.deps.log.info({ version: CLIENT_ASSET.version }, 'fetching the Galaxy web client');
+        this.deps.log.info({ version: WEB_CLIENT_PACKAGE.version }, 'fetching the Galaxy web client');
         this.setState({ is: 'ready', folder: await this.fetchOnce(signal) });
-        this.deps.log.info({ version: CLIENT_ASSET.version }, 'the Galaxy web client is ready');
+        this.deps.log.info({ version: WEB_CLIENT_PACKAGE.version }, 'the Galaxy web client is ready');
         return;
       } catch (error) {
         signal.throwIfAborted();
@@ -103,7 +103,7 @@ export class WebClientInstaller implements LifecycleService {
   }
 
   private async fetchOnce(signal: AbortSignal): Promise<string> {
-    const fetch = this.deps.fetch ?? fetchClient;
+    const fetch = this.deps.fetch ?? fetchWebClient;
     let unwritable: unknown;
     for (const folder of this.options.own) {
       try {
@@ -151,5 +151,5 @@ export class WebClientInstaller implements LifecycleService {
  * the data folder.
  */
 export function getWebClientFolders(dataFolder: string): string[] {
-  return [clientFolder(), join(dataFolder, 'galaxy-client', CLIENT_ASSET.version)];
+  return [getWebClientFolder(), join(dataFolder, 'galaxy-client', WEB_CLIENT_PACKAGE.version)];
 }

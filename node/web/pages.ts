@@ -4,7 +4,7 @@
  */
 
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
-import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
+import { WEB_CLIENT_PACKAGE } from '../remote/assets/client-asset.js';
 
 export interface ClientPageOptions {
   /** The page title, shown until the client sets its own. */
@@ -20,7 +20,7 @@ export interface ClientPageOptions {
 
 export const SANITIZE_SCRIPT_PATH = '/static/galaxy-node/sanitize.js';
 export const CHARTS_SCRIPT_PATH = '/static/galaxy-node/charts.js';
-export const FOLLOW_HOME_SCRIPT_PATH = '/static/galaxy-node/follow.js';
+export const HOME_NODE_REDIRECT_SCRIPT_PATH = '/static/galaxy-node/follow.js';
 export const UPLOAD_ERRORS_SCRIPT_PATH = '/static/galaxy-node/uploads.js';
 export const SIGN_IN_RELOAD_SCRIPT_PATH = '/static/galaxy-node/signed-in.js';
 export const TOOL_LANDING_SCRIPT_PATH = '/static/galaxy-node/landing.js';
@@ -56,7 +56,7 @@ export function buildInlineScripts({ options, network }: ClientPageOptions): { c
 export function renderClientPage(page: ClientPageOptions): string {
   const { title, scripts = [], hasInteractiveTools } = page;
   const { config, network } = buildInlineScripts(page);
-  const asset = (name: string) => `/static/dist/${name}?v=${CLIENT_ASSET.version}`;
+  const asset = (name: string) => `/static/dist/${name}?v=${WEB_CLIENT_PACKAGE.version}`;
   const started = network === undefined ? '' : `<script>${network}</script>`;
   const own = [
     SANITIZE_SCRIPT_PATH,
@@ -65,7 +65,7 @@ export function renderClientPage(page: ClientPageOptions): string {
     SIGN_IN_RELOAD_SCRIPT_PATH,
     TOOL_LANDING_SCRIPT_PATH,
   ];
-  const paths = [...(network === undefined ? [] : [FOLLOW_HOME_SCRIPT_PATH]), ...own, ...scripts];
+  const paths = [...(network === undefined ? [] : [HOME_NODE_REDIRECT_SCRIPT_PATH]), ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');
   return `<!DOCTYPE html>
 <html lang="en">
@@ -89,7 +89,10 @@ ${extra}<script src="${asset('libs.bundled.js')}"></script>
 `;
 }
 
-/** The frame of a Vega chart. Its script is inline, because a sandboxed frame's requests lack the gateway's routing cookie. */
+/**
+ * The frame of a Vega chart. Its script is inline, because a sandboxed frame's requests lack the gateway's routing
+ * cookie.
+ */
 export function renderChartPage(script: string): string {
   return `<!DOCTYPE html>
 <html lang="en">
@@ -114,7 +117,7 @@ ${more.map((text) => `<p>${escapeHtml(text)}</p>`).join('')}
 <li><a href="/node" target="_top">Node status and copies of your data</a></li>
 <li><a href="https://training.galaxyproject.org/" target="_blank" rel="noopener">Learn Galaxy: tutorials</a></li>
 </ul>
-<p class="quiet">The interface is the Galaxy web client ${CLIENT_ASSET.version} by the Galaxy community, unmodified.
+<p class="quiet">The interface is the Galaxy web client ${WEB_CLIENT_PACKAGE.version} by the Galaxy community, unmodified.
 This node is independent of, and not endorsed by, the Galaxy Project.</p>`,
   );
 }

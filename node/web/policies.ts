@@ -1,4 +1,6 @@
-/** The Content Security Policies of the web client's pages. docs/design/decisions/059-users-text.md gives the reasons. */
+/**
+ * The Content Security Policies of the web client's pages. docs/design/decisions/059-users-text.md gives the reasons.
+ */
 import { buildContentSecurityPolicy, getCspScriptHash } from '../../protocol/runtime/http/content-policy.js';
 
 export function buildWebClientCsp(inlineScripts: readonly string[]): string {

@@ -23,7 +23,7 @@ import {
   buildInlineScripts,
   CHARTS_SCRIPT_PATH,
   type ClientInstallNotice,
-  FOLLOW_HOME_SCRIPT_PATH,
+  HOME_NODE_REDIRECT_SCRIPT_PATH,
   renderChartPage,
   renderClientInstallPage,
   renderClientPage,
@@ -81,7 +81,7 @@ const DAY_MS = 24 * 3_600_000;
 const VERSIONED = {
   [SANITIZE_SCRIPT_PATH]: 'sanitize.js',
   [CHARTS_SCRIPT_PATH]: 'charts.js',
-  [FOLLOW_HOME_SCRIPT_PATH]: 'follow.js',
+  [HOME_NODE_REDIRECT_SCRIPT_PATH]: 'follow.js',
   [UPLOAD_ERRORS_SCRIPT_PATH]: 'uploads.js',
   [SIGN_IN_RELOAD_SCRIPT_PATH]: 'signed-in.js',
   [TOOL_LANDING_SCRIPT_PATH]: 'landing.js',

@@ -26,7 +26,7 @@ export interface WorkflowStep {
   label: string | undefined;
   annotation: string;
   /** The tool to run. Only set for tool steps. */
-  tool?: StepTool;
+  tool?: WorkflowStepToolRef;
   /** The nested workflow. Only set for subworkflow steps. */
   subworkflow?: WorkflowDefinition;
   /**
@@ -44,7 +44,7 @@ export interface WorkflowStep {
   rest: JsonObject;
 }
 
-export interface StepTool {
+export interface WorkflowStepToolRef {
   /** Tool id as written in the workflow: a short id, or a full Tool Shed id. */
   id: string;
   version: string;

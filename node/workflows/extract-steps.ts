@@ -6,7 +6,7 @@ import {
   iterateNestedCollections,
 } from '../data/collections/traversal.js';
 import { findDataReferencePaths } from '../data/provenance/job-references.js';
-import { getCopyLineage, type HistoryItemRecord, RelatedCopyIndex } from '../data/provenance/lineage.js';
+import { getCopiedFromChain, type HistoryItemRecord, RelatedCopyIndex } from '../data/provenance/lineage.js';
 
 /** One run of a tool: a single job, or all jobs of a run over a collection. */
 export interface ExtractedToolStep {
@@ -57,7 +57,7 @@ interface Container {
  * Maps history items to the workflow input or step output that provides them. A copy has the same source as its
  * original.
  */
-export class ConnectionSourceIndex {
+export class StepOutputsByHistoryItem {
   private readonly known: RelatedCopyIndex;
   private readonly whole = new Map<string, ExtractedStepOutput>();
   /** The collections that contain each dataset, keyed by the id of the dataset's earliest original. */
@@ -121,6 +121,6 @@ export class ConnectionSourceIndex {
   private originalsIn(id: string): string[] {
     const record = this.view.get('collection', id);
     const datasets = record ? Array.from(iterateCollectionDatasets(this.view, record), (one) => one.id) : [id];
-    return datasets.flatMap((dataset) => getCopyLineage(this.view, dataset).slice(-1));
+    return datasets.flatMap((dataset) => getCopiedFromChain(this.view, dataset).slice(-1));
   }
 }

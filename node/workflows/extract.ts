@@ -4,17 +4,17 @@ import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 import { findDataReferencePaths, UNAVAILABLE_INPUT_REF } from '../data/provenance/job-references.js';
-import { findHistoryItem, getCopyLineage, type HistoryItemRecord } from '../data/provenance/lineage.js';
-import { ConnectionSourceIndex, type ExtractedToolStep, groupJobsIntoSteps } from './extract-steps.js';
+import { findHistoryItem, getCopiedFromChain, type HistoryItemRecord } from '../data/provenance/lineage.js';
+import { type ExtractedToolStep, groupJobsIntoSteps, StepOutputsByHistoryItem } from './extract-steps.js';
 
 export interface WorkflowExtractionRequest {
   name: string;
   jobs: readonly string[];
-  inputs: readonly ExtractionInput[];
+  inputs: readonly WorkflowExtractionInput[];
 }
 
 /** A dataset or collection selected as a workflow input. `name` is the input's label, by default the item's name. */
-export interface ExtractionInput {
+export interface WorkflowExtractionInput {
   id: string;
   name?: string | undefined;
 }
@@ -26,7 +26,7 @@ interface Source {
 
 /** Builds a workflow, in .ga format, from the selected jobs and inputs. */
 export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtractionRequest): object {
-  const sources = new ConnectionSourceIndex(view);
+  const sources = new StepOutputsByHistoryItem(view);
   const { steps, add } = canvas();
   /** Step numbers assigned so far; undefined while a step's sources are still being placed. */
   const numbers = new Map<ExtractedToolStep | HistoryItemRecord, number | undefined>();
@@ -36,7 +36,7 @@ export function extractWorkflowFromJobs(view: AccountView, request: WorkflowExtr
     .filter(isUploadJob)
     .flatMap((job) => Object.values({ ...job.outputs, ...job.outputCollections }));
   const inputs = new Map(request.inputs.map(({ id, name }) => [id, name]));
-  const chosen = new Set([...inputs.keys()].flatMap((id) => getCopyLineage(view, id)));
+  const chosen = new Set([...inputs.keys()].flatMap((id) => getCopiedFromChain(view, id)));
   for (const id of uploaded) if (!chosen.has(id)) inputs.set(id, undefined);
   for (const [id, given] of inputs) {
     const item = findHistoryItem(view, id);

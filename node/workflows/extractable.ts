@@ -5,7 +5,7 @@ import { getProducingJobIds, iterateCollectionDatasets } from '../data/collectio
 import type { HistoryItemInfo } from '../data/datasets/item-info.js';
 import { isUploadJob } from '../data/datasets/job-state.js';
 
-export interface ExtractionCandidate {
+export interface WorkflowExtractionCandidate {
   is: 'tool' | 'input_dataset' | 'input_collection';
   /** The job of a tool step; the first job, if the tool was mapped over a collection. */
   job?: JobRecord;
@@ -18,10 +18,10 @@ export interface ExtractionCandidate {
 export async function findExtractionCandidates(
   view: AccountView,
   items: readonly HistoryItemInfo[],
-): Promise<ExtractionCandidate[]> {
+): Promise<WorkflowExtractionCandidate[]> {
   const slices = new EventLoopYielder('finding the steps of a history');
-  const found = new Map<string, ExtractionCandidate>();
-  const put = (key: string, origin: Omit<ExtractionCandidate, 'items'>, item: HistoryItemInfo) => {
+  const found = new Map<string, WorkflowExtractionCandidate>();
+  const put = (key: string, origin: Omit<WorkflowExtractionCandidate, 'items'>, item: HistoryItemInfo) => {
     const known = found.get(key);
     if (known) known.items.push(item);
     else found.set(key, { ...origin, items: [item] });

@@ -1,6 +1,6 @@
 /** The inputs of a Format 2 workflow, as steps of a .ga file. */
 import { workflowErrors } from './errors.js';
-import { PARAMETER_TYPES } from './input-state.js';
+import { WORKFLOW_PARAMETER_TYPES } from './input-state.js';
 
 const DATA_TYPES = new Map([
   ...['data', 'File', 'data_input', 'input'].map((name) => [name, 'data_input'] as const),
@@ -9,7 +9,7 @@ const DATA_TYPES = new Map([
   ),
 ]);
 const VALUE_TYPES = new Map<string, string>([
-  ...PARAMETER_TYPES.map((name) => [name, name] as const),
+  ...WORKFLOW_PARAMETER_TYPES.map((name) => [name, name] as const),
   ['string', 'text'],
   ['int', 'integer'],
   ['long', 'integer'],
@@ -19,7 +19,7 @@ const VALUE_TYPES = new Map<string, string>([
 const PARAMETER_STEPS = ['parameter', 'parameter_input'];
 
 /** Whether a step type denotes an input. Older files list their inputs among the steps. */
-export function isInputType(type: unknown): boolean {
+export function isFormat2InputStepType(type: unknown): boolean {
   return typeof type === 'string' && (DATA_TYPES.has(type) || PARAMETER_STEPS.includes(type));
 }
 
@@ -50,7 +50,7 @@ export function convertFormat2Input(
   state.parameter_type = typeof kind === 'string' && VALUE_TYPES.get(kind);
   if (!state.parameter_type) {
     throw badInput(
-      `has the unknown type "${named.slice(0, 100)}"; use data, collection, ${PARAMETER_TYPES.join(', ')}`,
+      `has the unknown type "${named.slice(0, 100)}"; use data, collection, ${WORKFLOW_PARAMETER_TYPES.join(', ')}`,
     );
   }
   if (isList) state.multiple = true;

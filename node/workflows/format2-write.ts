@@ -12,7 +12,7 @@ import {
   type WorkflowDefinition,
   type WorkflowStep,
 } from './definition.js';
-import { OUTPUT_ACTIONS } from './format2-actions.js';
+import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
 import { serializePostJobActions } from './ga.js';
 import { type StepRenumbering, sortStepsTopologically } from './order.js';
 
@@ -137,7 +137,7 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
   const counts = new Map<string, number>();
   for (const one of actions) counts.set(one.type + one.output, (counts.get(one.type + one.output) ?? 0) + 1);
   const long = actions.filter(({ type: action, output, arguments: given }) => {
-    const short = OUTPUT_ACTIONS.find((one) => one.type === action);
+    const short = FORMAT2_OUTPUT_ACTIONS.find((one) => one.type === action);
     if (!short || !output || counts.get(action + output) !== 1) return true;
     out[output] = { ...out[output], [short.name]: short.write(given) };
     return false;

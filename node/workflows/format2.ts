@@ -11,8 +11,8 @@ import { validateWithSchema } from '../../protocol/runtime/text/schema-messages.
 import { createBadStepError } from './check.js';
 import { ORDER_ONLY_CONNECTION } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { OUTPUT_ACTIONS } from './format2-actions.js';
-import { convertFormat2Input, isInputType } from './format2-inputs.js';
+import { FORMAT2_OUTPUT_ACTIONS } from './format2-actions.js';
+import { convertFormat2Input, isFormat2InputStepType } from './format2-inputs.js';
 import { parseStepToolState } from './ga.js';
 import { setStepValueAtPath } from './step-defaults.js';
 
@@ -129,7 +129,7 @@ function step(
   graph: Graph,
   depth: number,
 ): Fields {
-  if (isInputType(given.type)) return inputStep(given, key, id);
+  if (isFormat2InputStepType(given.type)) return inputStep(given, key, id);
   const {
     id: _id,
     in: stepInputs,
@@ -268,9 +268,9 @@ function actions(out: unknown, subject: string): Fields {
   const found: Fields = {};
   for (const { key: output = '', fields } of toEntries(out, 'id')) {
     for (const [name, value] of Object.entries(fields)) {
-      const action = OUTPUT_ACTIONS.find((one) => one.name === name);
+      const action = FORMAT2_OUTPUT_ACTIONS.find((one) => one.name === name);
       if (!action && !OUTPUT_DESCRIPTION.includes(name)) {
-        const known = OUTPUT_ACTIONS.map((one) => one.name).join(', ');
+        const known = FORMAT2_OUTPUT_ACTIONS.map((one) => one.name).join(', ');
         throw workflowErrors('bad-step', {
           step: subject,
           reason: `has the unknown action "${name.slice(0, 100)}"; use ${known}`,

@@ -18,7 +18,7 @@ function toolOf(step: Pick<WorkflowStep, 'tool'> | undefined) {
 }
 
 /** Replaces legacy parameter and output names of bundled tools, changing the definition in place. */
-export function migrateLegacyStepNames({ steps }: WorkflowDefinition): void {
+export function migrateLegacyParamAndOutputNames({ steps }: WorkflowDefinition): void {
   for (const step of steps) {
     const tool = toolOf(step);
     step.state = migrateToolState(tool, step.state);
@@ -33,7 +33,7 @@ export function migrateLegacyStepNames({ steps }: WorkflowDefinition): void {
         ? `${inner}:${getCurrentStepOutputName(source?.subworkflow?.steps[Number(inner)], name)}`
         : getCurrentStepOutputName(source, one.from.output);
     }
-    if (step.subworkflow) migrateLegacyStepNames(step.subworkflow);
+    if (step.subworkflow) migrateLegacyParamAndOutputNames(step.subworkflow);
   }
 }
 

@@ -1,9 +1,9 @@
 /** The forms in which Galaxy's editor configures a workflow input. input-state.ts parses their values. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
-import { formatInputChoices, PARAMETER_TYPES, type ParameterType } from './input-state.js';
+import { formatInputChoices, WORKFLOW_PARAMETER_TYPES, type WorkflowParameterType } from './input-state.js';
 
-const TYPE_LABELS: Record<ParameterType, string> = {
+const TYPE_LABELS: Record<WorkflowParameterType, string> = {
   text: 'Text',
   integer: 'Integer',
   float: 'Float',
@@ -48,12 +48,12 @@ export function buildInputStepForm(type: StepType, state: JsonObject, extensions
 
 function definitionField(state: JsonObject): JsonObject {
   const chosen = String(state.parameter_type ?? 'text');
-  const types = PARAMETER_TYPES.map((type): [string, string] => [TYPE_LABELS[type], type]);
-  const cases = PARAMETER_TYPES.map((type) => [type, fieldsOf(type, type === chosen ? state : {})] as const);
+  const types = WORKFLOW_PARAMETER_TYPES.map((type): [string, string] => [TYPE_LABELS[type], type]);
+  const cases = WORKFLOW_PARAMETER_TYPES.map((type) => [type, fieldsOf(type, type === chosen ? state : {})] as const);
   return conditional('parameter_definition', choice('parameter_type', 'Parameter type', chosen, types), cases);
 }
 
-function fieldsOf(type: ParameterType, state: JsonObject): JsonObject[] {
+function fieldsOf(type: WorkflowParameterType, state: JsonObject): JsonObject[] {
   const [range] = validatorsIn(state, 'in_range');
   const fields: JsonObject[] = [];
   if (type === 'text') {
@@ -74,7 +74,7 @@ function fieldsOf(type: ParameterType, state: JsonObject): JsonObject[] {
 
 const NUMBERS = { integer: 'IntegerToolParameter', float: 'FloatToolParameter' };
 
-function optionalField(type: ParameterType, state: JsonObject): JsonObject {
+function optionalField(type: WorkflowParameterType, state: JsonObject): JsonObject {
   const hasDefault = Object.hasOwn(state, 'default');
   const value = state.default ?? null;
   const shown = type === 'directory_uri' ? 'text' : type;

@@ -5,8 +5,8 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
 
-export const PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 'directory_uri'] as const;
-export type ParameterType = (typeof PARAMETER_TYPES)[number];
+export const WORKFLOW_PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 'directory_uri'] as const;
+export type WorkflowParameterType = (typeof WORKFLOW_PARAMETER_TYPES)[number];
 
 /** Normalises an input step's state, given either as stored in a file or as sent by the editor's form. */
 export function normalizeInputStepState(type: StepType, state: JsonObject): JsonObject {
@@ -46,7 +46,7 @@ function parameterState(state: JsonObject): JsonObject {
   };
 }
 
-function typed(type: ParameterType, value: JsonValue): JsonValue {
+function typed(type: WorkflowParameterType, value: JsonValue): JsonValue {
   if (type === 'boolean') return isTrue(value);
   if (type !== 'integer' && type !== 'float') return value;
   const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
@@ -81,13 +81,13 @@ function choicesIn(text: JsonValue | undefined): JsonValue[] {
     });
 }
 
-export interface InputChoice {
+export interface WorkflowInputChoice {
   value: string;
   label?: string;
 }
 
 /** Normalises an input's stored restrictions or suggestions to values with optional labels. */
-export function normalizeInputChoices(choices: JsonValue | undefined): InputChoice[] {
+export function normalizeInputChoices(choices: JsonValue | undefined): WorkflowInputChoice[] {
   return listOf(choices).map((one) => {
     const { value, label } = objectOf(one) ?? { value: one };
     return { value: String(value ?? ''), ...(label == null ? {} : { label: String(label) }) };
@@ -122,8 +122,8 @@ export function isTrue(value: JsonValue | undefined): boolean {
   return value === true || (typeof value === 'string' && value.toLowerCase() === 'true');
 }
 
-function typeOf(value: JsonValue | undefined): ParameterType {
-  return PARAMETER_TYPES.find((type) => type === value) ?? 'text';
+function typeOf(value: JsonValue | undefined): WorkflowParameterType {
+  return WORKFLOW_PARAMETER_TYPES.find((type) => type === value) ?? 'text';
 }
 
 function listOf(value: JsonValue | undefined): JsonValue[] {

@@ -2,9 +2,9 @@
 import type { Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, stripToolIdVersion } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { resolveStepTool, type StepModelDeps } from './step-model.js';
+import { type EditorStepModelDeps, resolveStepTool } from './step-model.js';
 
-type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
+type Deps = Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>;
 
 /** Returns a warning for each tool version that is substituted for the requested one, including in subworkflows. */
 export function getVersionSubstitutions({ steps }: WorkflowDefinition, deps: Deps): string[] {
@@ -28,7 +28,7 @@ export function findMissingToolVersion(
 }
 
 /** A Tool Shed repository that must be installed, in the form in which Galaxy reports it to administrators. */
-export interface MissingRepository {
+export interface MissingShedRepository {
   shed: string;
   repository: string;
   owner: string;
@@ -38,9 +38,9 @@ export interface MissingRepository {
 }
 
 /** Groups missing tools by Tool Shed repository. Tools without a Tool Shed id are omitted. */
-export function findMissingRepositories(
+export function findMissingShedRepositories(
   given: readonly { name: string; missing: readonly string[] }[],
-): MissingRepository[] {
+): MissingShedRepository[] {
   const found = new Map<
     string,
     { shed: string; repository: string; owner: string; tools: Set<string>; workflows: Set<string> }

@@ -6,7 +6,7 @@ import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { StepRefactorer } from './editing/step-changes.js';
 import { workflowErrors } from './errors.js';
 import { convertFormat2Input } from './format2-inputs.js';
-import type { StepModelDeps } from './step-model.js';
+import type { EditorStepModelDeps } from './step-model.js';
 
 const position = z.object({ left: z.number(), top: z.number() }).nullish();
 const step = z.union([z.object({ order_index: z.number().int().nonnegative() }), z.object({ label: z.string() })]);
@@ -58,9 +58,9 @@ export const refactorActionSchema = z.discriminatedUnion('action_type', [
 ]);
 export type RefactorAction = z.output<typeof refactorActionSchema>;
 
-export interface RefactorDeps {
+export interface WorkflowRefactorDeps {
   /** Access to the toolbox. If absent, the values and connections of tool steps are not adjusted. */
-  tools?: StepModelDeps;
+  tools?: EditorStepModelDeps;
   /** Charges a value that an action reads or produces to the request's size budget. */
   count?(value: unknown): void;
   /** Called after each action, with messages about its side effects. */
@@ -70,7 +70,7 @@ export interface RefactorDeps {
   /** Returns a workflow's latest version, given the id stored in a subworkflow step. */
   newestWorkflow(id: string): { id: string; definition: WorkflowDefinition } | undefined;
   /** Returns the exact workflow version with the given id. */
-  namedWorkflow?: RefactorDeps['newestWorkflow'];
+  namedWorkflow?: WorkflowRefactorDeps['newestWorkflow'];
 }
 
 /**
@@ -81,7 +81,7 @@ export function applyRefactorActions(
   file: JsonObject,
   before: WorkflowDefinition,
   actions: readonly RefactorAction[],
-  deps: RefactorDeps,
+  deps: WorkflowRefactorDeps,
 ): JsonObject {
   const steps = Object.values(file.steps as JsonObject) as JsonObject[];
   const done = { ...file };

@@ -2,15 +2,15 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { escapeActiveMarkup } from '../formats/markup/inert-text.js';
-import type { LoadedParameter } from '../toolbox/loaded.js';
+import type { LoadedToolParameter } from '../toolbox/loaded.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { ParameterModelBuilder } from '../toolbox/parameters/parameter-model.js';
 import { indexSubmittedInputs } from '../toolbox/parameters/parameters.js';
-import type { ToolContext, ToolOption } from '../toolbox/tool.js';
+import type { ToolContext, ToolSelectOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { type InputChoice, isTrue, normalizeInputChoices } from './input-state.js';
+import { isTrue, normalizeInputChoices, type WorkflowInputChoice } from './input-state.js';
 import { isDataDefault } from './step-defaults.js';
-import { resolveStepTool, type StepModelDeps } from './step-model.js';
+import { type EditorStepModelDeps, resolveStepTool } from './step-model.js';
 import { buildToolStepForm } from './tool-form.js';
 
 /**
@@ -21,7 +21,7 @@ export function buildRunFormInput(
   index: number,
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolContext },
   formats: readonly string[],
-  choices?: readonly InputChoice[],
+  choices?: readonly WorkflowInputChoice[],
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
   const inputs = new ParameterModelBuilder(deps).group([parameterOf(step, formats, choices)], indexSubmittedInputs({}));
@@ -35,7 +35,7 @@ export function buildRunFormInput(
 /** Returns a tool step's form fields by path. For a conditional, only the selected case's fields are included. */
 export type StepFieldLookup = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
 
-export function createStepFieldLookup(deps: StepModelDeps): StepFieldLookup {
+export function createStepFieldLookup(deps: EditorStepModelDeps): StepFieldLookup {
   // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
   const context = { ...deps.context, choices: () => [], collections: () => [] };
   const known = new Map<WorkflowStep, Map<string, JsonObject>>();
@@ -56,9 +56,9 @@ export function getConnectedSelectOptions(
   { steps }: WorkflowDefinition,
   index: number,
   fieldsOf: StepFieldLookup,
-): InputChoice[] | undefined {
+): WorkflowInputChoice[] | undefined {
   const lists = steps.flatMap((step) =>
-    step.connections.flatMap(({ from, input, inner = -1 }): InputChoice[][] => {
+    step.connections.flatMap(({ from, input, inner = -1 }): WorkflowInputChoice[][] => {
       if (from.step !== index) return [];
       const { type, options } = fieldsOf(step).get(input) ?? {};
       const own =
@@ -106,8 +106,8 @@ function getCollectionStructure({ state: { column_definitions: columns, fields }
 function parameterOf(
   { type, label, state, annotation }: WorkflowStep,
   formats: readonly string[],
-  choices?: readonly InputChoice[],
-): LoadedParameter {
+  choices?: readonly WorkflowInputChoice[],
+): LoadedToolParameter {
   const common = {
     name: 'input',
     label: label ?? '',
@@ -137,8 +137,8 @@ function parameterOf(
 
 function valueField(
   state: JsonObject,
-  choices: readonly InputChoice[] | undefined,
-): Pick<LoadedParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
+  choices: readonly WorkflowInputChoice[] | undefined,
+): Pick<LoadedToolParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
   const value = state.default ?? null;
   const initial = value === null ? {} : { value };
   switch (state.parameter_type) {
@@ -170,7 +170,7 @@ function rangeOf({ validators }: JsonObject): JsonObject {
   return all.find((one) => one?.type === 'in_range') ?? {};
 }
 
-function optionsOf(choices: readonly InputChoice[], chosen: JsonValue): ToolOption[] {
+function optionsOf(choices: readonly WorkflowInputChoice[], chosen: JsonValue): ToolSelectOption[] {
   const selected = new Set((Array.isArray(chosen) ? chosen : chosen === null ? [] : [chosen]).map(String));
   return choices.map(({ value, label }) => ({
     value,

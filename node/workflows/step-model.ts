@@ -17,7 +17,7 @@ import { findUnmatchedValues } from './step-parameters.js';
 import { findSubstituteTool } from './substitute-tools.js';
 import { buildToolStepForm, type StepInput } from './tool-form.js';
 
-export interface StepModelDeps {
+export interface EditorStepModelDeps {
   toolbox: Toolbox;
   datatypes: Pick<Datatypes, 'all'>;
   /** Tool context without a history, because workflows are edited without data. */
@@ -40,7 +40,7 @@ export type StepOutput = {
   multiple?: boolean;
 };
 
-export interface StepModel {
+export interface EditorStepModel {
   name: string;
   tool: Tool | undefined;
   state: JsonObject;
@@ -68,16 +68,19 @@ const NAMES: Record<Exclude<StepType, 'tool' | 'subworkflow'>, string> = {
 /** Returns the display name for a step that has no label. */
 export function getDefaultStepTitle(
   { type, tool, subworkflow }: Pick<WorkflowStep, 'type' | 'tool' | 'subworkflow'>,
-  deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,
+  deps: Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): string {
   if (type === 'subworkflow') return subworkflow?.name ?? '';
   return type === 'tool' ? (resolveStepTool({ tool }, deps).tool?.name ?? tool?.id ?? '') : NAMES[type];
 }
 
 /** The fields of a workflow step that are needed to build its editor model. */
-export type StepModelSource = Pick<WorkflowStep, 'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'>;
+export type EditorStepModelSource = Pick<
+  WorkflowStep,
+  'type' | 'label' | 'tool' | 'subworkflow' | 'state' | 'connections'
+>;
 
-export function buildStepModel(step: StepModelSource, deps: StepModelDeps): StepModel {
+export function buildEditorStepModel(step: EditorStepModelSource, deps: EditorStepModelDeps): EditorStepModel {
   const { type, subworkflow, state } = step;
   const plain = { tool: undefined, state, form: {}, errors: undefined, changes: [] };
   if (type === 'tool') return toolModel(step, deps);
@@ -105,7 +108,7 @@ export function buildStepModel(step: StepModelSource, deps: StepModelDeps): Step
   };
 }
 
-function inputOutput({ type, label, state }: StepModelSource): StepOutput {
+function inputOutput({ type, label, state }: EditorStepModelSource): StepOutput {
   const optional = state.optional === true;
   if (type === 'parameter_input') {
     const kind = String(state.parameter_type ?? 'text');
@@ -129,7 +132,7 @@ function inputOutput({ type, label, state }: StepModelSource): StepOutput {
  */
 export function resolveStepTool(
   { tool: named }: Pick<WorkflowStep, 'tool'>,
-  { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: StepModelDeps['ownTool'] },
+  { toolbox, ownTool }: { toolbox: Pick<Toolbox, 'tool'>; ownTool: EditorStepModelDeps['ownTool'] },
 ): { tool: Tool | undefined; change?: string } {
   if (named === undefined) return { tool: undefined };
   const own = named.uuid === undefined ? undefined : ownTool(named.uuid);
@@ -143,7 +146,7 @@ export function resolveStepTool(
   return { tool, change };
 }
 
-function toolModel(step: StepModelSource, deps: StepModelDeps): StepModel {
+function toolModel(step: EditorStepModelSource, deps: EditorStepModelDeps): EditorStepModel {
   const { tool, change } = resolveStepTool(step, deps);
   if (tool === undefined) {
     const id = step.tool?.id ?? '';
@@ -164,7 +167,7 @@ function toolModel(step: StepModelSource, deps: StepModelDeps): StepModel {
 }
 
 /** Returns the outputs that a tool produces with these parameters, as far as that is known without data. */
-function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: StepModelDeps): StepOutput[] {
+function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: EditorStepModelDeps): StepOutput[] {
   const extensions = new Map<string, string>();
   try {
     const { outputs, collections } = toolbox.outputPlan(tool, { state, inputs: {} }, context);
@@ -194,9 +197,9 @@ function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: StepMo
 /** Builds the model of a subworkflow step from the nested workflow's input steps and workflow outputs. */
 function nestedModel(
   { name, steps }: WorkflowDefinition,
-  deps: StepModelDeps,
-): Pick<StepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
-  const models = steps.map((step) => buildStepModel(step, deps));
+  deps: EditorStepModelDeps,
+): Pick<EditorStepModel, 'name' | 'inputs' | 'outputs' | 'errors' | 'changes' | 'form'> {
+  const models = steps.map((step) => buildEditorStepModel(step, deps));
   const inputs = steps.flatMap((step, index): SubworkflowInput[] => {
     if (!isInputStepType(step.type)) return [];
     const named = step.label ?? `${index}:${models[index]?.name}`;
@@ -234,7 +237,7 @@ function nestedModel(
 /** Returns the tools that a workflow or its subworkflows need and that are not installed on this node. */
 export function findMissingWorkflowTools(
   { steps }: WorkflowDefinition,
-  deps: Pick<StepModelDeps, 'toolbox' | 'ownTool'>,
+  deps: Pick<EditorStepModelDeps, 'toolbox' | 'ownTool'>,
 ): { id: string; version: string }[] {
   const missing = new Map<string, { id: string; version: string }>();
   for (const { tool, subworkflow, ...step } of steps) {

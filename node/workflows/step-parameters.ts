@@ -2,7 +2,7 @@
 
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
-import { decodeStoredGroup, type ParameterFinder } from '../toolbox/parameters/finder.js';
+import { decodeJsonParameterGroup, type ParameterFinder } from '../toolbox/parameters/finder.js';
 import { ORDER_ONLY_CONNECTION, type WorkflowStep } from './definition.js';
 
 /** Matches the bookkeeping keys that Galaxy stores among a step's parameters. */
@@ -10,12 +10,14 @@ const BOOKKEEPING =
   /(?:^|\|)(?:__(?:page|index|current_case|identifier|rerun_remap_job_id|workflow_invocation_uuid|when_value|POST_JOB_ACTIONS|STEP_META_STATE|workflow_resource_params)__|__input_ext|__job_resource(?:\|.*)?)$|^(?:chromInfo|dbkey)$/;
 
 /** True for the marker of a value that is connected or requested at run time. */
-export function isPlaceholder(value: JsonValue | undefined): boolean {
+export function isConnectedOrRuntimeValue(value: JsonValue | undefined): boolean {
   return isObject(value) && (value.__class__ === 'RuntimeValue' || value.__class__ === 'ConnectedValue');
 }
 
 export function isEmptyValue(value: JsonValue): boolean {
-  return value === null || value === '' || isPlaceholder(value) || (Array.isArray(value) && value.length === 0);
+  return (
+    value === null || value === '' || isConnectedOrRuntimeValue(value) || (Array.isArray(value) && value.length === 0)
+  );
 }
 
 /** Returns the paths of the non-empty values that match no tool parameter. */
@@ -24,7 +26,7 @@ export function findUnmatchedValues(values: JsonObject, finder: ParameterFinder,
     const path = prefix + name;
     if (BOOKKEEPING.test(path) || isEmptyValue(value)) return [];
     if (finder(path).some(({ type }) => !['section', 'repeat', 'conditional'].includes(type))) return [];
-    const group = decodeStoredGroup(value);
+    const group = decodeJsonParameterGroup(value);
     if (isObject(group)) return findUnmatchedValues(group, finder, `${path}|`);
     if (!Array.isArray(group) || !group.every(isObject)) return [path];
     return group.flatMap((instance, index) => findUnmatchedValues(instance, finder, `${path}_${index}|`));
@@ -32,7 +34,7 @@ export function findUnmatchedValues(values: JsonObject, finder: ParameterFinder,
 }
 
 /** True for a connection that feeds the step's condition or only orders the steps. */
-export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
+export function isConditionOrOrderingInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY_CONNECTION || path === 'when' || containsWholeWord(when, path)) return true;
   if (when === undefined || path.includes('|')) return false;
   // An input can only be ruled out if the condition names its inputs literally, because JavaScript can compute a name.
@@ -60,5 +62,5 @@ export function findUnmatchedConnections(
 ): string[] {
   const takes = (path: string) => finder(path).some(({ inputs, cases }) => !inputs && !cases);
   const paths = new Set(step.connections.map(({ input }) => input));
-  return [...paths].filter((path) => !takes(path) && !isControlInput(step, path));
+  return [...paths].filter((path) => !takes(path) && !isConditionOrOrderingInput(step, path));
 }

@@ -6,7 +6,7 @@
 import { createParameterFinder } from '../toolbox/parameters/finder.js';
 import type { Tool, Toolbox } from '../toolbox/tool.js';
 import { parseShedToolId, shortToolId } from '../toolbox/tool-address.js';
-import { flattenWorkflowSteps, type StepTool, type WorkflowDefinition } from './definition.js';
+import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStepToolRef } from './definition.js';
 import { findUnmatchedConnections, findUnmatchedValues } from './step-parameters.js';
 
 /**
@@ -39,13 +39,13 @@ const TEXT_TOOLS = new Set([
   'wc_gnu',
 ]);
 
-export function isBundledProgramWrapper({ id, bundled }: Tool): boolean {
+export function isBundledWrapperOfExternalTool({ id, bundled }: Tool): boolean {
   return bundled === true && OWN_WRAPPER.test(id);
 }
 
 /**
- * Marks the steps that may use a bundled substitute tool, by their positions in `flattenWorkflowSteps`. A version stored by 0.2.0
- * has no positions, so all its steps qualify.
+ * Marks the steps that may use a bundled substitute tool, by their positions in `flattenWorkflowSteps`. A version
+ * stored by 0.2.0 has no positions, so all its steps qualify.
  */
 export function markToolSubstitutions(definition: WorkflowDefinition, positions: readonly number[] | undefined): void {
   const listed = positions && new Set(positions);
@@ -74,7 +74,7 @@ export function getSubstitutedStepIndices(definition: WorkflowDefinition, previo
  * value.
  */
 export function findSubstituteTool(
-  named: StepTool,
+  named: WorkflowStepToolRef,
   installed: Tool | undefined,
   toolbox: Pick<Toolbox, 'tool'>,
 ): Tool | undefined {
@@ -89,6 +89,6 @@ export function findSubstituteTool(
   return candidates.find((tool) => tool?.bundled && fits(tool));
 }
 
-function bundledId({ id }: StepTool): string {
+function bundledId({ id }: WorkflowStepToolRef): string {
   return parseShedToolId(id) ? shortToolId(id) : id.slice(id.lastIndexOf('/') + 1);
 }

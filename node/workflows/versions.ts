@@ -9,7 +9,7 @@ import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
-import { migrateLegacyStepNames } from './former-steps.js';
+import { migrateLegacyParamAndOutputNames } from './former-steps.js';
 import { parseGaWorkflow, serializeGaWorkflow } from './ga.js';
 import { getSubstitutedStepIndices, markToolSubstitutions } from './substitute-tools.js';
 
@@ -35,7 +35,7 @@ export function loadWorkflowDefinition(view: AccountView, version: string): Work
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
   const definition = parseGaWorkflow(JSON.parse(bytes.toString('utf8')));
   markToolSubstitutions(definition, record.standIns);
-  migrateLegacyStepNames(definition);
+  migrateLegacyParamAndOutputNames(definition);
   definitionCache.set(parts, definition);
   return definition;
 }

@@ -4,7 +4,7 @@
  * in the owner's account log, so they move with the account.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { EntryPayload } from '../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -36,7 +36,7 @@ export interface Workflow {
   versions: readonly WorkflowVersionRecord[];
 }
 
-export type WorkflowChange = Omit<EntryPayload<'workflow.updated'>, 'id'>;
+export type WorkflowChange = Omit<LogEntryPayload<'workflow.updated'>, 'id'>;
 
 type NewWorkflow = Pick<WorkflowChange, 'published' | 'importable' | 'hidden'> & { source?: string | undefined };
 type Version = Parameters<typeof buildWorkflowVersionDrafts>[0];

@@ -4,7 +4,7 @@
  * collision can misroute work but never causes a wrong result.
  */
 import { hash } from 'node:crypto';
-import { getAcceptingNodeTag, getDigestWithoutNode, type RunRequirement } from './needs.js';
+import { getDigestWithoutNode, getNodeHashFromDigest, type RunRequirement } from './needs.js';
 
 /**
  * A hash of a required tool or reference data, as two or four words of 8 hex digits. The first identifies the tool or
@@ -13,7 +13,7 @@ import { getAcceptingNodeTag, getDigestWithoutNode, type RunRequirement } from '
  */
 export type RequirementFingerprint = string;
 
-export const FINGERPRINT_BYTES = 8;
+export const CATALOG_FINGERPRINT_BYTES = 8;
 const ANY_VARIANT = '00000000';
 const NODE_NAME = '00000000';
 
@@ -24,15 +24,15 @@ export function fingerprintRequirement(need: RunRequirement): RequirementFingerp
   const word = (...parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
   const plain = word(...name) + (variant ? word(...name, variant) : ANY_VARIANT);
   const code = need.kind === 'tool' && getDigestWithoutNode(need);
-  return code ? plain + word(...name, need.version, code) + word('node', getAcceptingNodeTag(need) ?? '') : plain;
+  return code ? plain + word(...name, need.version, code) + word('node', getNodeHashFromDigest(need) ?? '') : plain;
 }
 
 /**
  * Removes the part of a tool's fingerprint that pins its wrapper and scripts, so that any installation of the same tool
  * version matches.
  */
-export function stripCodeFingerprint(need: RequirementFingerprint): RequirementFingerprint {
-  return need.slice(0, 2 * FINGERPRINT_BYTES);
+export function withoutToolCodeFingerprint(need: RequirementFingerprint): RequirementFingerprint {
+  return need.slice(0, 2 * CATALOG_FINGERPRINT_BYTES);
 }
 
 /**
@@ -44,17 +44,17 @@ function toCatalogEntries(need: RequirementFingerprint): string[] {
   return code ? [name + variant, name + code, NODE_NAME + node] : [need];
 }
 
-export class CapabilityCatalog {
+export class ToolAndReferenceCatalog {
   private readonly entries: DataView;
   readonly size: number;
 
   constructor(readonly bytes: Buffer) {
     this.entries = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.size = Math.floor(bytes.length / FINGERPRINT_BYTES);
+    this.size = Math.floor(bytes.length / CATALOG_FINGERPRINT_BYTES);
   }
 
-  static of(needs: readonly RunRequirement[]): CapabilityCatalog {
-    return new CapabilityCatalog(
+  static of(needs: readonly RunRequirement[]): ToolAndReferenceCatalog {
+    return new ToolAndReferenceCatalog(
       Buffer.from([...new Set(needs.map(fingerprintRequirement).flatMap(toCatalogEntries))].sort().join(''), 'hex'),
     );
   }
@@ -62,13 +62,13 @@ export class CapabilityCatalog {
   /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
   static lacking(
     needs: readonly RequirementFingerprint[],
-  ): (catalog: CapabilityCatalog | undefined) => RequirementFingerprint[] {
+  ): (catalog: ToolAndReferenceCatalog | undefined) => RequirementFingerprint[] {
     const parsed = needs.map((need) => {
       const [required, ...alternatives] = toCatalogEntries(need).map((entry) => ({
         name: Number.parseInt(entry.slice(0, 8), 16),
         variant: Number.parseInt(entry.slice(8), 16),
       }));
-      const isIn = (catalog: CapabilityCatalog | undefined) =>
+      const isIn = (catalog: ToolAndReferenceCatalog | undefined) =>
         required &&
         catalog?.contains(required) &&
         (alternatives.length === 0 || alternatives.some((entry) => catalog.contains(entry)));
@@ -78,7 +78,7 @@ export class CapabilityCatalog {
   }
 
   has(need: RequirementFingerprint): boolean {
-    return CapabilityCatalog.lacking([need])(this).length === 0;
+    return ToolAndReferenceCatalog.lacking([need])(this).length === 0;
   }
 
   private contains({ name, variant }: { name: number; variant: number }): boolean {
@@ -86,7 +86,7 @@ export class CapabilityCatalog {
     let high = this.size;
     while (low < high) {
       const middle = (low + high) >> 1;
-      const offset = middle * FINGERPRINT_BYTES;
+      const offset = middle * CATALOG_FINGERPRINT_BYTES;
       let order = this.entries.getUint32(offset) - name;
       if (order === 0 && variant !== 0) order = this.entries.getUint32(offset + 4) - variant;
       if (order === 0) return true;

@@ -3,7 +3,7 @@
  * four entries of an upload count as one dataset, and a job start or a renumbering is not counted.
  */
 
-import { getEntryDefinition } from './entries.js';
+import { getLogEntryDefinition } from './entries.js';
 import type { AccountLogEntry } from './entry.js';
 import { CHANGED_OBJECT_KINDS, type ChangedObject, type ChangedObjectKind } from './kind.js';
 
@@ -17,7 +17,7 @@ export function getChangedObjects({
   type,
   payload,
 }: Pick<AccountLogEntry, 'account' | 'type' | 'payload'>): ChangedObject[] {
-  const thing = getEntryDefinition(type)?.thing;
+  const thing = getLogEntryDefinition(type)?.thing;
   if (thing === undefined || thing === 'nothing') return [];
   if (typeof thing === 'function') return thing(payload, account);
   return [{ kind: thing, id: thing === 'settings' ? account : String(payload.id) }];

@@ -4,7 +4,7 @@
  */
 
 /** Ids of changed history items. The view adds ids, and the reader removes them after processing. */
-export interface ChangedItems {
+export interface ChangedHistoryItemIds {
   readonly dataset: Set<string>;
   readonly collection: Set<string>;
 }
@@ -15,14 +15,14 @@ export interface HistoryItemLocation {
   history: string;
 }
 
-export interface ViewChanges {
+export interface AccountViewChangeFeed {
   /** Builds one batch of the indexes that the other methods need. Returns true while work remains. */
   prepareSome(): boolean;
   /**
    * Subscribes to a history's items. The result starts with all items, then receives each item that is added, removed
    * or changed, or whose job or elements change. It may include nested collections.
    */
-  followItems(history: string): ChangedItems;
+  followItems(history: string): ChangedHistoryItemIds;
   /** Subscribes to job changes. The set starts with all job ids, then receives the id of each changed job. */
   followJobs(): Set<string>;
   /** Returns the ids of unfinished jobs without loading their records. */

@@ -34,7 +34,7 @@ export const fileHashSchema = z.object({
 export type FileHash = z.output<typeof fileHashSchema>;
 
 /** Galaxy's names for the hash algorithms. */
-export const HASH_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 'SHA-256', sha512: 'SHA-512' } as const;
+export const GALAXY_HASH_ALGORITHM_NAMES = { md5: 'MD5', sha1: 'SHA-1', sha256: 'SHA-256', sha512: 'SHA-512' } as const;
 
 /** The source URI of an upload and the checksums that it was verified against. */
 export const uploadOriginSchema = z.object({

@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import type { AccountLogEntry, DraftEntry, JsonObject } from './entry.js';
-import type { EntryDefinition, ReferencedBlob } from './kind.js';
+import type { LogEntryDefinition, ReferencedBlob } from './kind.js';
 import { RECORD_KIND_DEFINITIONS, type RecordKind } from './kinds.js';
 import type { RecordPatch } from './patch.js';
 
@@ -23,9 +23,9 @@ export {
   contentFileSchema,
   datasetContentSchema,
   deferredUploadSchema,
+  GALAXY_HASH_ALGORITHM_NAMES,
   getLinkedFileIndexKey,
   getPrimaryFile,
-  HASH_NAMES,
   linkedFileSchema,
   recomputedMetadataSchema,
   uploadOriginSchema,
@@ -36,42 +36,42 @@ export { type JobOutcome, jobOutcomeState } from './kinds/job.js';
 
 type UnionToIntersection<U> = (U extends unknown ? (one: U) => void : never) extends (all: infer I) => void ? I : never;
 type Definitions = UnionToIntersection<(typeof RECORD_KIND_DEFINITIONS)[RecordKind]['entries']>;
-export type EntryType = keyof Definitions;
-export type EntryPayload<T extends EntryType> = z.output<Definitions[T]['schema']>;
+export type LogEntryType = keyof Definitions;
+export type LogEntryPayload<T extends LogEntryType> = z.output<Definitions[T]['schema']>;
 
 /** All log entry definitions, keyed by entry type. */
-export const ENTRY_DEFINITIONS = Object.assign(
+export const LOG_ENTRY_DEFINITIONS = Object.assign(
   {},
   ...Object.values(RECORD_KIND_DEFINITIONS).map(({ entries }) => entries),
 ) as Definitions;
 
-export const entrySchemas = Object.fromEntries(
-  Object.entries(ENTRY_DEFINITIONS).map(([type, { schema }]) => [type, schema]),
+export const logEntrySchemas = Object.fromEntries(
+  Object.entries(LOG_ENTRY_DEFINITIONS).map(([type, { schema }]) => [type, schema]),
 ) as {
-  [T in EntryType]: Definitions[T]['schema'];
+  [T in LogEntryType]: Definitions[T]['schema'];
 };
 
 /** Creates a draft entry. The compiler checks the payload against the entry type's schema. */
-export function createDraftEntry<T extends EntryType>(type: T, payload: EntryPayload<T>): DraftEntry {
+export function createDraftEntry<T extends LogEntryType>(type: T, payload: LogEntryPayload<T>): DraftEntry {
   return { type, payload: payload as JsonObject };
 }
 
 /** The payload schema version written with every entry. */
-export const ENTRY_VERSION = 1;
+export const LOG_ENTRY_SCHEMA_VERSION = 1;
 
-export function isEntryType(type: string): type is EntryType {
-  return Object.hasOwn(ENTRY_DEFINITIONS, type);
+export function isLogEntryType(type: string): type is LogEntryType {
+  return Object.hasOwn(LOG_ENTRY_DEFINITIONS, type);
 }
 
-const compiled = new Map<EntryType, z.ZodObject>();
+const compiled = new Map<LogEntryType, z.ZodObject>();
 
 /**
  * Returns an entry type's compiled schema, which validates several times faster. Compiles lazily to keep startup fast.
  */
-export function getCompiledEntrySchema(type: EntryType): z.ZodObject {
+export function getCompiledEntrySchema(type: LogEntryType): z.ZodObject {
   let schema = compiled.get(type);
   if (schema === undefined) {
-    schema = z.compile((ENTRY_DEFINITIONS[type] as EntryDefinition).schema);
+    schema = z.compile((LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition).schema);
     compiled.set(type, schema);
   }
   return schema;
@@ -79,17 +79,17 @@ export function getCompiledEntrySchema(type: EntryType): z.ZodObject {
 
 /** Converts an entry to record patches. An unknown type or an invalid payload yields none. */
 export function entryToPatches(type: string, payload: JsonObject): RecordPatch[] {
-  if (!isEntryType(type)) return [];
+  if (!isLogEntryType(type)) return [];
   const parsed = getCompiledEntrySchema(type).safeParse(payload);
-  return parsed.success ? (ENTRY_DEFINITIONS[type] as EntryDefinition).patches(parsed.data) : [];
+  return parsed.success ? (LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition).patches(parsed.data) : [];
 }
 
 /** Returns all blobs that an entry references. */
 export function getReferencedBlobs({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): ReferencedBlob[] {
-  const blobs = getEntryDefinition(type)?.blobs;
+  const blobs = getLogEntryDefinition(type)?.blobs;
   return blobs === undefined || blobs === 'none' ? [] : blobs(payload);
 }
 
-export function getEntryDefinition(type: string): EntryDefinition | undefined {
-  return isEntryType(type) ? (ENTRY_DEFINITIONS[type] as EntryDefinition) : undefined;
+export function getLogEntryDefinition(type: string): LogEntryDefinition | undefined {
+  return isLogEntryType(type) ? (LOG_ENTRY_DEFINITIONS[type] as LogEntryDefinition) : undefined;
 }

@@ -14,18 +14,18 @@ export type JsonObject = { [key: string]: JsonValue };
 export type HybridTime = string;
 
 /** Identifies a process that writes to logs: 16 random lower-case hex digits, generated at each start. */
-export type WriterId = string;
+export type LogWriterId = string;
 
 /**
  * The sequence number of an account's lease: `term * 2 ** 32 + n`. The coordinator's term ensures that a restored
  * coordinator never reuses a number. A standalone node uses 0.
  */
-export type Epoch = number;
+export type LeaseEpoch = number;
 
 export interface SegmentKey {
   account: string;
-  epoch: Epoch;
-  writer: WriterId;
+  epoch: LeaseEpoch;
+  writer: LogWriterId;
 }
 
 export interface AccountLogEntry extends SegmentKey {

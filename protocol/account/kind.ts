@@ -31,7 +31,7 @@ export const jobAttemptSchema = z.object({
   attempt: z.number().int().nonnegative(),
 });
 /** Fields for one part of a list that is too long for a single entry. Parts are numbered from 0. */
-export const listPartFields = { part: z.number().int().nonnegative().max(9999), ...jobAttemptSchema.shape };
+export const splitListPartFields = { part: z.number().int().nonnegative().max(9999), ...jobAttemptSchema.shape };
 
 /** The object categories in which changes are counted for users. All versions expect exactly these five. */
 export const CHANGED_OBJECT_KINDS = ['dataset', 'collection', 'history', 'job', 'settings'] as const;
@@ -53,7 +53,7 @@ export interface JobOutputFiles {
   outputs: { [output: string]: { files: readonly { blob: string; size: number }[] } };
 }
 
-export interface EntryDefinition<S extends z.ZodObject = z.ZodObject> {
+export interface LogEntryDefinition<S extends z.ZodObject = z.ZodObject> {
   /** A description of the entry type, for docs/design/protocol/log.md. */
   said: string;
   schema: S;
@@ -69,7 +69,7 @@ export interface EntryDefinition<S extends z.ZodObject = z.ZodObject> {
 }
 
 /** Identity function that infers the payload type of an entry definition from its schema. */
-export function defineEntry<S extends z.ZodObject>(definition: EntryDefinition<S>): EntryDefinition<S> {
+export function defineLogEntryType<S extends z.ZodObject>(definition: LogEntryDefinition<S>): LogEntryDefinition<S> {
   return definition;
 }
 
@@ -89,14 +89,14 @@ export interface BaseRecord {
 export const PUBLISHED_INDEX_KEY = 'everybody';
 
 /** The precedence of a job run: the highest [epoch, attempt] wins. */
-export type AttemptRank = [epoch: number, attempt: number];
+export type JobAttemptRank = [epoch: number, attempt: number];
 
 type RequiredKeys<R> = { [K in keyof R]-?: object extends Pick<R, K> ? never : K }[keyof R];
 
 export interface RecordKindDefinition<
   R extends BaseRecord,
   Created = unknown,
-  E extends { [type: string]: EntryDefinition } = { [type: string]: EntryDefinition },
+  E extends { [type: string]: LogEntryDefinition } = { [type: string]: LogEntryDefinition },
 > {
   /** Default values for required fields that the creation entry does not set. */
   defaults: Pick<R, Exclude<RequiredKeys<R>, keyof Created | keyof BaseRecord>>;
@@ -104,8 +104,8 @@ export interface RecordKindDefinition<
   /** Whether other users can request such a record by id alone, which requires an index from id to owner. */
   isShareable?: true;
   /**
-   * Returns the index keys under which a shareable record is listed: account ids, `PUBLISHED_INDEX_KEY`, or a node with linked
-   * files.
+   * Returns the index keys under which a shareable record is listed: account ids, `PUBLISHED_INDEX_KEY`, or a node with
+   * linked files.
    */
   listedFor?(record: R): string[];
   /**
@@ -122,7 +122,8 @@ export interface RecordKindDefinition<
 
 /** Defines a kind of record of type `R`, whose creation entry has the payload `Created`. */
 export function defineRecordKind<R extends BaseRecord, Created>() {
-  return <E extends { [type: string]: EntryDefinition }>(definition: RecordKindDefinition<R, Created, E>) => definition;
+  return <E extends { [type: string]: LogEntryDefinition }>(definition: RecordKindDefinition<R, Created, E>) =>
+    definition;
 }
 
 /** Builds a patch that sets each payload field except `id`, with last-writer-wins. Undefined fields are skipped. */

@@ -3,16 +3,16 @@
 import type { JsonObject } from './entry.js';
 import { deepCopyJson } from './json.js';
 import type { BaseRecord, RecordKindDefinition } from './kind.js';
-import { accountKind, apiKeyKind, sessionKind } from './kinds/account.js';
+import { accountKind, apiKeyKind, revokedSessionKind } from './kinds/account.js';
 import { collectionKind } from './kinds/collection.js';
 import { datasetKind } from './kinds/dataset.js';
 import { genomeBuildKind } from './kinds/genome-build.js';
 import { historyKind } from './kinds/history.js';
-import { identityKind } from './kinds/identity.js';
+import { openIdIdentityKind } from './kinds/identity.js';
 import { impersonationKind } from './kinds/impersonation.js';
 import { invocationKind } from './kinds/invocation.js';
 import { jobKind } from './kinds/job.js';
-import { jobNoticeKind } from './kinds/job-notice.js';
+import { jobEmailRequestKind } from './kinds/job-notice.js';
 import { landingRequestKind } from './kinds/landing.js';
 import { libraryFolderKind, libraryKind } from './kinds/library.js';
 import { libraryEditKind, libraryLinkKind } from './kinds/library-parts.js';
@@ -21,7 +21,7 @@ import { pageKind, pageRevisionKind } from './kinds/page.js';
 import { groupKind, institutionRoleKind, quotaKind } from './kinds/rights.js';
 import { sharingRoleKind } from './kinds/role.js';
 import { toolRequestKind } from './kinds/tool-request.js';
-import { uploadKind } from './kinds/upload.js';
+import { handedOverUploadKind } from './kinds/upload.js';
 import { userToolKind } from './kinds/user-tool.js';
 import { visualizationKind, visualizationRevisionKind } from './kinds/visualization.js';
 import { workflowKind, workflowVersionKind } from './kinds/workflow.js';
@@ -29,19 +29,19 @@ import { workflowKind, workflowVersionKind } from './kinds/workflow.js';
 export const RECORD_KIND_DEFINITIONS = {
   account: accountKind,
   key: apiKeyKind,
-  session: sessionKind,
-  identity: identityKind,
+  session: revokedSessionKind,
+  identity: openIdIdentityKind,
   impersonation: impersonationKind,
   notification: notificationKind,
   history: historyKind,
   dataset: datasetKind,
   collection: collectionKind,
   job: jobKind,
-  jobNotice: jobNoticeKind,
+  jobNotice: jobEmailRequestKind,
   toolRequest: toolRequestKind,
   landing: landingRequestKind,
   userTool: userToolKind,
-  upload: uploadKind,
+  upload: handedOverUploadKind,
   page: pageKind,
   pageRevision: pageRevisionKind,
   role: sharingRoleKind,

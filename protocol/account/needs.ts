@@ -5,7 +5,7 @@ import { z } from 'zod';
 /**
  * A row of a tool data table. Two institutions can use one key for different files, so `digest` identifies the content.
  */
-export const referenceDataSchema = z.object({
+export const requiredDataTableRowSchema = z.object({
   table: z.string().max(255),
   key: z.string().max(1024),
   /**
@@ -13,9 +13,12 @@ export const referenceDataSchema = z.object({
    */
   digest: z.string().max(64).optional(),
 });
-export type ReferenceDataEntry = z.output<typeof referenceDataSchema>;
+export type RequiredDataTableRow = z.output<typeof requiredDataTableRowSchema>;
 
-/** `DIGEST@NODE`: the digest of a tool's wrapper and scripts, and the `getShortNodeHash` of the node that accepted the work. */
+/**
+ * `DIGEST@NODE`: the digest of a tool's wrapper and scripts, and the `getShortNodeHash` of the node that accepted the
+ * work.
+ */
 export const toolCodeDigestSchema = z.string().max(64);
 /** The fixed code digest of all bundled tools, so that pending jobs can still run after an upgrade. */
 export const BUNDLED_TOOL_DIGEST = 'bundled';
@@ -27,7 +30,7 @@ export const runRequirementSchema = z.discriminatedUnion('kind', [
     version: z.string().max(255),
     digest: toolCodeDigestSchema.optional(),
   }),
-  referenceDataSchema.extend({ kind: z.literal('reference') }),
+  requiredDataTableRowSchema.extend({ kind: z.literal('reference') }),
 ]);
 export type RunRequirement = z.output<typeof runRequirementSchema>;
 
@@ -46,7 +49,7 @@ export function getShortNodeHash(peerId: string): string {
  * Returns the NODE part of a `DIGEST@NODE` value: the hash of the node at which the work was submitted. Only that node
  * can replace the digest.
  */
-export function getAcceptingNodeTag({ digest }: Pick<RunRequirement, 'digest'>): string | undefined {
+export function getNodeHashFromDigest({ digest }: Pick<RunRequirement, 'digest'>): string | undefined {
   return digest?.split('@')[1];
 }
 
@@ -63,28 +66,28 @@ export function describeRunRequirement(need: RunRequirement): string {
 }
 
 /** A digest with this prefix identifies files that were not hashed yet. Only the node that made it can match it. */
-export const LOCAL_DIGEST_PREFIX = 'local:';
+export const NODE_LOCAL_DIGEST_PREFIX = 'local:';
 /**
  * Digest prefix for a folder tree that is too large to list. Such a digest identifies the location, not the content.
  */
-export const OVERSIZED_TREE_DIGEST_PREFIX = `${LOCAL_DIGEST_PREFIX}unlisted:`;
+export const OVERSIZED_TREE_DIGEST_PREFIX = `${NODE_LOCAL_DIGEST_PREFIX}unlisted:`;
 
 /** Whether the digest is a node-local placeholder that will be replaced once the files have been hashed. */
-export function hasProvisionalDigest({ digest = '' }: ReferenceDataEntry): boolean {
-  return digest.startsWith(LOCAL_DIGEST_PREFIX) && !digest.startsWith(OVERSIZED_TREE_DIGEST_PREFIX);
+export function hasProvisionalDigest({ digest = '' }: RequiredDataTableRow): boolean {
+  return digest.startsWith(NODE_LOCAL_DIGEST_PREFIX) && !digest.startsWith(OVERSIZED_TREE_DIGEST_PREFIX);
 }
 
-export const REFERENCE_DATA_ENTRIES_MAX = 500;
-export const referenceDataListSchema = z.array(referenceDataSchema).max(REFERENCE_DATA_ENTRIES_MAX);
+export const REQUIRED_DATA_TABLE_ROWS_MAX = 500;
+export const requiredDataTableRowsSchema = z.array(requiredDataTableRowSchema).max(REQUIRED_DATA_TABLE_ROWS_MAX);
 
 /**
  * The tools and reference data that a workflow requires. `steps` are indexes into its depth-first list of steps,
  * including those of subworkflows.
  */
-export const stepRequirementsSchema = z
+export const workflowStepRequirementsSchema = z
   .array(z.object({ need: runRequirementSchema, steps: z.array(z.number().int().nonnegative()).max(10_000) }))
   .max(10_000);
-export type StepRequirements = z.output<typeof stepRequirementsSchema>;
+export type WorkflowStepRequirements = z.output<typeof workflowStepRequirementsSchema>;
 
 /** Tool ids that need no installation: uploads, and user-defined tools (UUIDs), which are stored in the account log. */
 const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
@@ -100,7 +103,7 @@ export function getRequiredTool({ tool, toolVersion, toolCode }: JobTool): RunRe
 }
 
 export function getJobRunRequirements(
-  job: JobTool & { references?: ReferenceDataEntry[] | undefined },
+  job: JobTool & { references?: RequiredDataTableRow[] | undefined },
 ): RunRequirement[] {
   const references = (job.references ?? []).map((one): RunRequirement => ({ kind: 'reference', ...one }));
   return NEEDS_NO_TOOL.test(job.tool) ? references : [getRequiredTool(job), ...references];
@@ -110,6 +113,8 @@ export function getJobRunRequirements(
  * Returns the requirements of all steps, including subworkflows. Recorded since 0.3.0, on the outermost invocation
  * only.
  */
-export function getInvocationRequirements(invocation: { needs?: StepRequirements | undefined }): RunRequirement[] {
+export function getInvocationRequirements(invocation: {
+  needs?: WorkflowStepRequirements | undefined;
+}): RunRequirement[] {
   return (invocation.needs ?? []).map(({ need }) => need);
 }

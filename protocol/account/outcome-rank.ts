@@ -22,11 +22,11 @@ const UNABLE_RANK: [number, number] = [0, 0];
 /** Matches the failure messages of outcomes written before the `unable` flag existed. */
 const LEGACY_UNABLE_MESSAGE = /^The uploaded bytes (are no longer on this node|cannot be had any more)\b/;
 
-export function wasUnableToRun({ state, startedAt, message, unable }: RankingFields): boolean {
+export function wasJobUnableToRun({ state, startedAt, message, unable }: RankingFields): boolean {
   if (unable === true) return true;
   return state === 'error' && startedAt === null && typeof message === 'string' && LEGACY_UNABLE_MESSAGE.test(message);
 }
 
-export function getOutcomeRank(outcome: RankingFields & { epoch: number; attempt: number }): [number, number] {
-  return wasUnableToRun(outcome) ? UNABLE_RANK : [outcome.epoch, outcome.attempt];
+export function getJobOutcomeRank(outcome: RankingFields & { epoch: number; attempt: number }): [number, number] {
+  return wasJobUnableToRun(outcome) ? UNABLE_RANK : [outcome.epoch, outcome.attempt];
 }

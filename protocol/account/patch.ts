@@ -9,7 +9,7 @@
  */
 import type { JsonObject, JsonValue, WriteStamp } from './entry.js';
 
-export type MergeRule = 'last' | 'keys' | 'once' | 'best';
+export type FieldMergeRule = 'last' | 'keys' | 'once' | 'best';
 
 export interface RecordPatch {
   kind: string;
@@ -22,7 +22,7 @@ export interface RecordPatch {
   best?: { [field: string]: { rank: [number, number]; value: JsonValue; variant?: string | undefined } };
 }
 
-export interface RankedValue {
+export interface AttemptRankedFieldValue {
   rank: [number, number];
   stamp: WriteStamp;
   value: JsonValue;
@@ -38,7 +38,10 @@ export interface StoredRecord {
   last: { [field: string]: [WriteStamp, JsonValue] };
   keys: { [field: string]: { [key: string]: [WriteStamp, JsonValue] } };
   once: { [field: string]: true };
-  best: { [field: string]: RankedValue & { rivals?: RankedValue[] } };
-  /** When this node applied the last change, in ms. Node-local, and ignored when comparing views. See `ChangeTimestampSource`. */
+  best: { [field: string]: AttemptRankedFieldValue & { rivals?: AttemptRankedFieldValue[] } };
+  /**
+   * When this node applied the last change, in ms. Node-local, and ignored when comparing views. See
+   * `ChangeTimestampSource`.
+   */
   applied: number;
 }

@@ -1,7 +1,7 @@
 /** An account's records as the API reads them. A record is visible only once its creation entry has been applied. */
 
 import { CLOCK_ERROR_THRESHOLD_MS } from '../runtime/cautious-clock.js';
-import type { ViewChanges } from './changes.js';
+import type { AccountViewChangeFeed } from './changes.js';
 import { type DatasetContent, getPrimaryFile } from './content.js';
 import type { JsonObject } from './entry.js';
 import type { BaseRecord, ReferencedBlob } from './kind.js';
@@ -10,20 +10,20 @@ import type { DatasetRecord } from './kinds/dataset.js';
 import type { JobRecord } from './kinds/job.js';
 import { getRecordKind, RECORD_KIND_DEFINITIONS, type RecordKind, type RecordsByKind } from './kinds.js';
 
-export type { AccountRecord, ApiKeyRecord, SessionRecord } from './kinds/account.js';
+export type { AccountRecord, ApiKeyRecord, RevokedSessionRecord } from './kinds/account.js';
 export { isAnonymousAccount } from './kinds/account.js';
 export type { CollectionRecord } from './kinds/collection.js';
 export type { DatasetRecord } from './kinds/dataset.js';
 export type { GenomeBuildRecord } from './kinds/genome-build.js';
 export type { HistoryRecord } from './kinds/history.js';
-export type { InvocationInput, InvocationRecord, StepProgress } from './kinds/invocation.js';
+export type { InvocationInput, InvocationRecord, InvocationStepProgress } from './kinds/invocation.js';
 export type { JobRecord } from './kinds/job.js';
 export type { LibraryFolderRecord, LibraryRecord } from './kinds/library.js';
 export type { PageRecord, PageRevisionRecord } from './kinds/page.js';
-export type { RoleRecord } from './kinds/role.js';
+export type { SharingRoleRecord } from './kinds/role.js';
 export { SHAREABLE_ITEM_KINDS, type ShareableItemKind, type SharingFields } from './kinds/shareable.js';
 export type { ToolRequestRecord } from './kinds/tool-request.js';
-export type { UploadRecord } from './kinds/upload.js';
+export type { HandedOverUploadRecord } from './kinds/upload.js';
 export type { UserToolRecord } from './kinds/user-tool.js';
 export type { VisualizationRecord, VisualizationRevisionRecord } from './kinds/visualization.js';
 export type { WorkflowRecord, WorkflowVersionRecord } from './kinds/workflow.js';
@@ -54,7 +54,7 @@ export interface AccountView {
   /** Returns the histories in which two items have the same number (hid). */
   historiesWithCollisions(): Iterable<string>;
   /** Change tracking for this view. Not available on temporary views. */
-  readonly changes?: ViewChanges;
+  readonly changes?: AccountViewChangeFeed;
 }
 
 /**

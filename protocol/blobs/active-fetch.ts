@@ -1,22 +1,22 @@
 /**
  * The fetch of one blob from all its sources. States: awaiting manifest → running → done | failed.
- * One request gets the manifest and first chunks from the first source. Another source is added after `BLOB_HEDGE_MS`
+ * One request gets the manifest and first chunks from the first source. Another source is added after `BLOB_FETCH_HEDGE_DELAY_MS`
  * without progress, when a source fails, or when enough chunks remain.
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { getErrorMessage, isDomainError, sanitiseForDisplay } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Host } from '../runtime/p2p/host.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
+  BLOB_CHUNK_BYTES,
+  BLOB_FETCH_HEDGE_DELAY_MS,
   BLOB_GET_CHUNKS_MAX,
   BLOB_GET_CONCURRENCY,
-  BLOB_HEDGE_MS,
   BLOB_SOURCE_CONCURRENCY,
   BLOB_SOURCES_MAX,
-  CHUNK_BYTES,
   FAST_CHANNEL_BYTES_MIN,
   PROTOCOL_LIMITS,
 } from '../wire/limits.js';
@@ -33,8 +33,8 @@ import type {
 } from './blob.js';
 import { blobErrors } from './errors.js';
 import { type FastTransferChannel, isTransferConnectionError } from './fast-lane.js';
-import { type ChunkRange, FetchPlan } from './fetch-plan.js';
-import { createBlobProtocolError, encodeRequest, readChunkHeader, readGetReply } from './frames.js';
+import { ChunkFetchScheduler, type ChunkRange } from './fetch-plan.js';
+import { createBlobProtocolError, encodeBlobRequest, readChunkHeader, readGetReply } from './frames.js';
 import { chunkCount, chunkLength, manifestLength, verifyManifest } from './manifest.js';
 import type { SmallBlobClient } from './small-gets.js';
 import {
@@ -48,7 +48,7 @@ import {
 export type { BlobSource };
 
 export interface BlobFetchDeps {
-  host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  host: Pick<P2pHost, 'openStream' | 'connect' | 'isConnected'>;
   fastLane?: Pick<FastTransferChannel, 'mayOpen' | 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'partial'>;
   clock: Clock;
@@ -83,7 +83,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   private callers = 0;
   private opening: Promise<void> | undefined;
   private partial: PartialBlob | undefined;
-  private plan: FetchPlan | undefined;
+  private plan: ChunkFetchScheduler | undefined;
   private size = 0;
   private isFinishing = false;
   private isStarted = false;
@@ -217,7 +217,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   }
 
   private hedge(): void {
-    this.cancelHedge = this.deps.clock.every(BLOB_HEDGE_MS, () => {
+    this.cancelHedge = this.deps.clock.every(BLOB_FETCH_HEDGE_DELAY_MS, () => {
       if (!this.hasProgressed) this.startAnother();
       this.hasProgressed = false;
     });
@@ -266,7 +266,8 @@ export class ActiveBlobFetch implements IncomingBlob {
     try {
       await withSourceConnection(stream, { clock, signal }, async (connection) => {
         if (this.plan === undefined) await this.begin(connection);
-        if ((this.plan?.left ?? 0) * CHUNK_BYTES >= FAST_CHANNEL_BYTES_MIN) lane.ask(() => this.workAvailable.tell());
+        if ((this.plan?.left ?? 0) * BLOB_CHUNK_BYTES >= FAST_CHANNEL_BYTES_MIN)
+          lane.ask(() => this.workAvailable.tell());
         await this.fetchChunks(connection, lane);
       });
       const fast = lane.stream;
@@ -289,7 +290,7 @@ export class ActiveBlobFetch implements IncomingBlob {
   private async begin({ peer, stream, reader }: BlobSourceConnection): Promise<void> {
     await writeFrame(
       stream,
-      encodeRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count: FIRST_CHUNKS }),
+      encodeBlobRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count: FIRST_CHUNKS }),
     );
     const reply = await this.reply(reader, FIRST_CHUNKS);
     const given = Math.min(FIRST_CHUNKS, chunkCount(reply.size));
@@ -336,7 +337,7 @@ export class ActiveBlobFetch implements IncomingBlob {
     }
     const { size, chunks } = this.partial.manifest;
     this.size = size;
-    this.plan = new FetchPlan(Bitmap.of(chunks.length, this.partial.missing()).inverted());
+    this.plan = new ChunkFetchScheduler(Bitmap.of(chunks.length, this.partial.missing()).inverted());
     this.hasProgressed = true;
     this.advance();
     this.progress.tell();
@@ -350,7 +351,7 @@ export class ActiveBlobFetch implements IncomingBlob {
       while (requested.length < depth && lane?.stream === undefined) {
         const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
         if (run === undefined) break;
-        await writeFrame(stream, encodeRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
+        await writeFrame(stream, encodeBlobRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
         requested.push(run);
       }
       const run = requested.shift();
@@ -395,7 +396,7 @@ export class ActiveBlobFetch implements IncomingBlob {
       const parts = await reader.readParts(chunkLength(this.size, chunk));
       await this.storeChunk(peer, chunk, parts);
       // Do not recycle the buffers of a single-chunk blob, which may use them until it is finished.
-      if (this.size > CHUNK_BYTES) reader.giveBack(parts);
+      if (this.size > BLOB_CHUNK_BYTES) reader.giveBack(parts);
     }
   }
 

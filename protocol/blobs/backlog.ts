@@ -19,13 +19,13 @@ import type { BlobDeletionLock } from './deletion-lock.js';
 import { type DiskOperations, writeReadOnlyFile } from './disk.js';
 import { hashSmallBlob } from './manifest.js';
 
-export const RECREATE_FAILED_REASON = 'its file could not be recreated';
+export const BLOB_RECREATE_FAILED_REASON = 'its file could not be recreated';
 export const SMALL_BLOB_SYNC_DELAY_MS = 60_000;
 /**
  * Limits on unsynced small blobs, which bound startup and shutdown work. Flushing starts at half the limit. Above the
  * limit, each new file is synced immediately.
  */
-export const SYNC_BACKLOG_MAX = { blobs: 16_384, bytes: 64 * 2 ** 20 };
+export const UNSYNCED_SMALL_BLOB_LIMITS = { blobs: 16_384, bytes: 64 * 2 ** 20 };
 /** Time limit for flushing at shutdown. Remaining files are flushed at the next start. */
 const STOP_MS = 5000;
 /** Maximum number of blobs per flush round. A round shares its folder syncs and one store batch. */
@@ -59,7 +59,7 @@ export class SmallBlobSyncQueue {
 
   constructor(
     private readonly deps: SmallBlobSyncQueueDeps,
-    private readonly max = SYNC_BACKLOG_MAX,
+    private readonly max = UNSYNCED_SMALL_BLOB_LIMITS,
   ) {}
 
   get hasRoom(): boolean {
@@ -99,7 +99,7 @@ export class SmallBlobSyncQueue {
     }
     const failed = await this.flush(found);
     for (const { blob, size } of failed) {
-      index.noteDamage({ id: blob, size, reason: RECREATE_FAILED_REASON });
+      index.noteDamage({ id: blob, size, reason: BLOB_RECREATE_FAILED_REASON });
     }
   }
 

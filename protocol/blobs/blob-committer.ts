@@ -46,7 +46,7 @@ export interface SmallBlobToCommit extends BlobRef {
 }
 
 /** Enables deferred syncing of small blobs. Without it, they are synced before being recorded, like other blobs. */
-export interface DeferredSyncDeps {
+export interface DeferredFsyncDeps {
   backlog: Pick<SmallBlobSyncQueue, 'hasRoom' | 'add' | 'forget'>;
   create: NonNullable<DiskOperations['create']>;
 }
@@ -77,7 +77,7 @@ export class BlobCommitter {
       log: Logger;
       random?: Random;
       offsite?: RemoteBlobStorage | undefined;
-      small?: DeferredSyncDeps | undefined;
+      small?: DeferredFsyncDeps | undefined;
     },
     private readonly folder: string,
   ) {}

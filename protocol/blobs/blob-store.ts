@@ -41,7 +41,7 @@ import { BlobIntegrityChecker } from './integrity.js';
 import { parseManifest, verifyManifest } from './manifest.js';
 import { countReceivedBytes, PartialBlobFile, type PartialBlobPaths, readSavedChunkBitmap } from './partial.js';
 import { readFully, recoverBlobStore, restoreBlobIfIntact } from './recover.js';
-import { SharedFolderImporter } from './shared-folder-importer.js';
+import { SharedFolderBlobImporter } from './shared-folder-importer.js';
 import { SmallFileIo } from './small-files.js';
 import { InMemoryPartialBlob } from './small-partial.js';
 import { type DiskSpaceOptions, type DiskSpaceReservation, DiskSpaceTracker } from './space.js';
@@ -134,7 +134,7 @@ class FileBlobStore implements BlobStore {
   readonly verify?: BlobIntegrityChecker['verify'];
   readonly wasDamaged?: BlobIntegrityChecker['wasDamaged'];
   private readonly integrity?: BlobIntegrityChecker;
-  readonly siblings?: SharedFolderImporter;
+  readonly siblings?: SharedFolderBlobImporter;
   readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: IncomingBlobCallback) => Promise<boolean>;
   /** Quarantines in progress. A new copy of the blob waits for them, so that its file is not quarantined too. */
   private readonly quarantining = new Map<BlobId, Promise<void>>();
@@ -170,7 +170,7 @@ class FileBlobStore implements BlobStore {
         this.quarantining.get(id) ?? (this.has(id) ? integrity.verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
-      const siblings = new SharedFolderImporter(
+      const siblings = new SharedFolderBlobImporter(
         { ...deps, tempFile: () => deps.shelf.tempFile(), copy: (...args) => this.intake.copyAside(...args) },
         options.folder,
       );

@@ -4,7 +4,7 @@
  */
 import { open } from 'node:fs/promises';
 import type { ByteStream } from '../runtime/p2p/host.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobFile, BlobId, BlobManifest, BlobStore } from './blob.js';
 import { getErrnoCode } from './disk.js';
 import { blobErrors } from './errors.js';
@@ -54,8 +54,8 @@ export class ChunkReader {
   }
 
   /**
-   * Returns an it-pipe transform, placed before `batchIntoPackets`, that recycles chunk buffers if the stream copies its
-   * writes. Fresh memory costs a page fault per 4 KiB.
+   * Returns an it-pipe transform, placed before `batchIntoPackets`, that recycles chunk buffers if the stream copies
+   * its writes. Fresh memory costs a page fault per 4 KiB.
    */
   reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
     const { spare } = this;
@@ -63,7 +63,7 @@ export class ChunkReader {
       for await (const piece of pieces) {
         yield piece;
         const { content } = piece;
-        if (copiesWrites && content instanceof Uint8Array && content.length === CHUNK_BYTES) spare.push(content);
+        if (copiesWrites && content instanceof Uint8Array && content.length === BLOB_CHUNK_BYTES) spare.push(content);
       }
     };
   }
@@ -76,7 +76,7 @@ export class ChunkReader {
   }
 
   private memoryFor(length: number): Uint8Array {
-    return (length === CHUNK_BYTES ? this.spare.pop() : undefined) ?? Buffer.allocUnsafeSlow(length);
+    return (length === BLOB_CHUNK_BYTES ? this.spare.pop() : undefined) ?? Buffer.allocUnsafeSlow(length);
   }
 
   private use(id: BlobId): OpenBlob {
@@ -98,7 +98,7 @@ export class ChunkReader {
 async function readOnce({ file }: OpenBlob, chunk: number, bytes: Uint8Array): Promise<Uint8Array | undefined> {
   const handle = await file;
   if (handle === undefined) return undefined;
-  const read = await readFully(handle, bytes, chunk * CHUNK_BYTES);
+  const read = await readFully(handle, bytes, chunk * BLOB_CHUNK_BYTES);
   return read === bytes.length ? bytes : undefined;
 }
 

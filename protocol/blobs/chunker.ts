@@ -1,5 +1,5 @@
 /** Splits a byte stream into 1 MiB chunks. */
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 
 const FIRST_BUFFER_BYTES = 16 * 1024;
 
@@ -13,12 +13,12 @@ export async function* splitIntoChunks(source: AsyncIterable<Uint8Array>): Async
   for await (const part of source) {
     let taken = 0;
     while (taken < part.length) {
-      const step = Math.min(part.length - taken, CHUNK_BYTES - filled);
+      const step = Math.min(part.length - taken, BLOB_CHUNK_BYTES - filled);
       buffer = ensureCapacity(buffer, filled, filled + step);
       buffer.set(part.subarray(taken, taken + step), filled);
       filled += step;
       taken += step;
-      if (filled === CHUNK_BYTES) {
+      if (filled === BLOB_CHUNK_BYTES) {
         yield buffer;
         filled = 0;
       }
@@ -29,7 +29,7 @@ export async function* splitIntoChunks(source: AsyncIterable<Uint8Array>): Async
 
 function ensureCapacity(buffer: Uint8Array<ArrayBuffer>, filled: number, needed: number): Uint8Array<ArrayBuffer> {
   if (needed <= buffer.length) return buffer;
-  const larger = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(needed, buffer.length * 2)));
+  const larger = new Uint8Array(Math.min(BLOB_CHUNK_BYTES, Math.max(needed, buffer.length * 2)));
   larger.set(buffer.subarray(0, filled));
   return larger;
 }

@@ -5,7 +5,7 @@
 import { constants, statfsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BufferOrBuffers } from './blob.js';
 import { type DiskOperations, getErrnoCode } from './disk.js';
 
@@ -75,7 +75,10 @@ export class DirectIoWriter {
 
 /** Allocates page-aligned buffers, as `O_DIRECT` requires. Only WebAssembly memory offers that in Node. */
 function alignedBuffers(): Uint8Array[] {
-  const pages = (CONCURRENCY * CHUNK_BYTES) / WASM_PAGE_BYTES;
+  const pages = (CONCURRENCY * BLOB_CHUNK_BYTES) / WASM_PAGE_BYTES;
   const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
-  return Array.from({ length: CONCURRENCY }, (_, index) => new Uint8Array(buffer, index * CHUNK_BYTES, CHUNK_BYTES));
+  return Array.from(
+    { length: CONCURRENCY },
+    (_, index) => new Uint8Array(buffer, index * BLOB_CHUNK_BYTES, BLOB_CHUNK_BYTES),
+  );
 }

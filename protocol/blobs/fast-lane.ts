@@ -9,14 +9,14 @@ import { asError, getErrorMessage, isDomainError, sanitiseForDisplay } from '../
 import type { Logger } from '../runtime/logging/logger.js';
 import { LruCache } from '../runtime/lru-cache.js';
 import type {
+  AwaitedInboundFastChannel,
   ByteStream,
-  ExpectedFastChannel,
   FastChannelStream,
   FastChannelTransport,
-  Host,
+  P2pHost,
 } from '../runtime/p2p/host.js';
 import { type Random, randomHex } from '../runtime/random.js';
-import { raceWithAbortSignal, waitAtMost, within } from '../runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../runtime/waiting/deadline.js';
 import { openChannel, serveChannel } from '../wire/channel.js';
 import {
   FAST_CHANNEL_BACKOFF_MS,
@@ -39,7 +39,7 @@ export interface FastTransferChannelDeps {
    * The peer-to-peer host. If it has no fast channel transport (disabled, or an in-memory host), no fast transfer
    * channel is opened.
    */
-  host: Pick<Host, 'openStream' | 'handle' | 'addresses' | 'lanes'>;
+  host: Pick<P2pHost, 'openStream' | 'handle' | 'addresses' | 'lanes'>;
   clock: Clock;
   random: Random;
   log: Logger;
@@ -63,7 +63,7 @@ interface Control {
 interface Negotiation {
   lanes: FastChannelTransport;
   control: Control;
-  expected: ExpectedFastChannel;
+  expected: AwaitedInboundFastChannel;
   theirs: Invitation;
   receives: boolean;
 }
@@ -94,7 +94,7 @@ export class FastTransferChannel {
     const { lanes } = host;
     if (lanes === undefined || !this.mayOpen(peer)) return undefined;
     try {
-      return await within(clock, PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
+      return await runWithTimeout(clock, PROTOCOL_LIMITS.lane.deadlineMs, signal, (limit) =>
         this.request(lanes, peer, role === 'receiver', limit),
       );
     } catch (error) {
@@ -113,7 +113,7 @@ export class FastTransferChannel {
     const { lanes } = host;
     if (lanes === undefined) return;
     await serveChannel({ host, clock }, fastChannelNegotiation, async (control) => {
-      const lane = await within(clock, PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
+      const lane = await runWithTimeout(clock, PROTOCOL_LIMITS.lane.deadlineMs, undefined, async (limit) => {
         const theirs = await control.receive(limit);
         if (theirs?.type !== 'ask')
           throw createBlobProtocolError('fast channel negotiation must start with an "ask" message');
@@ -173,7 +173,7 @@ export class FastTransferChannel {
     stripes: number,
     agree: (
       ours: Invitation,
-      expected: ExpectedFastChannel,
+      expected: AwaitedInboundFastChannel,
     ) => Promise<{ lane: FastChannelStream; hasComeIn: boolean }>,
   ): Promise<FastChannelStream> {
     const { host, random } = this.deps;
@@ -229,7 +229,7 @@ export class FastTransferChannel {
     const { clock } = this.deps;
     if ((this.dialFailures.get(peer)?.until ?? 0) > clock.monotonic()) return undefined;
     try {
-      return await within(clock, FAST_CHANNEL_DIAL_TIMEOUT_MS, signal, (limit) =>
+      return await runWithTimeout(clock, FAST_CHANNEL_DIAL_TIMEOUT_MS, signal, (limit) =>
         lanes.dial(peer, PROTOCOLS.blob, { ...toCredentials(theirs), addresses: theirs.addresses }, limit),
       );
     } catch (error) {

@@ -1,6 +1,6 @@
 /** Fetches many blobs concurrently, so that their round trips overlap. */
 import { setMaxListeners } from 'node:events';
-import { BLOB_BATCHED_BYTES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
+import { PIPELINED_BLOB_BYTES_MAX, SMALL_BLOB_FETCH_CONCURRENCY } from '../wire/limits.js';
 import { BackpressureWindow } from './window.js';
 
 /** Maximum concurrent small fetches per caller: half of the fetcher's slots. */
@@ -10,7 +10,7 @@ const IN_FLIGHT_BYTES_MAX = 16 * 2 ** 20;
 
 /** Whether a blob of this size is fetched on a shared stream. */
 export function canBatchBlobFetch(size: number | undefined): size is number {
-  return size !== undefined && size <= BLOB_BATCHED_BYTES_MAX;
+  return size !== undefined && size <= PIPELINED_BLOB_BYTES_MAX;
 }
 
 /**

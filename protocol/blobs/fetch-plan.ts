@@ -19,7 +19,7 @@ export interface ChunkRange {
   count: number;
 }
 
-export class FetchPlan {
+export class ChunkFetchScheduler {
   private cursor = 0;
   /** Chunks that were received or assigned at least once. */
   private readonly assigned: Bitmap;

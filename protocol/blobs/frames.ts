@@ -48,7 +48,7 @@ interface Decoder<T> {
   decode(bytes: Uint8Array, options?: { limits?: Record<string, unknown> }): T;
 }
 
-export function encodeRequest(request: BlobProtocolRequest): Uint8Array {
+export function encodeBlobRequest(request: BlobProtocolRequest): Uint8Array {
   if (request.kind === 'offer') {
     const items = request.items.map(({ id, size, manifest }) => ({
       id,
@@ -66,7 +66,7 @@ export function encodeRequest(request: BlobProtocolRequest): Uint8Array {
  * Reads the next request. Returns undefined at the end of the stream.
  * @throws `blobs/protocol`
  */
-export async function readRequest(reader: FrameReader): Promise<BlobProtocolRequest | undefined> {
+export async function readBlobRequest(reader: FrameReader): Promise<BlobProtocolRequest | undefined> {
   const limits = { offer: { items: BLOB_OFFER_ITEMS_MAX }, have: { ids: BLOB_HAVE_IDS_MAX } };
   const frame = await reader.readFrame(PROTOCOL_LIMITS.blob.messageBytesMax);
   if (frame === undefined) return undefined;
@@ -194,11 +194,11 @@ export interface BlobPushConfirmation {
   failure?: BlobRefusal;
 }
 
-export function encodeConfirm(items: BlobPushConfirmation[]): Uint8Array {
+export function encodePushConfirmations(items: BlobPushConfirmation[]): Uint8Array {
   return BlobConfirm.encode({ items });
 }
 
-export async function readConfirm(reader: FrameReader): Promise<BlobPushConfirmation[]> {
+export async function readPushConfirmations(reader: FrameReader): Promise<BlobPushConfirmation[]> {
   const { items } = await readMessage(reader, BlobConfirm, { items: BLOB_OFFER_ITEMS_MAX });
   return items.map(({ item, failure }) =>
     failure === undefined ? { item } : { item, failure: truncateRefusal(failure) },

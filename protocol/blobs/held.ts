@@ -2,12 +2,12 @@
 
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { Host } from '../runtime/p2p/host.js';
-import { within } from '../runtime/waiting/deadline.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from '../wire/bulk.js';
 import { BLOB_HAVE_IDS_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { BlobId } from './blob.js';
-import { encodeRequest, readHaveReply } from './frames.js';
+import { encodeBlobRequest, readHaveReply } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
 
 export interface HeldBlobsReport {
@@ -20,11 +20,11 @@ export interface HeldBlobsReport {
  * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
  */
 export async function queryHeldBlobs(
-  deps: { host: Pick<Host, 'openStream'>; clock: Clock },
+  deps: { host: Pick<P2pHost, 'openStream'>; clock: Clock },
   request: { peer: string; ids: readonly BlobId[] },
   signal?: AbortSignal,
 ): Promise<HeldBlobsReport> {
-  const inner = await within(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
+  const inner = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, (limit) =>
     deps.host.openStream(request.peer, PROTOCOLS.blob, limit),
   );
   const stream = new IdleTimeoutStream(inner, deps.clock, PROTOCOL_LIMITS.blob.deadlineMs);
@@ -35,7 +35,7 @@ export async function queryHeldBlobs(
   try {
     for (let start = 0; start === 0 || start < request.ids.length; start += BLOB_HAVE_IDS_MAX) {
       const ids = request.ids.slice(start, start + BLOB_HAVE_IDS_MAX);
-      await writeFrame(stream, encodeRequest({ kind: 'have', ids }));
+      await writeFrame(stream, encodeBlobRequest({ kind: 'have', ids }));
       const reply = await readHaveReply(reader, ids.length);
       storeId = reply.storeId;
       for (const index of reply.held.present()) held.add(ids[index] as BlobId);

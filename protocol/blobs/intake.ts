@@ -7,7 +7,7 @@ import { resolve, sep } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Semaphore } from '../runtime/waiting/semaphore.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobHashedCallback, BlobRef } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import { SMALL_BLOB_BYTES_MAX } from './blob-index.js';
@@ -78,7 +78,7 @@ export class BlobImporter {
       return { blob, size };
     } catch (error) {
       await rm(file, { force: true });
-      throw mapDiskFullError(error, CHUNK_BYTES);
+      throw mapDiskFullError(error, BLOB_CHUNK_BYTES);
     } finally {
       signal?.removeEventListener('abort', onAbort);
       this.uploads.delete(upload);
@@ -123,7 +123,7 @@ export class BlobImporter {
       for await (const chunk of chunks) {
         reservation.grow(chunk.length);
         hashes.add(blake3(chunk));
-        if (chunk.length < CHUNK_BYTES) last = chunk;
+        if (chunk.length < BLOB_CHUNK_BYTES) last = chunk;
         else await write(chunk);
       }
       await this.deps.writes.run(async () => {

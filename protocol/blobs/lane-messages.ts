@@ -1,4 +1,6 @@
-/** Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/design/protocol/blob.md. */
+/**
+ * Messages of `/galaxy/lane/1`, which negotiates a fast transfer channel for blobs. See docs/design/protocol/blob.md.
+ */
 import { z } from 'zod';
 import { FAST_CHANNEL_CONNECTIONS_MAX } from '../runtime/p2p/host.js';
 import { defineChannel } from '../wire/channel.js';

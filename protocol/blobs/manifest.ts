@@ -6,7 +6,7 @@
  */
 import { base32 } from 'multiformats/bases/base32';
 import { BLAKE3_BYTES, blake3, createBlake3 } from '../runtime/blake3.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobManifest, BlobRef, BufferOrBuffers } from './blob.js';
 import { blobErrors } from './errors.js';
 
@@ -32,11 +32,11 @@ export function isBlobId(text: string): text is BlobId {
 }
 
 export function chunkCount(size: number): number {
-  return Math.ceil(size / CHUNK_BYTES);
+  return Math.ceil(size / BLOB_CHUNK_BYTES);
 }
 
 export function chunkLength(size: number, chunk: number): number {
-  return Math.min(CHUNK_BYTES, size - chunk * CHUNK_BYTES);
+  return Math.min(BLOB_CHUNK_BYTES, size - chunk * BLOB_CHUNK_BYTES);
 }
 
 export function manifestLength(size: number): number {
@@ -51,13 +51,13 @@ export function encodeManifest(size: number, hashes: Uint8Array): Uint8Array {
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
   view.setBigUint64(4, BigInt(size));
-  view.setUint32(12, CHUNK_BYTES);
+  view.setUint32(12, BLOB_CHUNK_BYTES);
   bytes.set(hashes, MANIFEST_HEADER_BYTES);
   return bytes;
 }
 
 export function manifestToBytes(manifest: BlobManifest): Uint8Array {
-  if (manifest.chunkSize !== CHUNK_BYTES) throw new RangeError(`the chunk size must be ${CHUNK_BYTES} bytes`);
+  if (manifest.chunkSize !== BLOB_CHUNK_BYTES) throw new RangeError(`the chunk size must be ${BLOB_CHUNK_BYTES} bytes`);
   const hashes = new Uint8Array(manifest.chunks.length * BLAKE3_BYTES);
   manifest.chunks.forEach((hash, index) => {
     if (hash.length !== BLAKE3_BYTES) throw new RangeError('a chunk hash must be 32 bytes long');
@@ -88,7 +88,7 @@ export function parseManifest(bytes: Uint8Array, id: BlobId = '?'): BlobManifest
   const size = view.getBigUint64(4);
   if (size > BigInt(BLOB_BYTES_MAX)) throw bad('it declares more than 16 TiB');
   const chunkSize = view.getUint32(12);
-  if (chunkSize !== CHUNK_BYTES) throw bad(`its chunk size of ${chunkSize} bytes is not supported`);
+  if (chunkSize !== BLOB_CHUNK_BYTES) throw bad(`its chunk size of ${chunkSize} bytes is not supported`);
   const count = chunkCount(Number(size));
   if (bytes.length !== MANIFEST_HEADER_BYTES + count * BLAKE3_BYTES) throw bad('it does not have one hash per chunk');
   const chunks = Array.from({ length: count }, (_, index) => {

@@ -7,7 +7,7 @@
 import { chmod, type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Semaphore } from '../runtime/waiting/semaphore.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import { Bitmap, getBitmapByteLength } from './bitmap.js';
 import type { BlobId, BlobManifest, BufferOrBuffers, PartialBlob } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
@@ -56,9 +56,9 @@ export async function readSavedChunkBitmap(paths: PartialBlobPaths, manifest: Bl
 }
 
 export function countReceivedBytes(bitmap: Bitmap, size: number): number {
-  let bytes = bitmap.count * CHUNK_BYTES;
+  let bytes = bitmap.count * BLOB_CHUNK_BYTES;
   const last = bitmap.length - 1;
-  if (bitmap.has(last)) bytes += chunkLength(size, last) - CHUNK_BYTES;
+  if (bitmap.has(last)) bytes += chunkLength(size, last) - BLOB_CHUNK_BYTES;
   return bytes;
 }
 
@@ -114,7 +114,7 @@ export class PartialBlobFile implements PartialBlob {
     });
     if (file === undefined) return undefined;
     const bytes = Buffer.allocUnsafeSlow(chunkLength(this.manifest.size, chunk));
-    const length = await readFully(file, bytes, chunk * CHUNK_BYTES).finally(() => file.close());
+    const length = await readFully(file, bytes, chunk * BLOB_CHUNK_BYTES).finally(() => file.close());
     if (length === bytes.length && isValidChunk(this.manifest, chunk, bytes)) return bytes;
     this.chunks.delete(chunk);
     // Force `release` to save the bitmap, so that the next attempt fetches the chunk again.
@@ -171,8 +171,8 @@ export class PartialBlobFile implements PartialBlob {
     const length = getTotalByteLength(bytes);
     try {
       const file = await this.open();
-      const position = chunk * CHUNK_BYTES;
-      const direct = length === CHUNK_BYTES ? this.directFile : undefined;
+      const position = chunk * BLOB_CHUNK_BYTES;
+      const direct = length === BLOB_CHUNK_BYTES ? this.directFile : undefined;
       const isWritten = direct !== undefined && (await this.deps.direct?.write(direct, bytes, position));
       if (!isWritten) await this.deps.disk.write(file, bytes, position);
     } catch (error) {

@@ -14,7 +14,7 @@ import {
   BLOB_UNSYNCED_BYTES_MAX,
   BLOB_UNSYNCED_MAX,
   BLOB_UNWRITTEN_BYTES_MAX,
-  BLOB_UNWRITTEN_MAX,
+  BLOB_UNWRITTEN_CHUNKS_MAX,
 } from '../wire/limits.js';
 import type { BlobAccessDecision, BlobAccessPolicy, CorruptDataReport } from './access.js';
 import { Bitmap } from './bitmap.js';
@@ -24,8 +24,8 @@ import {
   type BlobOfferDecision,
   type BlobPushConfirmation,
   createBlobProtocolError,
-  encodeConfirm,
   encodeOfferReply,
+  encodePushConfirmations,
   errorToBlobRefusal,
   type OfferedBlob,
   readBufferedChunkHeader,
@@ -58,7 +58,7 @@ export class BlobPushReceiver {
   private readonly incoming = new Map<number, IncomingItem>();
   private readonly writing = new BackpressureWindow({
     bytesMax: BLOB_UNWRITTEN_BYTES_MAX,
-    worksMax: BLOB_UNWRITTEN_MAX,
+    worksMax: BLOB_UNWRITTEN_CHUNKS_MAX,
   });
   /** Limits concurrent syncs separately from writes, so that receiving continues while the disk syncs. */
   private readonly finishing = new BackpressureWindow({
@@ -224,7 +224,7 @@ export class BlobPushReceiver {
     if (this.unconfirmed.length > 1) return;
     this.confirming = this.confirming.then(async () => {
       const items = this.unconfirmed.splice(0, BLOB_OFFER_ITEMS_MAX);
-      await writeFrame(this.wire.stream, encodeConfirm(items));
+      await writeFrame(this.wire.stream, encodePushConfirmations(items));
     });
     // The error is thrown when `run` awaits this promise. Reading from the broken stream fails too.
     this.confirming.catch(() => {});

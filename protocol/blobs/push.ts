@@ -6,8 +6,8 @@ import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { asError, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
-import { within } from '../runtime/waiting/deadline.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_OFFER_BYTES_MAX,
@@ -15,7 +15,7 @@ import {
   BLOB_OFFER_ITEMS_MAX,
   BLOB_OFFER_MANIFEST_BYTES_MAX,
   BLOB_READ_AHEAD_BYTES_MAX,
-  BLOB_READ_AHEAD_MAX,
+  BLOB_READ_AHEAD_CHUNKS_MAX,
   FAST_CHANNEL_BYTES_MIN,
   PROTOCOL_LIMITS,
   PROTOCOLS,
@@ -30,12 +30,12 @@ import {
   batchIntoPackets,
   type ChunkMessage,
   createBlobProtocolError,
+  encodeBlobRequest,
   encodeChunkHeader,
-  encodeRequest,
   errorToBlobRefusal,
   type OfferedBlob,
-  readConfirm,
   readOfferReply,
+  readPushConfirmations,
   skipAbortedBlobs,
 } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
@@ -43,9 +43,9 @@ import { chunkCount, chunkLength, isValidChunk, manifestLength, manifestToBytes 
 import { type BandwidthThrottle, throttlePackets } from './pace.js';
 import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
-export interface PushDeps {
+export interface BlobPushDeps {
   /** Opens streams to the peer, which must already be connected. */
-  host: Pick<Host, 'openStream'>;
+  host: Pick<P2pHost, 'openStream'>;
   fastLane?: Pick<FastTransferChannel, 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'readSmall' | 'quarantine'>;
   clock: Clock;
@@ -53,16 +53,16 @@ export interface PushDeps {
   pace?: BandwidthThrottle | undefined;
 }
 
-export type PushOutcome =
+export type BlobPushOutcome =
   /** The holder has fsynced and recorded the blob. `sent` is false if it already had the blob. */
   | { id: BlobId; held: true; storeId: string; sent: boolean }
   | { id: BlobId; held: false; code: string; reason: string };
 
-export interface PushRequest {
+export interface BlobPushRequest {
   peer: string;
   ids: Iterable<BlobId> | AsyncIterable<BlobId>;
   /** Called once per blob, as soon as its outcome is known. */
-  onOutcome: (outcome: PushOutcome) => void;
+  onOutcome: (outcome: BlobPushOutcome) => void;
 }
 
 /**
@@ -70,11 +70,11 @@ export interface PushRequest {
  * the holder retains partial data for the next attempt.
  * @throws `blobs/stalled`, `blobs/protocol`, host errors, or the signal's reason
  */
-export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: AbortSignal): Promise<void> {
+export async function pushBlobs(deps: BlobPushDeps, request: BlobPushRequest, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
   const openPush = async (first: readonly BlobRef[]) => {
     const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= FAST_CHANNEL_BYTES_MIN;
-    const stream = await within(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
+    const stream = await runWithTimeout(deps.clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
       const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
       return lane ?? deps.host.openStream(request.peer, PROTOCOLS.blob, limit);
     });
@@ -99,7 +99,7 @@ export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: A
 /** Groups blobs into batches that fit one offer. The holder reserves space for a whole batch. */
 async function* batches(
   blobs: Pick<BlobStore, 'size'>,
-  { ids, onOutcome }: PushRequest,
+  { ids, onOutcome }: BlobPushRequest,
 ): AsyncGenerator<BlobRef[], void, undefined> {
   let batch: BlobRef[] = [];
   let bytes = 0;
@@ -142,8 +142,8 @@ class Push {
   private readonly unwatch: () => void;
 
   constructor(
-    private readonly deps: PushDeps,
-    private readonly request: PushRequest,
+    private readonly deps: BlobPushDeps,
+    private readonly request: BlobPushRequest,
     inner: ByteStream,
     private readonly signal: AbortSignal | undefined,
   ) {
@@ -189,7 +189,7 @@ class Push {
       (item) => unsent.get(item)?.has(0) && (offered[item] as OfferedItem).size <= SMALL_BLOB_BYTES_MAX,
     );
     while (small.length > 0) {
-      const items = small.splice(0, BLOB_READ_AHEAD_MAX);
+      const items = small.splice(0, BLOB_READ_AHEAD_CHUNKS_MAX);
       const read = await Promise.all(
         items.map((item) => this.deps.blobs.readSmall?.((offered[item] as OfferedItem).id)),
       );
@@ -206,7 +206,7 @@ class Push {
     }
     yield* pipe(
       this.missing(offered, unsent, failed),
-      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
+      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       this.chunks.reusing(this.stream),
       batchIntoPackets,
@@ -246,7 +246,7 @@ class Push {
     const items = offered.map(({ id, size, manifest }): OfferedBlob => {
       return { id, size, manifest: manifest && manifestToBytes(manifest) };
     });
-    await writeFrame(this.stream, encodeRequest({ kind: 'offer', items }));
+    await writeFrame(this.stream, encodeBlobRequest({ kind: 'offer', items }));
     for (const { id, manifest } of offered) {
       if (manifest === undefined) await this.stream.write(manifestToBytes(await this.deps.blobs.manifest(id)));
     }
@@ -293,7 +293,7 @@ class Push {
     failed: Set<number>,
   ): Promise<void> {
     while (waiting.size > 0) {
-      for (const { item, failure } of await readConfirm(this.reader)) {
+      for (const { item, failure } of await readPushConfirmations(this.reader)) {
         if (!waiting.delete(item)) throw createBlobProtocolError('received an unexpected confirmation');
         const { id } = offered[item] as OfferedItem;
         if (failure === undefined) {

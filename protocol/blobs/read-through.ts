@@ -4,16 +4,16 @@
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import { within } from '../runtime/waiting/deadline.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobStore, IncomingBlob, IncomingBlobCallback } from './blob.js';
 import { blobErrors } from './errors.js';
 
 /** How long a fetch continues after its last reader leaves, since the next range is often requested soon. */
-export const FETCH_LINGER_MS = 10_000;
+export const IDLE_BLOB_FETCH_LINGER_MS = 10_000;
 /** Delay before searching for holders again, after all sources failed during a read. */
-export const REFETCH_DELAY_MS = 1000;
+export const BLOB_REFETCH_DELAY_MS = 1000;
 
 export interface BlobReadRequest {
   id: BlobId;
@@ -35,7 +35,7 @@ export class ReadThroughBlobReader {
    */
   async open(request: BlobReadRequest): Promise<void> {
     if (this.deps.blobs.has(request.id)) return;
-    await within(this.deps.clock, request.waitMs, request.signal, (limit) =>
+    await runWithTimeout(this.deps.clock, request.waitMs, request.signal, (limit) =>
       this.getSharedFetch(request).use(limit, async (coming) => coming),
     );
   }
@@ -45,10 +45,12 @@ export class ReadThroughBlobReader {
     const { blobs, clock } = this.deps;
     let position = start;
     while (position < end) {
-      const index = Math.floor(position / CHUNK_BYTES);
-      const chunk = await within(clock, request.waitMs, request.signal, (limit) => this.chunk(request, index, limit));
+      const index = Math.floor(position / BLOB_CHUNK_BYTES);
+      const chunk = await runWithTimeout(clock, request.waitMs, request.signal, (limit) =>
+        this.chunk(request, index, limit),
+      );
       if (chunk === undefined) return yield* blobs.read(request.id, { start: position, end });
-      const offset = index * CHUNK_BYTES;
+      const offset = index * BLOB_CHUNK_BYTES;
       const part = chunk.subarray(position - offset, end - offset);
       if (part.length === 0)
         throw blobErrors('bad-range', { blob: request.id, start, end, size: offset + chunk.length });
@@ -64,7 +66,7 @@ export class ReadThroughBlobReader {
         return await this.getSharedFetch(request).use(limit, (coming) => coming.chunk(index, limit));
       } catch (error) {
         if (!isDomainError(error) || error.kind !== 'unavailable' || error.code === 'blobs/stopped') throw error;
-        await sleep(this.deps.clock, REFETCH_DELAY_MS, limit);
+        await sleep(this.deps.clock, BLOB_REFETCH_DELAY_MS, limit);
       }
     }
     return undefined;
@@ -119,7 +121,7 @@ class SharedFetch {
     } finally {
       this.readers -= 1;
       if (this.readers === 0 && this.outcome === undefined) {
-        this.cancelLinger = this.clock.after(FETCH_LINGER_MS, () =>
+        this.cancelLinger = this.clock.after(IDLE_BLOB_FETCH_LINGER_MS, () =>
           this.end({ error: new Error('the fetch has no readers left') }),
         );
       }

@@ -12,8 +12,8 @@ import type { Clock } from '../runtime/clock.js';
 import { getErrorMessage, isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
-import { RECREATE_FAILED_REASON, type SmallBlobSyncQueue } from './backlog.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_RECREATE_FAILED_REASON, type SmallBlobSyncQueue } from './backlog.js';
 import type { BlobFile, BlobId, BlobRecheckResult } from './blob.js';
 import { BlobCommitter, type RemoteBlobStorage } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
@@ -60,7 +60,7 @@ async function compareWithRecords(deps: BlobRecoveryDeps, folder: string): Promi
   const missing = new Set(deps.index.ids());
   for (const subfolder of BlobCommitter.fans()) {
     for (const name of await readdir(join(folder, subfolder))) {
-      if (missing.delete(name) || deps.index.damage(name)?.reason === RECREATE_FAILED_REASON) continue;
+      if (missing.delete(name) || deps.index.damage(name)?.reason === BLOB_RECREATE_FAILED_REASON) continue;
       if (!isBlobId(name) || !name.endsWith(subfolder)) {
         deps.log.warn({ file: join(subfolder, name) }, 'ignoring an unexpected file in the blob folder');
         continue;
@@ -159,7 +159,7 @@ export async function hashBlobContent(
   expected: number,
   signal?: AbortSignal,
 ): Promise<HashedFile> {
-  const buffer = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(1, expected)));
+  const buffer = new Uint8Array(Math.min(BLOB_CHUNK_BYTES, Math.max(1, expected)));
   const hashes = new HashList();
   let size = 0;
   while (true) {
@@ -168,7 +168,7 @@ export async function hashBlobContent(
     if (length === 0) break;
     hashes.add(blake3(buffer.subarray(0, length)));
     size += length;
-    if (length < CHUNK_BYTES) break;
+    if (length < BLOB_CHUNK_BYTES) break;
   }
   return { size, manifest: encodeManifest(size, hashes.bytes()) };
 }

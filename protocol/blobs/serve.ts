@@ -6,9 +6,9 @@ import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { FrameReader, toStreamSink, writeFrame } from '../wire/bulk.js';
-import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
+import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_CHUNKS_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobAccessPolicy, CorruptDataReport } from './access.js';
@@ -25,7 +25,7 @@ import {
   encodeGetReply,
   encodeHaveReply,
   errorToBlobRefusal,
-  readRequest,
+  readBlobRequest,
   skipAbortedBlobs,
 } from './frames.js';
 import { IdleTimeoutStream } from './guarded-stream.js';
@@ -34,15 +34,18 @@ import { type BandwidthThrottle, throttlePackets } from './pace.js';
 import { BlobPushReceiver } from './push-receiver.js';
 import { type ReadAheadTask, readAhead } from './read-ahead.js';
 
-/** Files outside the store that peers may fetch as blobs. They can be withdrawn at any time, so they never count as copies. */
-export type PublishedBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' | 'quarantine'>;
+/**
+ * Files outside the store that peers may fetch as blobs. They can be withdrawn at any time, so they never count as
+ * copies.
+ */
+export type ServableExternalBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' | 'quarantine'>;
 
 export interface BlobServerDeps {
-  host: Pick<Host, 'handle'>;
+  host: Pick<P2pHost, 'handle'>;
   fastLane?: Pick<FastTransferChannel, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
   published?:
-    | { blobs: PublishedBlobs; mayServe(peer: string): boolean; pace?: BandwidthThrottle | undefined }
+    | { blobs: ServableExternalBlobs; mayServe(peer: string): boolean; pace?: BandwidthThrottle | undefined }
     | undefined;
   access: BlobAccessPolicy;
   clock: Clock;
@@ -90,7 +93,7 @@ class BlobSession {
 
   async run(takeQuota: () => boolean): Promise<void> {
     try {
-      for (let request = await readRequest(this.reader); request; request = await readRequest(this.reader)) {
+      for (let request = await readBlobRequest(this.reader); request; request = await readBlobRequest(this.reader)) {
         if (!takeQuota()) throw blobErrors('too-many');
         await this.handleRequest(request);
       }
@@ -137,7 +140,7 @@ class BlobSession {
     if (isManifestWanted) await this.stream.write(manifestToBytes(manifest));
     await pipe(
       this.reads(chunks, id, manifest, { start, count: given }),
-      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
+      readAhead<ChunkMessage>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_CHUNKS_MAX }),
       skipAbortedBlobs,
       chunks.reusing(this.stream),
       batchIntoPackets,
@@ -150,7 +153,7 @@ class BlobSession {
    * Returns a manifest, caching the last one. Requests for a blob are consecutive, and large manifests are slow to
    * read.
    */
-  private async getManifest(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<BlobManifest> {
+  private async getManifest(id: BlobId, blobs: ServableExternalBlobs = this.deps.blobs): Promise<BlobManifest> {
     if (this.last?.id === id && blobs.has(id)) return this.last.manifest;
     this.last = { id, manifest: await blobs.manifest(id) };
     return this.last.manifest;

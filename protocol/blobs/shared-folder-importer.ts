@@ -15,7 +15,7 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobManifest, BlobRef, IncomingBlob, IncomingBlobCallback } from './blob.js';
 import type { BlobCommitter } from './blob-committer.js';
 import type { BlobIndex } from './blob-index.js';
@@ -28,7 +28,7 @@ import { MANIFESTS_FOLDER_NAME, NODE_SUBFOLDER_PREFIX } from './shared-folder.js
 /**
  * Minimum blob size for publishing a manifest in the shared folder. Smaller blobs are hashed without noticeable delay.
  */
-export const SHARED_MANIFEST_BLOB_BYTES_MIN = 8 * CHUNK_BYTES;
+export const SHARED_MANIFEST_BLOB_BYTES_MIN = 8 * BLOB_CHUNK_BYTES;
 const SIBLINGS_MAX = 256;
 const IMPORTS_MAX = 4096;
 const LARGE_CONCURRENCY = 4;
@@ -37,7 +37,7 @@ const SMALL_CONCURRENCY = 16;
 const CORRUPT_SKIP_MS = 10 * 60_000;
 const CORRUPT_FILES_MAX = 1000;
 
-export interface SharedFolderImporterDeps {
+export interface SharedFolderBlobImporterDeps {
   index: Pick<BlobIndex, 'has' | 'size' | 'ids' | 'manifestBytes'>;
   shelf: Pick<BlobCommitter, 'place'>;
   disk: Pick<DiskOperations, 'link'>;
@@ -55,7 +55,7 @@ interface PendingImport {
   coming?: IncomingBlob;
 }
 
-export class SharedFolderImporter {
+export class SharedFolderBlobImporter {
   private readonly imports = new Map<BlobId, PendingImport>();
   /** Corrupt files, each with the time until which it is skipped. */
   private readonly corrupt = new Map<string, number>();
@@ -66,7 +66,7 @@ export class SharedFolderImporter {
 
   /** `folder` is this node's own subfolder of the shared folder. */
   constructor(
-    private readonly deps: SharedFolderImporterDeps,
+    private readonly deps: SharedFolderBlobImporterDeps,
     private readonly folder: string,
   ) {}
 
@@ -234,11 +234,16 @@ export class SharedFolderImporter {
   private async chunk(sibling: string, id: BlobId, manifest: BlobManifest, index: number, attempt: AbortController) {
     if (this.deps.index.has(id)) return undefined;
     if (manifest.chunks[index] === undefined) {
-      throw blobErrors('bad-range', { blob: id, start: index * CHUNK_BYTES, end: manifest.size, size: manifest.size });
+      throw blobErrors('bad-range', {
+        blob: id,
+        start: index * BLOB_CHUNK_BYTES,
+        end: manifest.size,
+        size: manifest.size,
+      });
     }
     const bytes = new Uint8Array(chunkLength(manifest.size, index));
     try {
-      await withFile(fileIn(sibling, id), (handle) => readFully(handle, bytes, index * CHUNK_BYTES));
+      await withFile(fileIn(sibling, id), (handle) => readFully(handle, bytes, index * BLOB_CHUNK_BYTES));
       if (isValidChunk(manifest, index, bytes)) return bytes;
       attempt.abort(createDamageError(id));
       throw blobErrors('wrong-bytes', { blob: id, chunk: index });

@@ -9,8 +9,8 @@ import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { encodeFrame, type FrameReader } from '../wire/bulk.js';
 import {
-  BLOB_BATCHED_BYTES_MAX,
-  BLOB_BATCHED_STREAMS_MAX,
+  PIPELINED_BLOB_BYTES_MAX,
+  PIPELINED_BLOB_STREAMS_MAX,
   PROTOCOL_LIMITS,
   SMALL_BLOB_FETCH_CONCURRENCY,
 } from '../wire/limits.js';
@@ -18,7 +18,7 @@ import type { BlobRefusal } from '../wire/messages/blob.pb.js';
 import { PeerRateLimiter } from '../wire/quota.js';
 import type { BlobId } from './blob.js';
 import { blobErrors } from './errors.js';
-import { createBlobProtocolError, encodeRequest, readChunkHeader, readGetReply } from './frames.js';
+import { createBlobProtocolError, encodeBlobRequest, readChunkHeader, readGetReply } from './frames.js';
 import { chunkCount, chunkLength, manifestLength } from './manifest.js';
 import {
   type BlobSource,
@@ -68,7 +68,7 @@ export class SmallBlobClient {
   private pipelineTo(source: BlobSource): Pipeline {
     const open = [...this.pipelines].filter(({ peer, isOpen }) => peer === source.peer && isOpen);
     const [shortest] = open.sort((a, b) => a.length - b.length);
-    if (shortest && (shortest.length < BUSY_REQUESTS || open.length >= BLOB_BATCHED_STREAMS_MAX)) return shortest;
+    if (shortest && (shortest.length < BUSY_REQUESTS || open.length >= PIPELINED_BLOB_STREAMS_MAX)) return shortest;
     const pipeline = new Pipeline(this.deps, source);
     this.pipelines.add(pipeline);
     void pipeline.ended.then(() => this.pipelines.delete(pipeline));
@@ -121,7 +121,7 @@ class Pipeline {
     if (this.length >= SMALL_BLOB_FETCH_CONCURRENCY) throw blobErrors('too-many');
     return new Promise((resolve, reject) => {
       this.requests.push({ resolve, reject, onProgress });
-      this.unsent.push(encodeFrame(encodeRequest({ kind: 'get', id, manifest: true, start: 0, count: 1 })));
+      this.unsent.push(encodeFrame(encodeBlobRequest({ kind: 'get', id, manifest: true, start: 0, count: 1 })));
       queueMicrotask(() => this.flush());
       this.wakeups.tell();
     });
@@ -158,7 +158,7 @@ async function readResponse(reader: FrameReader): Promise<SmallBlobResponse> {
   const { refusal, size, count } = await readGetReply(reader, 1);
   if (refusal !== undefined) return { is: 'refused', refusal };
   if (count !== Math.min(1, chunkCount(size))) throw createBlobProtocolError('received fewer chunks than requested');
-  const isLarge = size > BLOB_BATCHED_BYTES_MAX;
+  const isLarge = size > PIPELINED_BLOB_BYTES_MAX;
   const read = async (length: number) => {
     if (!isLarge) return reader.readExactly(length);
     for await (const _ of reader.stream(length));

@@ -1,8 +1,8 @@
 /** A fetch's connection to one source, over a libp2p stream or a fast transfer channel. */
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
-import { within } from '../runtime/waiting/deadline.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { abortStreamOnSignal, FrameReader } from '../wire/bulk.js';
 import { BLOB_STREAM_CLOSE_TIMEOUT_MS, PROTOCOL_LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { FastTransferChannel } from './fast-lane.js';
@@ -16,7 +16,7 @@ export interface BlobSource {
 }
 
 export interface BlobSourceDialDeps {
-  host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  host: Pick<P2pHost, 'openStream' | 'connect' | 'isConnected'>;
   clock: Clock;
 }
 
@@ -61,7 +61,7 @@ export function dialSource(
   { peer, addresses }: BlobSource,
   signal: AbortSignal,
 ): Promise<ByteStream> {
-  return within(clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
+  return runWithTimeout(clock, PROTOCOL_LIMITS.blob.deadlineMs, signal, async (limit) => {
     if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
     return host.openStream(peer, PROTOCOLS.blob, limit);
   });

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { roleIdsSchema } from '../account/kind.js';
-import { landingContentSchema } from '../account/kinds/landing.js';
+import { landingRequestContentSchema } from '../account/kinds/landing.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, signedTokenSchema } from './shapes.js';
 
@@ -12,8 +12,8 @@ import { entityId, peerId, signedTokenSchema } from './shapes.js';
 const signInResponse = z.object({ home: peerId, handOff: signedTokenSchema.optional() });
 
 const restrictionChange = z.object({ dataset: entityId, access: roleIdsSchema });
-export type RestrictionChange = z.output<typeof restrictionChange>;
-export const RESTRICTIONS_PER_CALL = 100;
+export type DatasetRestrictionChange = z.output<typeof restrictionChange>;
+export const DATASET_RESTRICTIONS_PER_CALL = 100;
 
 export const accountCalls = {
   /** E-mails the account's owner a password reset link, if the home node can send e-mail. */
@@ -69,11 +69,11 @@ export const accountCalls = {
     name: 'landing',
     request: z.object({
       uuid: z.uuid(),
-      runs: landingContentSchema.shape.runs,
+      runs: landingRequestContentSchema.shape.runs,
       account: entityId.optional(),
       claim: z.object({ secret: z.string().max(1024).optional() }).optional(),
     }),
-    response: z.object({ content: landingContentSchema.optional() }),
+    response: z.object({ content: landingRequestContentSchema.optional() }),
   }),
   /**
    * Tells the home of `account` that the access restrictions of some datasets changed, so that it updates their copies
@@ -82,7 +82,7 @@ export const accountCalls = {
   restrictCopies: defineCall({
     protocol: 'account',
     name: 'restrict-copies',
-    request: z.object({ account: entityId, changes: z.array(restrictionChange).max(RESTRICTIONS_PER_CALL) }),
+    request: z.object({ account: entityId, changes: z.array(restrictionChange).max(DATASET_RESTRICTIONS_PER_CALL) }),
     response: z.object({}),
   }),
 };

@@ -1,4 +1,7 @@
-/** Calls with which an institution administers its users whose home is another node. See docs/design/protocol/account.md. */
+/**
+ * Calls with which an institution administers its users whose home is another node. See
+ * docs/design/protocol/account.md.
+ */
 import { z } from 'zod';
 import { timestampSchema } from '../account/kind.js';
 import { defineCall } from '../wire/rpc.js';
@@ -28,10 +31,10 @@ const userAction = z.discriminatedUnion('type', [
   z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
   z.object({ type: z.literal('notify'), notification }),
 ]);
-export type UserAction = z.output<typeof userAction>;
+export type AdminActionOnUser = z.output<typeof userAction>;
 
 const nothing = z.object({});
-export const userActionResults = {
+export const adminActionResultSchemas = {
   disable: nothing,
   purge: nothing,
   verify: nothing,
@@ -44,7 +47,7 @@ export const userActionResults = {
   'sign-out': nothing,
   notify: z.object({ sent: z.boolean() }),
 };
-export type UserActionResult<A extends UserAction> = z.output<(typeof userActionResults)[A['type']]>;
+export type AdminActionResult<A extends AdminActionOnUser> = z.output<(typeof adminActionResultSchemas)[A['type']]>;
 
 /**
  * Performs an administrative action on a user. The caller must be a node of the user's institution.

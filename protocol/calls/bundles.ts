@@ -1,5 +1,6 @@
 /**
- * `/galaxy/bundles/1`, between nodes: lists a node's bundles and offers bundles to it. See docs/design/protocol/bundles.md.
+ * `/galaxy/bundles/1`, between nodes: lists a node's bundles and offers bundles to it. See
+ * docs/design/protocol/bundles.md.
  */
 import { z } from 'zod';
 import { bundleId, signedBundle } from '../trust/bundle.js';

@@ -3,7 +3,7 @@
  * docs/design/protocol/catalog.md.
  */
 import { z } from 'zod';
-import { FINGERPRINT_BYTES } from '../account/catalog.js';
+import { CATALOG_FINGERPRINT_BYTES } from '../account/catalog.js';
 import { runRequirementSchema } from '../account/needs.js';
 import { PEERS_MAX } from '../wire/limits.js';
 import { defineCall } from '../wire/rpc.js';
@@ -15,11 +15,11 @@ export const CATALOG_ENTRIES_MAX = 90_000;
 /** Maximum length of each list of an account's required tools and reference data. */
 export const ACCOUNT_REQUIREMENTS_MAX = 128;
 export const REQUIREMENTS_PER_CALL_MAX = 256;
-export const ACCOUNTS_PER_CALL_MAX = 50;
+export const CATALOG_ACCOUNTS_PER_CALL_MAX = 50;
 
 const fingerprints = (max: number) => z.array(z.string().regex(/^(?:[0-9a-f]{16}){1,2}$/)).max(max);
 const needs = fingerprints(REQUIREMENTS_PER_CALL_MAX);
-const accounts = z.array(entityId).max(ACCOUNTS_PER_CALL_MAX);
+const accounts = z.array(entityId).max(CATALOG_ACCOUNTS_PER_CALL_MAX);
 
 const demandReport = z.object({
   account: entityId,
@@ -44,7 +44,7 @@ export const catalogCalls = {
   advertise: defineCall({
     protocol,
     name: 'advertise',
-    request: z.object({ catalog: z.string().max((CATALOG_ENTRIES_MAX * FINGERPRINT_BYTES * 4) / 3) }),
+    request: z.object({ catalog: z.string().max((CATALOG_ENTRIES_MAX * CATALOG_FINGERPRINT_BYTES * 4) / 3) }),
     response: z.object({}),
   }),
   /** Lists the other serving nodes that meet all of `needs`. When sent to a node, it reports only on itself. */
@@ -68,7 +68,7 @@ export const catalogCalls = {
   report: defineCall({
     protocol,
     name: 'report',
-    request: z.object({ reports: z.array(demandReport).max(ACCOUNTS_PER_CALL_MAX) }),
+    request: z.object({ reports: z.array(demandReport).max(CATALOG_ACCOUNTS_PER_CALL_MAX) }),
     response: z.object({}),
   }),
   /**
@@ -105,7 +105,7 @@ export const catalogCalls = {
     response: z.object({
       accounts: z
         .array(z.object({ account: entityId, username: z.string().max(255), needs }))
-        .max(ACCOUNTS_PER_CALL_MAX),
+        .max(CATALOG_ACCOUNTS_PER_CALL_MAX),
     }),
   }),
 } as const;

@@ -11,7 +11,7 @@ export const DELETION_CHECK_BLOBS_MAX = 1000;
 /** Maximum number of nodes that a response names as blocking deletion. */
 export const DELETION_BLOCKERS_LISTED_MAX = 10;
 
-export const mayDeleteCall = defineCall({
+export const checkBlobDeletionCall = defineCall({
   protocol: 'deletion',
   name: 'may-delete',
   request: z.object({

@@ -4,7 +4,7 @@
  */
 import { defineErrors } from '../runtime/errors.js';
 
-export const directoryErrors = defineErrors('directory', {
+export const accountDirectoryErrors = defineErrors('directory', {
   'email-taken': {
     kind: 'conflict',
     say: 'An account with this e-mail address already exists.',

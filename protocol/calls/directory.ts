@@ -41,9 +41,9 @@ const found = z.object({ account: directoryAccountMessageSchema.nullable() });
 const handOff = signedTokenSchema;
 
 export const LIBRARIES_PER_CALL = 200;
-export const ACCOUNTS_PER_CALL = 2000;
+export const DIRECTORY_ACCOUNTS_PER_CALL_MAX = 2000;
 
-export const directoryCalls = {
+export const accountDirectoryCalls = {
   /**
    * Registers a new account with the caller as its home.
    * @throws `directory/email-taken`, `…/username-taken`, `…/account-exists`
@@ -239,14 +239,14 @@ export const directoryCalls = {
     protocol,
     name: 'libraryLogs',
     request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_CALL) }),
-    response: z.object({ logs: z.array(entityId).max(ACCOUNTS_PER_CALL) }),
+    response: z.object({ logs: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX) }),
   }),
   /** Lists the users of the caller's institution whose home is another node, by id. `next` is the paging cursor. */
   remoteUsers: defineCall({
     protocol,
     name: 'remoteUsers',
     request: z.object({ after: entityId.optional() }),
-    response: z.object({ accounts: z.array(entityId).max(ACCOUNTS_PER_CALL), next: entityId.optional() }),
+    response: z.object({ accounts: z.array(entityId).max(DIRECTORY_ACCOUNTS_PER_CALL_MAX), next: entityId.optional() }),
   }),
   /** Lists the other nodes that have changes to the account that have not reached the repository. */
   waiting: defineCall({

@@ -1,4 +1,7 @@
-/** The calls of `/galaxy/deletion/1` that erase an account. Nodes call the coordinator; see docs/design/protocol/deletion.md. */
+/**
+ * The calls of `/galaxy/deletion/1` that erase an account. Nodes call the coordinator; see
+ * docs/design/protocol/deletion.md.
+ */
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
 import { defineCall } from '../wire/rpc.js';
@@ -33,13 +36,13 @@ export const erasureErrors = defineErrors('erasure', {
 });
 
 export const TOMBSTONES_PAGE_MAX = 200;
-export const FILES_PAGE_MAX = 1000;
-export const HOLDERS_PAGE_MAX = 500;
+export const ERASURE_FILES_PAGE_MAX = 1000;
+export const ERASURE_HOLDERS_PAGE_MAX = 500;
 
 const protocol = 'deletion';
 const count = z.number().int().nonnegative();
 const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
-const blobs = z.array(blob).max(FILES_PAGE_MAX);
+const blobs = z.array(blob).max(ERASURE_FILES_PAGE_MAX);
 const tombstones = z.array(signedTokenSchema).max(TOMBSTONES_PAGE_MAX);
 
 /** Backups and pre-upgrade copies of a data folder, which an erasure does not affect. */
@@ -128,6 +131,6 @@ export const erasureCalls = {
     protocol,
     name: 'erasure-holders',
     request: z.object({ account: entityId, offset: count }),
-    response: z.object({ holders: z.array(holderStatus).max(HOLDERS_PAGE_MAX) }),
+    response: z.object({ holders: z.array(holderStatus).max(ERASURE_HOLDERS_PAGE_MAX) }),
   }),
 } as const;

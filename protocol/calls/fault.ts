@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
 
 /** Delay between accepting a fault and injecting it, so that the response can be sent. */
-export const FAULT_DELAY_MS = 250;
+export const FAULT_INJECTION_DELAY_MS = 250;
 
 export const injectedFaultSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('kill') }),

@@ -1,16 +1,16 @@
 /** Fetches a peer's member list and merges it into the local one. Each item is verified by its own signature. */
 import { describeError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Host } from '../runtime/p2p/host.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import type { MemberList } from '../trust/members.js';
 import { callPeer } from '../wire/rpc.js';
-import { membersCall } from './members.js';
+import { fetchMemberListCall } from './members.js';
 
 /** Maximum number of pages to fetch. A full member list has about fifteen. */
 const PAGES_MAX = 100;
 
 export async function fetchMemberList(
-  deps: { host: Pick<Host, 'openStream'>; members: MemberList; log: Logger },
+  deps: { host: Pick<P2pHost, 'openStream'>; members: MemberList; log: Logger },
   peer: string,
   signal?: AbortSignal,
 ): Promise<void> {
@@ -23,7 +23,7 @@ export async function fetchMemberList(
       const page = await callPeer(
         host,
         peer,
-        membersCall,
+        fetchMemberListCall,
         { version, ...(after === undefined ? {} : { after }) },
         signal,
       );

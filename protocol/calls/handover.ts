@@ -26,12 +26,12 @@ export const INVENTORY_PAGE_MAX = 5000;
 export const INVENTORY_ITEMS_MAX = 1_000_000;
 export const INVENTORY_PAGES_MAX = 20_000;
 /** Maximum number of under-replicated items listed when a comparison has finished. */
-export const UNSAFE_ITEMS_LISTED_MAX = 1000;
+export const AT_RISK_ITEMS_LISTED_MAX = 1000;
 /** Maximum number of under-replicated items listed while a comparison is running. */
-export const UNSAFE_ITEMS_INTERIM_LISTED_MAX = 100;
+export const AT_RISK_ITEMS_INTERIM_LISTED_MAX = 100;
 export const INVENTORY_KINDS = ['account', 'blob'] as const;
 
-export const inventoryItemSchema = z.object({
+export const drainInventoryItemSchema = z.object({
   /** The item's kind. Inventories list accounts before blobs, each ordered by id without duplicates. */
   kind: z.enum(INVENTORY_KINDS),
   id: z.string().regex(/^[0-9A-Za-z-]{1,128}$/),
@@ -42,7 +42,7 @@ export const inventoryItemSchema = z.object({
   /** The institution that a local-only item must not leave. One copy at another of its nodes is required. */
   localTo: z.string().max(200).optional(),
 });
-export type InventoryItem = z.output<typeof inventoryItemSchema>;
+export type DrainInventoryItem = z.output<typeof drainInventoryItemSchema>;
 
 export const underReplicatedItemSchema = z.object({
   kind: z.enum(INVENTORY_KINDS),
@@ -134,7 +134,7 @@ export const handoverCalls = {
     name: 'inventory',
     request: z.object({
       page: z.number().int().nonnegative(),
-      items: z.array(inventoryItemSchema).max(INVENTORY_PAGE_MAX),
+      items: z.array(drainInventoryItemSchema).max(INVENTORY_PAGE_MAX),
       last: z.boolean(),
     }),
     response: z.object({ items: z.number().int().nonnegative() }),
@@ -158,7 +158,7 @@ export const handoverCalls = {
       checked: amount,
       total: amount,
       /** The under-replicated items found so far. */
-      missing: amount.extend({ first: z.array(underReplicatedItemSchema).max(UNSAFE_ITEMS_LISTED_MAX) }),
+      missing: amount.extend({ first: z.array(underReplicatedItemSchema).max(AT_RISK_ITEMS_LISTED_MAX) }),
     }),
   }),
   /**
@@ -176,7 +176,7 @@ export const handoverCalls = {
   cancel: defineCall({ protocol, name: 'cancel', request: z.object({}), response: z.object({}) }),
 } as const;
 
-export const RECEIPT_KIND = 'receipt';
+export const DRAIN_RECEIPT_TOKEN_KIND = 'receipt';
 export { signedTokenSchema as receiptToken };
 
 export type InventoryComparisonResponse = z.output<typeof handoverCalls.compare.response>;
@@ -185,7 +185,7 @@ export type InventoryComparisonResponse = z.output<typeof handoverCalls.compare.
  * Serialises an item as a leaf of the inventory's Merkle tree (protocol/blobs/inventory.ts). Lines sort like their
  * items, because no id character sorts before the space.
  */
-export function formatInventoryLine({ kind, id, bytes, vector }: InventoryItem): string {
+export function toInventoryMerkleLeaf({ kind, id, bytes, vector }: DrainInventoryItem): string {
   const segments = Object.entries(vector ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([segment, seq]) => ` ${segment}=${seq}`);

@@ -3,7 +3,7 @@
  * non-members. See docs/design/protocol/join.md.
  */
 import { z } from 'zod';
-import { networkSchema } from '../trust/credential.js';
+import { networkNameSchema } from '../trust/credential.js';
 import { defineCall } from '../wire/rpc.js';
 import {
   multiaddrs,
@@ -23,10 +23,10 @@ export const reachabilityResultSchema = z.object({
   ok: z.boolean(),
   reason: shortTextSchema,
 });
-export type Reachability = z.output<typeof reachabilityResultSchema>;
+export type ReachabilityCheckResult = z.output<typeof reachabilityResultSchema>;
 
 export const joinRequest = z.object({
-  network: networkSchema,
+  network: networkNameSchema,
   /** The invitation's secret. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
   version,
@@ -66,7 +66,7 @@ export const revocationStatusCall = defineCall({
   protocol: 'join',
   name: 'standing',
   request: z.object({
-    network: networkSchema,
+    network: networkNameSchema,
     /** The caller's credential, in case the coordinator was restored from a backup that predates the join. */
     credential: signedTokenSchema.optional(),
   }),
@@ -75,6 +75,6 @@ export const revocationStatusCall = defineCall({
 });
 
 /** Token kind of the signed response to `<publicUrl>/galaxy-node/reachability?nonce=…`. */
-export const REACHABILITY_KIND = 'reachability';
+export const REACHABILITY_TOKEN_KIND = 'reachability';
 export const REACHABILITY_PATH = '/galaxy-node/reachability';
-export const reachabilitySchema = z.object({ nonce: z.string().max(128) });
+export const reachabilityProofSchema = z.object({ nonce: z.string().max(128) });

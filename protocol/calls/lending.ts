@@ -5,10 +5,10 @@
 
 import { z } from 'zod';
 import { datasetContentSchema } from '../account/content.js';
-import { entrySchemas } from '../account/entries.js';
+import { logEntrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
 import { collectionElement } from '../account/kinds/collection.js';
-import { referenceDataListSchema, toolCodeDigestSchema } from '../account/needs.js';
+import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, shortTextSchema, signedTokenSchema } from './shapes.js';
 
@@ -17,7 +17,7 @@ export const LENT_JOB_ITEMS_MAX = 1000;
 /** Maximum JSON size of the records of a job sent to a lender. */
 export const LENT_JOB_RECORD_BYTES_MAX = 512 * 1024;
 
-const datasetFields = entrySchemas['dataset.created'].pick({
+const datasetFields = logEntrySchemas['dataset.created'].pick({
   id: true,
   history: true,
   hid: true,
@@ -28,7 +28,7 @@ const datasetFields = entrySchemas['dataset.created'].pick({
   genomeBuild: true,
   tags: true,
 } as const);
-const collectionFields = entrySchemas['collection.created'].pick({
+const collectionFields = logEntrySchemas['collection.created'].pick({
   id: true,
   history: true,
   hid: true,
@@ -45,7 +45,7 @@ const extension = z.string().regex(/^[\w.+-]{0,255}$/);
 
 /** The only account data that a lender receives. Inputs include their current content; outputs have none. */
 export const lentJobRecordsSchema = z.object({
-  job: entrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
+  job: logEntrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
   /** The job's owner. Absent for an anonymous user. */
   user: z.object({ email: z.string().max(255), username: z.string().max(255) }).optional(),
   datasets: z
@@ -83,7 +83,7 @@ const slotRequest = z.object({
   toolVersion: z.string().max(255),
   toolDigest,
   toolCode: toolCodeDigestSchema.optional(),
-  references: referenceDataListSchema.optional(),
+  references: requiredDataTableRowsSchema.optional(),
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LENT_JOB_ITEMS_MAX),
 });
 export type LendingSlotRequest = z.output<typeof slotRequest>;
@@ -100,7 +100,7 @@ export const queryLendingSlotCall = defineCall({
 });
 
 const attemptRef = z.object({ account: entityId, job: entityId, attempt: z.number().int().positive() });
-export type LentAttempt = z.output<typeof attemptRef>;
+export type LentJobAttemptRef = z.output<typeof attemptRef>;
 
 const offer = z.object({
   account: entityId,

@@ -1,5 +1,6 @@
 /**
- * `/galaxy/members/1`: synchronises the member lists of two peers. See docs/design/protocol/register.md, "The member list".
+ * `/galaxy/members/1`: synchronises the member lists of two peers. See docs/design/protocol/register.md, "The member
+ * list".
  */
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
@@ -15,7 +16,7 @@ export const memberListVersionSchema = z.object({
 /** Maximum total length of the tokens in one response. */
 export const MEMBERS_PAGE_CHARS = 512 * 1024;
 
-export const membersCall = defineCall({
+export const fetchMemberListCall = defineCall({
   protocol: 'members',
   name: 'members',
   request: z.object({

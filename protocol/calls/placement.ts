@@ -1,4 +1,7 @@
-/** `/galaxy/placement/1`: placement rules, and erasing the outside copies of local-only accounts. See docs/design/protocol/placement.md. */
+/**
+ * `/galaxy/placement/1`: placement rules, and erasing the outside copies of local-only accounts. See
+ * docs/design/protocol/placement.md.
+ */
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
 import { TOKEN_CHARS_MAX } from '../trust/signed.js';
@@ -44,12 +47,12 @@ export const placementErrors = defineErrors('placement', {
 });
 
 const protocol = 'placement';
-export const RULES_PAGE_MAX = 500;
-export const BLOBS_PAGE_MAX = 500;
+export const PLACEMENT_RULES_PAGE_MAX = 500;
+export const PLACEMENT_BLOBS_PAGE_MAX = 500;
 /** Maximum number of owning accounts, each with different placement rules, that are listed for one blob. */
 export const OWNERS_PER_BLOB_MAX = 16;
 
-const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(BLOBS_PAGE_MAX);
+const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(PLACEMENT_BLOBS_PAGE_MAX);
 const count = z.number().int().nonnegative();
 const owner = z.object({ account: entityId, origin: peerId.optional() });
 export type BlobOwner = z.output<typeof owner>;
@@ -62,7 +65,7 @@ export const placementCalls = {
   rules: defineCall({
     protocol,
     name: 'rules',
-    request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(RULES_PAGE_MAX) }),
+    request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(PLACEMENT_RULES_PAGE_MAX) }),
     response: z.object({ digest: sha256HexSchema }),
   }),
   /** Lists the accounts that reference each blob. Only the repository serves this call. */
@@ -70,7 +73,7 @@ export const placementCalls = {
     protocol,
     name: 'owners',
     request: z.object({ blobs }),
-    response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(BLOBS_PAGE_MAX) }),
+    response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(PLACEMENT_BLOBS_PAGE_MAX) }),
   }),
   /** Erases files of a local-only account. `shared` counts those that stay because another account has them too. */
   evictFiles: defineCall({

@@ -1,7 +1,7 @@
 /** Errors of `/galaxy/register/1`. Admission decisions (coordinator/members/admission.ts) use these codes. */
 import { defineErrors } from '../runtime/errors.js';
 
-export const registerErrors = defineErrors('register', {
+export const nodeRegistrationErrors = defineErrors('register', {
   'not-a-member': {
     kind: 'untrusted',
     say: 'This node is not a member of the network.',

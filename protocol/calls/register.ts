@@ -82,7 +82,7 @@ export const registerHelloSchema = z.object({
   credential: signedTokenSchema,
   members: memberListVersionSchema,
 });
-export type HelloMessage = z.output<typeof registerHelloSchema>;
+export type NodeRegistrationHelloMessage = z.output<typeof registerHelloSchema>;
 
 export const LOG_HEADS_PER_HEARTBEAT_MAX = 500;
 
@@ -105,7 +105,7 @@ export const accountLogHeadSchema = z.object({
     .max(CHANGED_ITEMS_PER_HEAD_MAX)
     .optional(),
 });
-export type AccountHead = z.output<typeof accountLogHeadSchema>;
+export type AccountLogHead = z.output<typeof accountLogHeadSchema>;
 
 export const registerHeartbeatSchema = peerLoadSchema.extend({
   kind: z.literal('digest'),
@@ -126,7 +126,7 @@ export const registerHeartbeatSchema = peerLoadSchema.extend({
 });
 
 /** Reports that a command has finished. `code` is the error code if it failed. */
-export const commandResultSchema = z.object({
+export const coordinatorCommandResultSchema = z.object({
   kind: z.literal('done'),
   command: z.number().int().positive(),
   code: z.string().max(128).optional(),
@@ -136,7 +136,7 @@ export const commandResultSchema = z.object({
 export const nodeToCoordinatorSchema = z.discriminatedUnion('kind', [
   registerHelloSchema,
   registerHeartbeatSchema,
-  commandResultSchema,
+  coordinatorCommandResultSchema,
 ]);
 export type NodeToCoordinatorMessage = z.output<typeof nodeToCoordinatorSchema>;
 
@@ -258,7 +258,7 @@ export const coordinatorToNodeSchema = z.discriminatedUnion('kind', [
 ]);
 export type CoordinatorToNodeMessage = z.output<typeof coordinatorToNodeSchema>;
 
-export const registerChannel = defineChannel({
+export const nodeRegistrationChannel = defineChannel({
   protocol: 'register',
   up: nodeToCoordinatorSchema,
   down: coordinatorToNodeSchema,

@@ -6,8 +6,8 @@ import { entityId } from '../account/entries.js';
 export { peerIdSchema as peerId } from '../trust/identity.js';
 export { entityId };
 /** Maximum number of addresses per peer. A machine with more advertises only the first ones. */
-export const ADDRESSES_MAX = 32;
-export const multiaddrs = z.array(z.string().min(1).max(512)).max(ADDRESSES_MAX);
+export const PEER_ADDRESSES_MAX = 32;
+export const multiaddrs = z.array(z.string().min(1).max(512)).max(PEER_ADDRESSES_MAX);
 /** A signed token (JWS in compact form). */
 export const signedTokenSchema = z.string().min(1).max(8192);
 /** Short human-readable text, such as a name or reason. */

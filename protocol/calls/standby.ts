@@ -1,4 +1,6 @@
-/** `/galaxy/standby/1`: the calls of members and of the coordinator's two machines. See docs/design/protocol/standby.md. */
+/**
+ * `/galaxy/standby/1`: the calls of members and of the coordinator's two machines. See docs/design/protocol/standby.md.
+ */
 
 import { z } from 'zod';
 import { defineErrors } from '../runtime/errors.js';
@@ -123,10 +125,10 @@ export const directoryChangeEscrowCalls = {
 
 /** A position in a change feed. The feed's id changes whenever it is reset. */
 const cursor = z.object({ feed: name, position: count });
-export type FeedCursor = z.output<typeof cursor>;
+export type StandbyFeedCursor = z.output<typeof cursor>;
 /** A request for the changes after a cursor. `isStored` acknowledges everything up to `after`. */
 const poll = z.object({ after: cursor.optional(), isStored: z.boolean() });
-export type FeedPoll = z.output<typeof poll>;
+export type StandbyFeedRequest = z.output<typeof poll>;
 /**
  * A page of changes. If `items` is null the cursor is unknown, and the caller must compare everything and continue from
  * `next`.
@@ -139,7 +141,7 @@ export type RepositoryChange = z.output<typeof repositoryChange>;
 
 const lag = z.object({ changes: count, ms: count }).nullable();
 /** How far the standby lags behind a feed. Null during a full comparison. */
-export type FeedLag = z.output<typeof lag>;
+export type StandbyFeedLag = z.output<typeof lag>;
 
 /**
  * Calls with which the standby replicates from the active coordinator.

@@ -1,19 +1,19 @@
 /** Queries the coordinator, over `/galaxy/deletion/1`, for the blobs that can be deleted. */
 import type { RetainedBlob } from '../blobs/blob.js';
-import { mayDeleteCall } from '../calls/deletion.js';
-import type { Host } from '../runtime/p2p/host.js';
+import { checkBlobDeletionCall } from '../calls/deletion.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import { callPeer } from '../wire/rpc.js';
 import type { BlobDeletionContext, BlobDeletionDecision } from './decision.js';
 
 export async function queryDeletableBlobs(
-  deps: { host: Pick<Host, 'openStream'>; coordinator: string },
+  deps: { host: Pick<P2pHost, 'openStream'>; coordinator: string },
   candidates: readonly RetainedBlob[],
   { graceMs, busySince }: Pick<BlobDeletionContext, 'graceMs' | 'busySince'>,
   signal: AbortSignal,
 ): Promise<BlobDeletionDecision[]> {
   const blobs = candidates.map(({ blob, keptAt }) => ({ blob, keptAt }));
   const request = { blobs, graceMs, ...(busySince === undefined ? {} : { busySince }) };
-  const { verdicts, late } = await callPeer(deps.host, deps.coordinator, mayDeleteCall, request, signal);
+  const { verdicts, late } = await callPeer(deps.host, deps.coordinator, checkBlobDeletionCall, request, signal);
   return verdicts.map((verdict) =>
     verdict.may === 'stay' && verdict.because === 'reports' ? { ...verdict, of: late.slice(0, verdict.of) } : verdict,
   );

@@ -1,7 +1,7 @@
 /**
  * Decides whether a blob can be deleted, from its references and the members' reports. All nodes and the repository use
- * this pure function. docs/design/decisions/024-deleting-bytes.md explains why it cannot lose the last copy of a referenced
- * blob.
+ * this pure function. docs/design/decisions/024-deleting-bytes.md explains why it cannot lose the last copy of a
+ * referenced blob.
  */
 import { DELETION_BLOCKERS_LISTED_MAX } from '../calls/deletion.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
@@ -13,7 +13,7 @@ export const DAY_MS = 24 * 3_600_000;
  */
 export const DELETION_GRACE_DAYS_MIN = 1;
 /** Maximum delay between reading another user's dataset, just before its purge, and logging a copy of it. */
-export const DATASET_COPY_WINDOW_MS = 3_600_000;
+export const DATASET_COPY_LOG_DELAY_MS_MAX = 3_600_000;
 
 const ERASED_GRACE_MS = 5000;
 
@@ -68,7 +68,7 @@ export function decideBlobDeletion(
   if (busySince !== undefined && lastUse >= busySince - CLOCK_SKEW_MAX_MS) return { may: 'stay', because: 'work' };
   const of: string[] = [];
   for (const { name, until: reported } of reports) {
-    if ((reported ?? 0) > lastUse + DATASET_COPY_WINDOW_MS || of.length === DELETION_BLOCKERS_LISTED_MAX) break;
+    if ((reported ?? 0) > lastUse + DATASET_COPY_LOG_DELAY_MS_MAX || of.length === DELETION_BLOCKERS_LISTED_MAX) break;
     of.push(name);
   }
   return of.length > 0 ? { may: 'stay', because: 'reports', of } : { may: 'go' };

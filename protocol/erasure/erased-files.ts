@@ -2,7 +2,7 @@
  * Stores the ids of the blobs that erased accounts referenced. A node deletes its list when it has finished. The
  * coordinator retains its list, because a restored node may hold such a blob without the log that referenced it.
  */
-import { FILES_PAGE_MAX } from '../calls/erasure.js';
+import { ERASURE_FILES_PAGE_MAX } from '../calls/erasure.js';
 import type { AccountLog } from '../log/account-log.js';
 import { keyRangeUnder } from '../log/namespaces.js';
 import { deleteRows } from '../runtime/store/delete-rows.js';
@@ -10,21 +10,21 @@ import type { Store, StoreOp } from '../runtime/store/store.js';
 
 export const ERASED_FILES_NAMESPACE = 'erasure.file';
 
-export class ErasedFiles {
+export class ErasedAccountBlobList {
   constructor(private readonly deps: { store: Store; log: () => Pick<AccountLog, 'needs'> }) {}
 
   async add(account: string, blobs: AsyncIterable<string> | Iterable<string>): Promise<void> {
     const ops: StoreOp[] = [];
     for await (const blob of blobs) {
       ops.push({ ns: ERASED_FILES_NAMESPACE, key: `${account}/${blob}`, value: '' });
-      if (ops.length === FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
+      if (ops.length === ERASURE_FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
     }
     await this.deps.store.commit(ops);
   }
 
   async *pages(account: string): AsyncIterable<string[]> {
     const page: string[] = [];
-    for await (const blob of this.list(account)) if (page.push(blob) === FILES_PAGE_MAX) yield page.splice(0);
+    for await (const blob of this.list(account)) if (page.push(blob) === ERASURE_FILES_PAGE_MAX) yield page.splice(0);
     if (page.length > 0) yield page;
   }
 
@@ -36,7 +36,7 @@ export class ErasedFiles {
     const page: string[] = [];
     for await (const blob of this.list(account, after)) {
       const { neededBy, endedAt } = await this.deps.log().needs.of(blob);
-      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === FILES_PAGE_MAX) break;
+      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === ERASURE_FILES_PAGE_MAX) break;
     }
     return page;
   }

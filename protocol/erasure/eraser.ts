@@ -19,9 +19,9 @@ import { listRollbackCopies } from '../runtime/store/migrations/rollback-copy.js
 import type { Store } from '../runtime/store/store.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import { WakeupSignal } from '../runtime/waiting/wakeup.js';
-import type { ErasedFiles } from './erased-files.js';
+import type { ErasedAccountBlobList } from './erased-files.js';
 import { deleteAccountLog, listBlobsInLog } from './log-rows.js';
-import type { AccountErasureState, Tombstones } from './tombstones.js';
+import type { AccountErasureState, AccountTombstoneStore } from './tombstones.js';
 
 export const ERASURE_RETRY_BACKOFF = { firstMs: 1000, mostMs: 60_000 };
 
@@ -41,8 +41,8 @@ export interface ErasureHooks {
 }
 
 export interface AccountEraserDeps {
-  tombstones: Tombstones;
-  files: Pick<ErasedFiles, 'add'>;
+  tombstones: AccountTombstoneStore;
+  files: Pick<ErasedAccountBlobList, 'add'>;
   store: Store;
   log: () => Pick<AccountLog, 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;

@@ -1,6 +1,7 @@
 /**
- * Version 0.2.0 stores segments of an institution's log without checking their writer's credential. The upgrade makes that check
- * and deletes the segments that fail it, so that no member can plant roles at a holder before the holder is upgraded.
+ * Version 0.2.0 stores segments of an institution's log without checking their writer's credential. The upgrade makes
+ * that check and deletes the segments that fail it, so that no member can plant roles at a holder before the holder is
+ * upgraded.
  */
 import { LOG_NAMESPACE } from '../log/namespaces.js';
 import { segmentRowSchema } from '../log/rows.js';

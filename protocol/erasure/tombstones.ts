@@ -10,7 +10,7 @@ import { LOG_NAMESPACE } from '../log/namespaces.js';
 import { readJson, type Store } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import type { Tombstone } from '../trust/erasure.js';
+import type { AccountTombstone } from '../trust/erasure.js';
 
 export const TOMBSTONES_NAMESPACE = 'erasure.tombstone';
 
@@ -23,7 +23,7 @@ const row = z.object({
 });
 export type AccountErasureState = Readonly<z.output<typeof row>>;
 
-export class Tombstones {
+export class AccountTombstoneStore {
   private readonly erasures = new Map<string, AccountErasureState>();
   private readonly listeners = new Listeners();
   private readonly writing = new Semaphore(1);
@@ -31,8 +31,8 @@ export class Tombstones {
 
   private constructor(private readonly store: Store) {}
 
-  static async open(store: Store): Promise<Tombstones> {
-    const tombstones = new Tombstones(store);
+  static async open(store: Store): Promise<AccountTombstoneStore> {
+    const tombstones = new AccountTombstoneStore(store);
     for await (const [account, bytes] of store.iterate(TOMBSTONES_NAMESPACE)) {
       const erasure = row.parse(readJson(bytes));
       // Older versions ignore tombstones, so the log may have been replicated back while one of them was running.
@@ -73,7 +73,7 @@ export class Tombstones {
   }
 
   /** Stores tombstones that are new or have a higher round. The caller must have verified their signatures. */
-  add(tombstones: readonly Tombstone[]): Promise<void> {
+  add(tombstones: readonly AccountTombstone[]): Promise<void> {
     return this.writing.run(() => {
       const fresh = tombstones.filter(({ account, round }) => round > (this.get(account)?.round ?? -1));
       const hasRecords = (account: string) => (this.get(account)?.stage ?? 'ordered') === 'ordered';

@@ -24,12 +24,12 @@ import {
   accountRowSchema,
   createRecordPutOp,
   type LogRowReader,
-  positionRowSchema,
+  segmentPositionRowSchema,
   segmentRowSchema,
 } from './rows.js';
 import { decodeEntry, extendChainHash, hashSegmentHeader } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
-import { MaterialisedAccountView, type StoredView } from './view.js';
+import { MaterialisedAccountView, type PersistedAccountViewData } from './view.js';
 
 export interface AccountLoaderDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
@@ -217,7 +217,7 @@ async function rebuildView(
 function createRecordReader(
   { store, rows }: AccountLoaderDeps,
   { account, onRead }: AccountLoadRequest,
-): StoredView['read'] {
+): PersistedAccountViewData['read'] {
   return (kind, id) => {
     onRead?.();
     const key = getRecordStoreKey(account, kind, id);
@@ -244,7 +244,7 @@ async function loadSegments(deps: AccountLoaderDeps, account: string): Promise<M
     const header = headers.get(text);
     if (header === undefined) throw rows.corrupt(LOG_NAMESPACE.segment, text, 'it is missing');
     headers.delete(text);
-    const position = rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
+    const position = rows.json(segmentPositionRowSchema, LOG_NAMESPACE.position, text, bytes);
     const segment = rows.json(segmentRowSchema, LOG_NAMESPACE.segment, text, header);
     segments.set(text, restoreSegmentState(key, segment, position));
   }

@@ -4,7 +4,7 @@
  * batch.
  */
 
-import type { AccountLogEntry, DraftEntry, SegmentKey, WriterId } from '../account/entry.js';
+import type { AccountLogEntry, DraftEntry, LogWriterId, SegmentKey } from '../account/entry.js';
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { LifecycleService } from '../runtime/lifecycle.js';
 import type { StoreOp } from '../runtime/store/store.js';
@@ -14,7 +14,10 @@ import type { ChangeTimestampSource } from './change-times.js';
 import type { SegmentEntryBatch, SegmentPosition, VersionVector } from './segment.js';
 import type { SharedRecordRef } from './shareable.js';
 
-/** A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the segment. */
+/**
+ * A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the
+ * segment.
+ */
 export interface WriteLease {
   account: string;
   epoch: number;
@@ -50,7 +53,7 @@ export interface EntriesAppliedEvent {
   /** Whether this process wrote the entries. */
   own: boolean;
   /** The journal position of the last entry, if this process wrote the entries. */
-  journal?: { writer: WriterId; position: number };
+  journal?: { writer: LogWriterId; position: number };
 }
 
 export interface AccountLog extends LifecycleService {
@@ -58,7 +61,7 @@ export interface AccountLog extends LifecycleService {
    * This process's writer id. It changes after a failed write, so that a segment in an unknown state is never
    * continued.
    */
-  readonly writer: WriterId;
+  readonly writer: LogWriterId;
   /** The index of the blobs that locally stored accounts reference. */
   readonly needs: Pick<BlobReferenceIndex, 'of' | 'all' | 'onNeeded'>;
   /** Totals and names of all locally stored accounts, available without loading them. */
@@ -102,14 +105,14 @@ export interface AccountLog extends LifecycleService {
   /** Reads and decodes one entry. */
   entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined>;
   /** The journal of one writer, from `position` on (1 is the first). */
-  journal(writer: WriterId, position: number, limit: number): Promise<JournalItem[]>;
+  journal(writer: LogWriterId, position: number, limit: number): Promise<JournalItem[]>;
   /** Lists the local journals, of this process and of earlier starts, with the last position of each. */
-  writers(): Promise<{ writer: WriterId; last: number }[]>;
+  writers(): Promise<{ writer: LogWriterId; last: number }[]>;
   /**
    * Returns the journal position that covers this process's writes up to a record's `applied` time, including
    * uncommitted ones. Changes older than this journal are in those of earlier writers.
    */
-  writtenBy(applied: number): { writer: WriterId; position: number };
+  writtenBy(applied: number): { writer: LogWriterId; position: number };
   /** Closes this process's segment of the account. Appends fail with `log/sealed` until there is a newer lease. */
   seal(account: string): Promise<SegmentPosition | undefined>;
   /** Reverts `seal` after a cancelled handover. The segment continues under the same lease. */

@@ -1,8 +1,8 @@
 /**
  * The in-memory state of one account: its view, clock and segment positions. Memory is ahead of the disk by the pending
  * commits; if one fails, the state is discarded.
- * All entries go through `stageEntries`, which updates the view and returns the matching store operations, so that the two
- * cannot diverge.
+ * All entries go through `stageEntries`, which updates the view and returns the matching store operations, so that the
+ * two cannot diverge.
  */
 import { entryToPatches } from '../account/entries.js';
 import { formatSegmentKey, getWriteStamp, type HybridTime, type SegmentKey } from '../account/entry.js';
@@ -22,7 +22,7 @@ import {
   type SegmentPositionRow,
   type SegmentRow,
 } from './rows.js';
-import { type ChainedEntry, type ChainState, hashSegmentHeader, toHex } from './segment.js';
+import { type HashChainedEntry, type HashChainTip, hashSegmentHeader, toHex } from './segment.js';
 import { createSharingIndexOps } from './shareable.js';
 import type { MaterialisedAccountView } from './view.js';
 
@@ -46,7 +46,7 @@ export interface SegmentState extends SegmentRow {
   readonly key: SegmentKey;
   readonly text: string;
   /** The end of the hash chain. An empty segment has `seq` 0 and the header's hash. */
-  chain: ChainState;
+  chain: HashChainTip;
   bytes: number;
   head?: HeadMark;
   checkpoint?: HeadMark;
@@ -97,7 +97,7 @@ export function restoreSegmentState(key: SegmentKey, row: SegmentRow, position: 
 export function stageEntries(
   state: AccountState,
   segment: SegmentState,
-  entries: readonly ChainedEntry[],
+  entries: readonly HashChainedEntry[],
   applied: number,
   head?: string,
 ): { ops: StoreOp[]; needed: string[] } {

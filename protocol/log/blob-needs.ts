@@ -4,7 +4,7 @@
  * Any blob id in an entry type or field from a newer version counts as referenced, until a version that understands it
  * rebuilds the account.
  */
-import { getEntryDefinition } from '../account/entries.js';
+import { getLogEntryDefinition } from '../account/entries.js';
 import type { AccountLogEntry } from '../account/entry.js';
 import type { BaseRecord, JobOutputFiles } from '../account/kind.js';
 import { getRecordKind } from '../account/kinds.js';
@@ -146,7 +146,7 @@ export class BlobReferenceIndex {
 export function findBlobsInUnknownFields({ type, payload }: Pick<AccountLogEntry, 'type' | 'payload'>): string[] {
   const named = blobsIn(payload);
   if (named.size === 0) return [];
-  const parsed = getEntryDefinition(type)?.schema.safeParse(payload);
+  const parsed = getLogEntryDefinition(type)?.schema.safeParse(payload);
   const read = parsed?.success ? blobsIn(parsed.data) : new Set();
   return [...named].filter((blob) => !read.has(blob));
 }

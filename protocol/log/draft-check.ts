@@ -1,5 +1,5 @@
 /** Validates draft entries before they are appended, since entries are replicated and permanent. */
-import { getCompiledEntrySchema, isEntryType } from '../account/entries.js';
+import { getCompiledEntrySchema, isLogEntryType } from '../account/entries.js';
 import type { DraftEntry, JsonObject } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
@@ -17,7 +17,7 @@ export interface ValidatedDraftEntry {
  * @throws `log/invalid-entry`, `log/too-large`
  */
 export function validateDraftEntry({ type, payload }: DraftEntry): ValidatedDraftEntry {
-  if (!isEntryType(type)) throw accountLogErrors('invalid-entry', { type, reason: 'the entry type is unknown' });
+  if (!isLogEntryType(type)) throw accountLogErrors('invalid-entry', { type, reason: 'the entry type is unknown' });
   if (!isWithinDepthLimit(payload)) {
     throw accountLogErrors('invalid-entry', {
       type,

@@ -9,7 +9,7 @@ import { formatSegmentKey, type SegmentKey } from '../account/entry.js';
 import { type Clock, yieldToEventLoop } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Host } from '../runtime/p2p/host.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import type { Store } from '../runtime/store/store.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
 import { isInstitutionLog } from '../trust/institution.js';
@@ -21,9 +21,9 @@ import { accountLogErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
 import {
   ENTRY_BATCH_LENGTH_MAX,
+  SEGMENT_TOKEN_LENGTH_MAX,
   type SegmentEntryBatch,
   segmentKeySchema,
-  TOKEN_LENGTH_MAX,
   type VersionVector,
   versionVectorSchema,
 } from './segment.js';
@@ -70,11 +70,11 @@ const position = z.number().int().nonnegative();
 
 const wireRun = z.object({
   key: segmentKeySchema,
-  lease: z.string().min(1).max(TOKEN_LENGTH_MAX),
+  lease: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
   base: versionVectorSchema,
   from: z.number().int().positive(),
   entries: z.array(base64).max(ENTRY_BATCH_LENGTH_MAX),
-  head: z.string().min(1).max(TOKEN_LENGTH_MAX),
+  head: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
 });
 
 export const accountLogRpcCalls = {
@@ -164,7 +164,7 @@ export interface LogExchangePolicy {
 
 /** Serves `/galaxy/log/1`. Each sender's journal position is saved only after the corresponding entries. */
 export async function serveAccountLogProtocol(deps: {
-  host: Pick<Host, 'handle'>;
+  host: Pick<P2pHost, 'handle'>;
   log: AccountLog;
   store: Pick<Store, 'get' | 'commit'>;
   clock: Clock;
@@ -249,7 +249,7 @@ export async function serveAccountLogProtocol(deps: {
 }
 
 /** The result of sending an account's log to a holder. */
-export interface LogOfferResult {
+export interface LogTransferResult {
   storeId: string;
   /** The number of entries sent; 0 if the holder was up to date. */
   entries: number;
@@ -259,7 +259,7 @@ export interface LogOfferResult {
 export class LogExchangeClient {
   constructor(
     private readonly deps: {
-      host: Pick<Host, 'openStream'>;
+      host: Pick<P2pHost, 'openStream'>;
       log: AccountLog;
       /**
        * Like `LogExchangePolicy.mayStore`, for pulled entries. If absent, any segment with a valid lease is accepted.
@@ -382,7 +382,7 @@ export class LogExchangeClient {
   }
 
   /** Sends a holder all entries of the account that it is missing. */
-  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogOfferResult> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<LogTransferResult> {
     const { vector: theirs, storeId } = await this.vector(peer, account, signal);
     const ours = await this.deps.log.vector(account);
     let entries = 0;

@@ -16,7 +16,7 @@ const BATCH_ROWS = 4096;
 /** A reducer version that no release uses, which forces every release to rebuild the account. */
 const NEEDS_REBUILD = 0;
 
-export const indexAccounts: MigrationStep = {
+export const buildAccountIndexesStep: MigrationStep = {
   doing: 'indexing the accounts',
   async run({ store, folder, clock, log, progress }) {
     const rows = new LogRowReader({ folder: folder.file(STORE_FOLDER_NAME) });
@@ -44,7 +44,7 @@ export const indexAccounts: MigrationStep = {
  * Downgrade step that deletes the indexes. The older version would not maintain them, and a later upgrade would trust
  * stale rows.
  */
-export const dropAccountIndexes: MigrationStep = {
+export const dropAccountIndexesStep: MigrationStep = {
   doing: 'removing the account indexes',
   async run({ store, progress }) {
     const { account, outline, changed, owner, listed, blob } = LOG_NAMESPACE;

@@ -4,9 +4,9 @@
  */
 import type { RecordSummary } from './record-index.js';
 
-export type ItemKind = 'dataset' | 'collection';
+export type IndexedHistoryItemKind = 'dataset' | 'collection';
 
-export class ItemIndex<T> {
+export class LazyHistoryItemIndex<T> {
   private readonly index = new Map<string, T>();
   private state: 'unwanted' | 'begun' | 'whole' = 'unwanted';
 
@@ -15,10 +15,10 @@ export class ItemIndex<T> {
    * iteration.
    */
   constructor(
-    private readonly rest: Iterator<[ItemKind, RecordSummary]>,
+    private readonly rest: Iterator<[IndexedHistoryItemKind, RecordSummary]>,
     private readonly place: (
       index: Map<string, T>,
-      kind: ItemKind,
+      kind: IndexedHistoryItemKind,
       before: RecordSummary | undefined,
       now: RecordSummary,
     ) => void,
@@ -44,7 +44,7 @@ export class ItemIndex<T> {
     return true;
   }
 
-  change(kind: ItemKind, before: RecordSummary | undefined, now: RecordSummary): void {
+  change(kind: IndexedHistoryItemKind, before: RecordSummary | undefined, now: RecordSummary): void {
     if (this.state !== 'unwanted') this.place(this.index, kind, before, now);
   }
 }

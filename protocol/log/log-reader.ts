@@ -3,18 +3,18 @@
  * but then lost in a failed write would fork the segment.
  */
 
-import { type AccountLogEntry, formatSegmentKey, type SegmentKey, type WriterId } from '../account/entry.js';
+import { type AccountLogEntry, formatSegmentKey, type LogWriterId, type SegmentKey } from '../account/entry.js';
 import { sanitiseForDisplay } from '../runtime/errors.js';
 import type { Store, StoreKeyRange } from '../runtime/store/store.js';
 import type { JournalItem } from './account-log.js';
 import { getEntryStoreKey, keyRangeUnder, LOG_NAMESPACE, toSortableKey } from './namespaces.js';
 import {
+  journalEndRowSchema,
   journalRowSchema,
   type LogRowReader,
-  positionRowSchema,
   type SegmentPositionRow,
+  segmentPositionRowSchema,
   segmentRowSchema,
-  writerRowSchema,
 } from './rows.js';
 import {
   decodeEntry,
@@ -28,18 +28,18 @@ import {
 } from './segment.js';
 import type { SegmentAuthenticator } from './trust.js';
 
-export const JOURNAL_ITEMS_MAX = 10_000;
+export const JOURNAL_ITEMS_PER_READ_MAX = 10_000;
 const HEADS_MAX = 1000;
 
-export interface LogReaderDeps {
+export interface ReplicationLogReaderDeps {
   store: Pick<Store, 'get' | 'iterate'>;
   rows: LogRowReader;
   trust: Pick<SegmentAuthenticator, 'self' | 'signHead'>;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
-export class LogReader {
-  constructor(private readonly deps: LogReaderDeps) {}
+export class ReplicationLogReader {
+  constructor(private readonly deps: ReplicationLogReaderDeps) {}
 
   async *accounts(after = ''): AsyncIterable<string> {
     for await (const [account] of this.deps.store.iterate(LOG_NAMESPACE.account, { gt: after })) {
@@ -51,7 +51,7 @@ export class LogReader {
     const vector: VersionVector = {};
     if (this.deps.isErased?.(account)) return vector;
     for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.position, keyRangeUnder(account))) {
-      const { seq, hash } = this.deps.rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
+      const { seq, hash } = this.deps.rows.json(segmentPositionRowSchema, LOG_NAMESPACE.position, text, bytes);
       vector[text] = { seq, hash };
     }
     return vector;
@@ -59,7 +59,7 @@ export class LogReader {
 
   async position(text: string): Promise<SegmentPositionRow | undefined> {
     const bytes = await this.deps.store.get(LOG_NAMESPACE.position, text);
-    return bytes && this.deps.rows.json(positionRowSchema, LOG_NAMESPACE.position, text, bytes);
+    return bytes && this.deps.rows.json(segmentPositionRowSchema, LOG_NAMESPACE.position, text, bytes);
   }
 
   async entry(key: SegmentKey, seq: number): Promise<AccountLogEntry | undefined> {
@@ -150,14 +150,14 @@ export class LogReader {
     };
   }
 
-  async journal(writer: WriterId, position: number, limit: number): Promise<JournalItem[]> {
+  async journal(writer: LogWriterId, position: number, limit: number): Promise<JournalItem[]> {
     const { store, rows } = this.deps;
     const first = Math.max(1, Math.floor(position));
     const items: JournalItem[] = [];
     const range = {
       gte: `${writer}/${toSortableKey(first)}`,
       lt: keyRangeUnder(writer).lt,
-      limit: Math.min(Math.max(0, limit), JOURNAL_ITEMS_MAX),
+      limit: Math.min(Math.max(0, limit), JOURNAL_ITEMS_PER_READ_MAX),
     };
     for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.journal, range)) {
       const expected = `${writer}/${toSortableKey(first + items.length)}`;
@@ -169,10 +169,10 @@ export class LogReader {
     return items;
   }
 
-  async writers(): Promise<{ writer: WriterId; last: number }[]> {
-    const writers: { writer: WriterId; last: number }[] = [];
+  async writers(): Promise<{ writer: LogWriterId; last: number }[]> {
+    const writers: { writer: LogWriterId; last: number }[] = [];
     for await (const [writer, bytes] of this.deps.store.iterate(LOG_NAMESPACE.writer)) {
-      const { last } = this.deps.rows.json(writerRowSchema, LOG_NAMESPACE.writer, writer, bytes);
+      const { last } = this.deps.rows.json(journalEndRowSchema, LOG_NAMESPACE.writer, writer, bytes);
       if (last > 0) writers.push({ writer, last });
     }
     return writers;

@@ -7,7 +7,7 @@
 import { getStampTime, type JsonObject, type JsonValue, type WriteStamp } from '../account/entry.js';
 import { UNSAFE_PROTO_KEY } from '../account/json.js';
 import { getRecordDefaults, getRecordKind } from '../account/kinds.js';
-import type { RankedValue, RecordPatch, StoredRecord } from '../account/patch.js';
+import type { AttemptRankedFieldValue, RecordPatch, StoredRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
 
@@ -83,7 +83,7 @@ function isLater(stamp: WriteStamp, value: JsonValue, [heldStamp, heldValue]: [W
 type Best = StoredRecord['best'][string];
 
 /** Merges a candidate into a `best` field. Returns the existing value itself if nothing changes. */
-function mergeBest(current: Best | undefined, candidate: RankedValue): Best {
+function mergeBest(current: Best | undefined, candidate: AttemptRankedFieldValue): Best {
   if (current === undefined) return candidate;
   const { rivals: before = [], ...winner } = current;
   const known = [winner, ...before];

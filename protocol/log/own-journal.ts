@@ -3,7 +3,7 @@
  * one process and is retired after a failed write.
  */
 
-import type { SegmentKey, WriterId } from '../account/entry.js';
+import type { LogWriterId, SegmentKey } from '../account/entry.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 import { JournalTimeIndex } from './journal-marks.js';
@@ -23,14 +23,14 @@ export class LocalWriterJournal {
 
   private constructor(
     private readonly deps: LocalWriterJournalDeps,
-    private current: WriterId,
+    private current: LogWriterId,
   ) {}
 
   static async open(deps: LocalWriterJournalDeps): Promise<LocalWriterJournal> {
     return new LocalWriterJournal(deps, await drawWriter(deps));
   }
 
-  get writer(): WriterId {
+  get writer(): LogWriterId {
     return this.current;
   }
 
@@ -46,7 +46,7 @@ export class LocalWriterJournal {
   }
 
   /** Returns the journal position that covers all writes applied up to the given time. */
-  writtenBy(applied: number): { writer: WriterId; position: number } {
+  writtenBy(applied: number): { writer: LogWriterId; position: number } {
     return { writer: this.current, position: this.marks.through(applied) };
   }
 
@@ -56,22 +56,22 @@ export class LocalWriterJournal {
   }
 
   /** Generates a random writer id that is not yet in the store. */
-  drawWriter(): Promise<WriterId> {
+  drawWriter(): Promise<LogWriterId> {
     return drawWriter(this.deps);
   }
 
   /** Switches to a new writer id with an empty journal. */
-  goOnAs(writer: WriterId): void {
+  goOnAs(writer: LogWriterId): void {
     this.current = writer;
     this.marks = new JournalTimeIndex();
   }
 }
 
-export function createJournalEndOp(writer: WriterId, last: number): StoreOp {
+export function createJournalEndOp(writer: LogWriterId, last: number): StoreOp {
   return createJsonPutOp(LOG_NAMESPACE.writer, writer, { last });
 }
 
-async function drawWriter({ store, random }: LocalWriterJournalDeps): Promise<WriterId> {
+async function drawWriter({ store, random }: LocalWriterJournalDeps): Promise<LogWriterId> {
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const writer = randomHex(random, WRITER_BYTES);
     if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) return writer;

@@ -8,7 +8,7 @@ import type { JobOutputFiles } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
 import { RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
 import type { StoredRecord } from '../account/patch.js';
-import { ItemIndex, type ItemKind } from './item-index.js';
+import { type IndexedHistoryItemKind, LazyHistoryItemIndex } from './item-index.js';
 import { assembleListParts, toPartialPlainRecord } from './merge.js';
 
 export interface RecordSummary {
@@ -109,9 +109,9 @@ interface HistoryIndex {
 export class RecordIndex {
   private readonly kinds = new Map<string, Map<string, RecordSummary>>();
   private readonly visible = new Map<string, SortedIds>();
-  private readonly histories = new ItemIndex<HistoryIndex>(this.items(), indexItem);
+  private readonly histories = new LazyHistoryItemIndex<HistoryIndex>(this.items(), indexItem);
   /** Maps each `kind/id` to the records that derive from it. */
-  private readonly dependents = new ItemIndex<string | Set<string>>(this.items(), indexSources);
+  private readonly dependents = new LazyHistoryItemIndex<string | Set<string>>(this.items(), indexSources);
   private uses: UsageCounts | undefined;
   private open: Set<string> | undefined;
   private withRivals: Set<string> | undefined;
@@ -243,7 +243,7 @@ export class RecordIndex {
     return this.histories.build(INDEX_BATCH_SIZE) || this.dependents.build(INDEX_BATCH_SIZE);
   }
 
-  private *items(): Iterator<[ItemKind, RecordSummary]> {
+  private *items(): Iterator<[IndexedHistoryItemKind, RecordSummary]> {
     for (const [kind, summaries] of this.kinds) {
       if (isHistoryItemKind(kind)) for (const one of summaries.values()) yield [kind, one];
     }

@@ -26,7 +26,7 @@ export type SegmentRow = z.output<typeof segmentRowSchema>;
 
 const headMark = z.object({ seq: count, bytes: count });
 
-export const positionRowSchema = z.object({
+export const segmentPositionRowSchema = z.object({
   seq: z.number().int().positive(),
   hash: z.string().regex(/^[0-9a-f]{64}$/),
   /** The time of the last entry. */
@@ -39,7 +39,7 @@ export const positionRowSchema = z.object({
   head: headMark.optional(),
   checkpoint: headMark.optional(),
 });
-export type SegmentPositionRow = z.output<typeof positionRowSchema>;
+export type SegmentPositionRow = z.output<typeof segmentPositionRowSchema>;
 
 export const accountRowSchema = z.object({
   reducer: z.number().int(),
@@ -57,7 +57,7 @@ export type AccountRow = z.output<typeof accountRowSchema>;
 export const journalRowSchema = z.object({ account: hex16, epoch: count, seq: z.number().int().positive() });
 export type JournalRow = z.output<typeof journalRowSchema>;
 
-export const writerRowSchema = z.object({ last: count });
+export const journalEndRowSchema = z.object({ last: count });
 
 export function createJsonPutOp(ns: string, key: string, value: object): StoreOp {
   return { ns, key, value: JSON.stringify(value) };

@@ -1,6 +1,6 @@
 /**
- * Validates a batch ("run") of entries from a peer before anything is stored. `authenticateEntryBatch` verifies the writer's lease
- * and signature, and `verifyChainContinuity` verifies that the entries continue the local copy.
+ * Validates a batch ("run") of entries from a peer before anything is stored. `authenticateEntryBatch` verifies the
+ * writer's lease and signature, and `verifyChainContinuity` verifies that the entries continue the local copy.
  */
 
 import { formatSegmentKey } from '../account/entry.js';
@@ -9,10 +9,10 @@ import { type DomainError, describeError, sanitiseForDisplay } from '../runtime/
 import type { SegmentState } from './account-state.js';
 import { accountLogErrors } from './errors.js';
 import {
-  type ChainedEntry,
-  type ChainState,
   decodeChainedEntries,
   ENTRY_BATCH_BYTES_MAX,
+  type HashChainedEntry,
+  type HashChainTip,
   hashSegmentHeader,
   type SegmentEntryBatch,
   type SegmentHead,
@@ -57,11 +57,11 @@ export function authenticateEntryBatch(
   return { ...run, text, node, isGuest, head, headToken: run.head };
 }
 
-export type ChainCheckResult =
+export type HashChainCheckResult =
   | { refused: DomainError; alarm: boolean; fresh?: undefined }
-  | { refused?: undefined; fresh: ChainedEntry[] };
+  | { refused?: undefined; fresh: HashChainedEntry[] };
 
-export interface ChainCheckContext {
+export interface HashChainCheckContext {
   /** Whether this process writes the segment, in which case no peer can have more of it. */
   isOwn: boolean;
   /** Returns the chain hash and timestamp of a locally stored entry. */
@@ -72,8 +72,8 @@ export interface ChainCheckContext {
 export async function verifyChainContinuity(
   run: AuthenticatedEntryBatch,
   segment: SegmentState | undefined,
-  context: ChainCheckContext,
-): Promise<ChainCheckResult> {
+  context: HashChainCheckContext,
+): Promise<HashChainCheckResult> {
   const { key, text, head } = run;
   const have = segment?.chain.seq ?? 0;
   const header = hashSegmentHeader({ key, lease: run.lease, base: run.base });
@@ -83,7 +83,7 @@ export async function verifyChainContinuity(
     const data = { segment: text, from: run.from, has: have, hash: segment && toHex(segment.chain.hash) };
     return { refused: accountLogErrors('gap', data), alarm: false };
   }
-  const at = async (seq: number): Promise<ChainState> => {
+  const at = async (seq: number): Promise<HashChainTip> => {
     if (seq === 0) return { seq, hash: header, time: '' };
     if (segment && seq === have) return segment.chain;
     return { seq, ...(await context.entry(seq)) };
@@ -105,7 +105,7 @@ export async function verifyChainContinuity(
   return { fresh: entries.filter(({ entry }) => entry.seq > have) };
 }
 
-function rejectAsFork(segment: string, seq: number): ChainCheckResult {
+function rejectAsFork(segment: string, seq: number): HashChainCheckResult {
   return { refused: accountLogErrors('chain-broken', { segment, seq }), alarm: true };
 }
 

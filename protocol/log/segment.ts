@@ -30,8 +30,8 @@ export const PAYLOAD_DEPTH_MAX = 100;
 export const ENTRY_BATCH_BYTES_MAX = (PROTOCOL_LIMITS.log.messageBytesMax / 8) * 5;
 /** Maximum number of entries per batch, which limits batches of tiny entries. */
 export const ENTRY_BATCH_LENGTH_MAX = 100_000;
-export const BASE_SEGMENTS_MAX = 1000;
-export const TOKEN_LENGTH_MAX = 16 * 1024;
+export const PARENT_SEGMENTS_MAX = 1000;
+export const SEGMENT_TOKEN_LENGTH_MAX = 16 * 1024;
 
 export interface SegmentHeader {
   key: SegmentKey;
@@ -63,14 +63,14 @@ export const versionVectorSchema: z.ZodType<VersionVector> = z.record(
 
 export const segmentEntryBatchSchema: z.ZodType<SegmentEntryBatch> = z.object({
   key: segmentKeySchema,
-  lease: z.string().min(1).max(TOKEN_LENGTH_MAX),
+  lease: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
   base: versionVectorSchema.refine(
-    (base) => Object.keys(base).length <= BASE_SEGMENTS_MAX,
+    (base) => Object.keys(base).length <= PARENT_SEGMENTS_MAX,
     'too many segments in the base',
   ),
   from: z.number().int().positive(),
   entries: z.array(z.instanceof(Uint8Array<ArrayBufferLike>)).max(ENTRY_BATCH_LENGTH_MAX),
-  head: z.string().min(1).max(TOKEN_LENGTH_MAX),
+  head: z.string().min(1).max(SEGMENT_TOKEN_LENGTH_MAX),
 });
 
 export function hashSegmentHeader(header: SegmentHeader): Uint8Array {
@@ -145,14 +145,14 @@ export function isWithinDepthLimit(value: unknown, depthMax = PAYLOAD_DEPTH_MAX)
 }
 
 /** The current end of a hash chain, which the next entry must continue. */
-export interface ChainState {
+export interface HashChainTip {
   seq: number;
   hash: Uint8Array;
   /** The time of the last entry; '' before the first. */
   time: HybridTime;
 }
 
-export interface ChainedEntry {
+export interface HashChainedEntry {
   entry: AccountLogEntry;
   bytes: Uint8Array;
   hash: Uint8Array;
@@ -164,10 +164,10 @@ export interface ChainedEntry {
  */
 export function decodeChainedEntries(
   key: SegmentKey,
-  state: ChainState,
+  state: HashChainTip,
   list: readonly Uint8Array[],
-): { entries: ChainedEntry[] } | { reason: string } {
-  const entries: ChainedEntry[] = [];
+): { entries: HashChainedEntry[] } | { reason: string } {
+  const entries: HashChainedEntry[] = [];
   let { seq, hash: previous, time } = state;
   for (const bytes of list) {
     seq++;
@@ -190,7 +190,7 @@ export function decodeChainedEntries(
  * Computes a new segment's base: the segment positions that no other segment's base already covers, like the parents of
  * a Git commit. Listing all segments would make the base grow with every restart.
  */
-export function computeSegmentBase(
+export function computeParentSegmentPositions(
   segments: Iterable<{ key: SegmentKey; base: VersionVector; position: SegmentPosition }>,
 ): VersionVector {
   const all = [...segments];
@@ -207,7 +207,7 @@ export function computeSegmentBase(
   }
   // Key order is epoch order, so the newest segments are retained if there are too many.
   frontier.sort(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(frontier.slice(-BASE_SEGMENTS_MAX));
+  return Object.fromEntries(frontier.slice(-PARENT_SEGMENTS_MAX));
 }
 
 export interface SegmentPosition {

@@ -38,7 +38,7 @@ export function createSharingIndexOps(
 }
 
 /** Queries the owner and sharing indexes. */
-export class ShareableIndex {
+export class OwnerAndSharingIndex {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: OutdatedAccountRebuilder }) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
@@ -63,7 +63,7 @@ const SCANNED_ROWS_MAX = 10_000;
 
 /** Returns up to `max` accounts that share records of these kinds with the given audience. */
 export async function listSharingOwners(
-  log: Pick<ShareableIndex, 'listedFor'>,
+  log: Pick<OwnerAndSharingIndex, 'listedFor'>,
   audience: string,
   kinds: readonly RecordKind[],
   max: number,

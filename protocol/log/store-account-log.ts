@@ -5,14 +5,14 @@
  * A per-account lock was rejected, because each append would wait for the previous fsync.
  */
 
-import { ENTRY_VERSION } from '../account/entries.js';
+import { LOG_ENTRY_SCHEMA_VERSION } from '../account/entries.js';
 import {
   type AccountLogEntry,
   type DraftEntry,
   formatSegmentKey,
   type JsonObject,
+  type LogWriterId,
   type SegmentKey,
-  type WriterId,
 } from '../account/entry.js';
 import { requiresHomeNode } from '../account/home-only.js';
 import type { AccountView, RecordKind } from '../account/records.js';
@@ -38,7 +38,7 @@ import { TIMESTAMP_LEAD_MS_MAX } from './change-times.js';
 import { type ValidatedDraftEntry, validateDraftEntry } from './draft-check.js';
 import { accountLogErrors } from './errors.js';
 import { FutureTimestampWarner } from './future-dates.js';
-import { LogReader } from './log-reader.js';
+import { ReplicationLogReader } from './log-reader.js';
 import { ACCOUNT_CACHE_BYTES_DEFAULT, bytesToCachedRecordCount } from './memory-bound.js';
 import { LOG_NAMESPACES } from './namespaces.js';
 import { LocalWriterJournal } from './own-journal.js';
@@ -46,17 +46,17 @@ import { LogRowReader } from './rows.js';
 import { type AuthenticatedEntryBatch, authenticateEntryBatch, verifyChainContinuity } from './run-check.js';
 import {
   assembleLogEntry,
-  type ChainedEntry,
-  computeSegmentBase,
+  computeParentSegmentPositions,
   decodeEntryPayload,
   encodeEntry,
   extendChainHash,
+  type HashChainedEntry,
   type SegmentEntryBatch,
   type SegmentPosition,
   toHex,
   type VersionVector,
 } from './segment.js';
-import { ShareableIndex, type SharedRecordRef } from './shareable.js';
+import { OwnerAndSharingIndex, type SharedRecordRef } from './shareable.js';
 import type { SegmentAuthenticator } from './trust.js';
 import { AccountStateManager } from './working-memory.js';
 
@@ -95,9 +95,9 @@ class StoreAccountLog implements AccountLog {
   readonly needs: BlobReferenceIndex;
   readonly census: AccountSummaryReader;
   private readonly rows: LogRowReader;
-  private readonly reader: LogReader;
+  private readonly reader: ReplicationLogReader;
   private readonly memory: AccountStateManager;
-  private readonly shareable: ShareableIndex;
+  private readonly shareable: OwnerAndSharingIndex;
   private readonly futureDates: FutureTimestampWarner;
   private readonly sealed = new Map<string, number>();
   /** Accounts whose stored log was deleted. Entries that this process wrote for them may come back from a peer. */
@@ -114,7 +114,7 @@ class StoreAccountLog implements AccountLog {
     const { isErased } = deps;
     this.futureDates = new FutureTimestampWarner(deps);
     this.rows = new LogRowReader({ folder: options.folder });
-    this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
+    this.reader = new ReplicationLogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
     this.memory = new AccountStateManager(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? bytesToCachedRecordCount(ACCOUNT_CACHE_BYTES_DEFAULT) },
@@ -123,11 +123,11 @@ class StoreAccountLog implements AccountLog {
     const view = (account: string) => this.view(account, { inPassing: true });
     const refolding = new OutdatedAccountRebuilder({ store, rows: this.rows, load: view, isErased });
     this.census = new AccountSummaryReader({ store, rows: this.rows, refolding, view });
-    this.shareable = new ShareableIndex({ store, refolding });
+    this.shareable = new OwnerAndSharingIndex({ store, refolding });
     this.needs = new BlobReferenceIndex({ store, refolding });
   }
 
-  get writer(): WriterId {
+  get writer(): LogWriterId {
     return this.ownJournal.writer;
   }
 
@@ -216,15 +216,15 @@ class StoreAccountLog implements AccountLog {
     return this.reader.entry(key, seq);
   }
 
-  journal(writer: WriterId, position: number, limit: number): Promise<JournalItem[]> {
+  journal(writer: LogWriterId, position: number, limit: number): Promise<JournalItem[]> {
     return this.reader.journal(writer, position, limit);
   }
 
-  writtenBy(applied: number): { writer: WriterId; position: number } {
+  writtenBy(applied: number): { writer: LogWriterId; position: number } {
     return this.ownJournal.writtenBy(applied);
   }
 
-  writers(): Promise<{ writer: WriterId; last: number }[]> {
+  writers(): Promise<{ writer: LogWriterId; last: number }[]> {
     return this.reader.writers();
   }
 
@@ -295,10 +295,10 @@ class StoreAccountLog implements AccountLog {
   private stageOwn(state: AccountState, lease: WriteLease, payloads: ValidatedDraftEntry[]) {
     const key: SegmentKey = { account: state.account, epoch: lease.epoch, writer: this.writer };
     const segment = state.segments.get(formatSegmentKey(key)) ?? this.openSegment(state, key, lease);
-    const chained: ChainedEntry[] = [];
+    const chained: HashChainedEntry[] = [];
     let { seq, hash } = segment.chain;
     for (const draft of payloads) {
-      const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: ENTRY_VERSION };
+      const envelope = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: LOG_ENTRY_SCHEMA_VERSION };
       const bytes = encodeEntry(envelope, draft.bytes);
       hash = extendChainHash(hash, bytes);
       // Decode the payload from its bytes, so that this node applies exactly what other nodes will.
@@ -321,7 +321,11 @@ class StoreAccountLog implements AccountLog {
       base,
       position: { seq: chain.seq, hash: toHex(chain.hash) },
     }));
-    return createSegmentState(key, { lease: lease.token, node: this.deps.trust.self, base: computeSegmentBase(known) });
+    return createSegmentState(key, {
+      lease: lease.token,
+      node: this.deps.trust.self,
+      base: computeParentSegmentPositions(known),
+    });
   }
 
   /** Stores a batch whose lease and head have been verified. The caller holds the segment's lock. */

@@ -2,11 +2,11 @@
  * Implements change subscriptions for one view (protocol/account/changes.ts). Each set of changed ids is bounded by the
  * number of tracked records.
  */
-import type { ChangedItems, HistoryItemLocation, ViewChanges } from '../account/changes.js';
+import type { AccountViewChangeFeed, ChangedHistoryItemIds, HistoryItemLocation } from '../account/changes.js';
 import { isHistoryItemKind, type RecordIndex } from './record-index.js';
 
-export class ViewChangeTracker implements ViewChanges {
-  private readonly itemSubscribers = new Map<string, ChangedItems[]>();
+export class ViewChangeTracker implements AccountViewChangeFeed {
+  private readonly itemSubscribers = new Map<string, ChangedHistoryItemIds[]>();
   private readonly jobSubscribers: Set<string>[] = [];
 
   constructor(private readonly outlines: RecordIndex) {}
@@ -19,7 +19,7 @@ export class ViewChangeTracker implements ViewChanges {
     return this.outlines.indexSome();
   }
 
-  followItems(history: string): ChangedItems {
+  followItems(history: string): ChangedHistoryItemIds {
     const items = this.outlines.itemsOf(history);
     const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };
     this.itemSubscribers.set(history, [...(this.itemSubscribers.get(history) ?? []), changed]);

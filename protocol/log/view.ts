@@ -5,7 +5,7 @@
  * history's items. For collections and histories that time is stored separately, since a collection of 1,000 elements
  * would otherwise be rewritten 1,000 times.
  */
-import type { ViewChanges } from '../account/changes.js';
+import type { AccountViewChangeFeed } from '../account/changes.js';
 import type { JsonObject, WriteStamp } from '../account/entry.js';
 import type { JobOutputFiles } from '../account/kind.js';
 import { RECORD_KIND_DEFINITIONS } from '../account/kinds.js';
@@ -53,7 +53,7 @@ export interface PendingIndexUpdates {
 }
 
 /** The persisted data from which an account's view is opened. */
-export interface StoredView {
+export interface PersistedAccountViewData {
   outlines: RecordIndex;
   times: Map<string, number>;
   /** Reads an indexed record. Throws if it is missing. */
@@ -69,7 +69,7 @@ export class MaterialisedAccountView implements AccountView {
   private changeTracker: ViewChangeTracker | undefined;
   private times = new Map<string, number>();
   private news: PendingIndexUpdates = { outlines: new Map(), times: new Map() };
-  private read: StoredView['read'] | undefined;
+  private read: PersistedAccountViewData['read'] | undefined;
   /** The number of the batch that receives new changes. The store saves batches in order. */
   private batch = 1;
   private savedBatch = 0;
@@ -91,7 +91,7 @@ export class MaterialisedAccountView implements AccountView {
 
   static stored(
     account: string,
-    { outlines, times, read }: StoredView,
+    { outlines, times, read }: PersistedAccountViewData,
     recordsMax = RECORDS_MAX,
   ): MaterialisedAccountView {
     const view = new MaterialisedAccountView(account);
@@ -103,7 +103,7 @@ export class MaterialisedAccountView implements AccountView {
   }
 
   /** Attaches a record reader, after which saved records can be evicted and reloaded. */
-  isStored(read: StoredView['read']): void {
+  isStored(read: PersistedAccountViewData['read']): void {
     this.read = read;
   }
 
@@ -134,7 +134,7 @@ export class MaterialisedAccountView implements AccountView {
     return this.loaded + Math.ceil(this.size / perRecord);
   }
 
-  get changes(): ViewChanges {
+  get changes(): AccountViewChangeFeed {
     if (this.successor) return this.successor.changes;
     this.changeTracker ??= new ViewChangeTracker(this.outlines);
     return this.changeTracker;

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { defineCall } from '../wire/rpc.js';
-import { accusationSchema, type MemberAnnouncement } from './announcement.js';
+import { type MemberAnnouncement, peerFailureAccusationSchema } from './announcement.js';
 
 /** Number of hash buckets that are compared separately, so that one change does not transfer the whole list. */
 export const ANNOUNCEMENT_BUCKET_COUNT = 64;
@@ -14,7 +14,7 @@ export const ANNOUNCEMENT_BUCKET_COUNT = 64;
 const RESPONSE_CHARS_MAX = 512 * 1024;
 
 const token = z.string().min(1).max(8192);
-const accusations = z.array(accusationSchema).max(2000);
+const accusations = z.array(peerFailureAccusationSchema).max(2000);
 
 export const syncAnnouncementsCall = defineCall({
   protocol: 'members',

@@ -4,7 +4,7 @@
  * responding. Only changes are gossiped, so a stable network is silent.
  */
 import { z } from 'zod';
-import { networkSchema } from '../trust/credential.js';
+import { networkNameSchema } from '../trust/credential.js';
 import { peerIdSchema, type Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 import { GOSSIP_BYTES_MAX } from '../wire/limits.js';
@@ -18,7 +18,7 @@ export const ANNOUNCED_LOG_PARTNERS_MAX = 16;
 const count = z.number().int().nonnegative();
 
 const announcementSchema = z.object({
-  network: networkSchema,
+  network: networkNameSchema,
   /** Increases with each start of the process. */
   boot: count.max(Number.MAX_SAFE_INTEGER),
   /**
@@ -66,22 +66,22 @@ export function verifyMemberAnnouncement(token: string, network: string): Member
  * Why a member is suspected. `refused`: its connection closed and new ones are refused, so the process is gone.
  * `silent`: a probe timed out, which may be a network fault.
  */
-export const ACCUSATION_CAUSES = ['refused', 'silent'] as const;
+export const PEER_FAILURE_CAUSES = ['refused', 'silent'] as const;
 
-export const accusationSchema = z.object({
+export const peerFailureAccusationSchema = z.object({
   peer: peerIdSchema,
   /** The boot number in the last announcement that the accuser knows. Accusations with outdated numbers are ignored. */
   boot: count,
   refutation: count.max(2 ** 39),
-  cause: z.enum(ACCUSATION_CAUSES),
+  cause: z.enum(PEER_FAILURE_CAUSES),
   /** Whether the accuser's wait for a refutation has timed out. */
   isDead: z.boolean(),
 });
-export type PeerFailureAccusation = z.output<typeof accusationSchema>;
+export type PeerFailureAccusation = z.output<typeof peerFailureAccusationSchema>;
 
 const changeSchema = z.union([
   z.object({ announcement: z.string().min(1).max(GOSSIP_BYTES_MAX) }),
-  z.object({ accusation: accusationSchema }),
+  z.object({ accusation: peerFailureAccusationSchema }),
 ]);
 export type MembershipGossipMessage = z.output<typeof changeSchema>;
 

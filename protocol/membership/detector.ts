@@ -15,10 +15,10 @@
  * cannot follow its decisions.
  */
 import type { PeerFailureAccusation } from './announcement.js';
-import { createObserverHealth, type Liveness, type ObserverHealth, updateObserverHealth } from './liveness.js';
+import { createLocalTimerHealth, type Liveness, type LocalTimerHealth, updateLocalTimerHealth } from './liveness.js';
 
 /** How often `tick` is called, ms. */
-export const DETECTOR_TICK_MS = 250;
+export const FAILURE_DETECTOR_TICK_MS = 250;
 const PROBE_EVERY_MS = 1000;
 /** Probe timeout, after which the peer is accused. This also limits the supported round-trip time. */
 export const LIVENESS_PROBE_TIMEOUT_MS = 1500;
@@ -116,7 +116,7 @@ export class FailureDetector {
   private contacts: ReadonlySet<string> = new Set();
   /** Contacts already probed in this round. */
   private readonly visited = new Set<string>();
-  private observer: ObserverHealth;
+  private observer: LocalTimerHealth;
   private localMs = 0;
   private probedAt = 0;
   private answeredAt = 0;
@@ -129,7 +129,7 @@ export class FailureDetector {
     private readonly options: FailureDetectorOptions,
     nowMs: number,
   ) {
-    this.observer = createObserverHealth(nowMs);
+    this.observer = createLocalTimerHealth(nowMs);
   }
 
   /** Whether an announcement is newer than the known one. The gossip validator relays only those that are. */
@@ -231,11 +231,13 @@ export class FailureDetector {
     this.connections.delete(peer);
   }
 
-  /** Advances the timers and returns the due effects. Call it every `DETECTOR_TICK_MS` with the monotonic time. */
+  /**
+   * Advances the timers and returns the due effects. Call it every `FAILURE_DETECTOR_TICK_MS` with the monotonic time.
+   */
   tick(nowMs: number): FailureDetectorAction[] {
     const elapsedMs = nowMs - this.observer.tickAt;
-    this.observer = updateObserverHealth(this.observer, nowMs, DETECTOR_TICK_MS);
-    this.localMs += Math.min(elapsedMs, 1.5 * DETECTOR_TICK_MS);
+    this.observer = updateLocalTimerHealth(this.observer, nowMs, FAILURE_DETECTOR_TICK_MS);
+    this.localMs += Math.min(elapsedMs, 1.5 * FAILURE_DETECTOR_TICK_MS);
     const effects = this.warn(nowMs);
     if (this.localMs - this.probedAt >= PROBE_EVERY_MS) {
       this.probedAt = this.localMs;
@@ -271,7 +273,7 @@ export class FailureDetector {
   }
 
   /** This process's local health: how punctually its timers fire. */
-  get health(): ObserverHealth {
+  get health(): LocalTimerHealth {
     return this.observer;
   }
 

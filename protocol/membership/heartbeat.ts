@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { locationSchema, timeSchema } from '../trust/credential.js';
 import { peerIdSchema } from '../trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, HEARTBEAT_DIGEST_BYTES_MAX } from '../wire/limits.js';
+import { CLOCK_SKEW_MAX_MS, GOSSIP_HEARTBEAT_BYTES_MAX } from '../wire/limits.js';
 import { membershipErrors } from './errors.js';
 
 /** The states that a node reports for itself. Its liveness is determined by its peers (liveness.ts). */
@@ -46,7 +46,7 @@ export type GossipHeartbeat = z.output<typeof gossipHeartbeatSchema>;
 
 export function encodeHeartbeat(digest: GossipHeartbeat): Uint8Array {
   const bytes = Buffer.from(JSON.stringify(gossipHeartbeatSchema.parse(digest)));
-  if (bytes.byteLength > HEARTBEAT_DIGEST_BYTES_MAX)
+  if (bytes.byteLength > GOSSIP_HEARTBEAT_BYTES_MAX)
     throw new Error(`a heartbeat of ${bytes.byteLength} bytes exceeds the size limit`);
   return bytes;
 }
@@ -57,7 +57,7 @@ export function encodeHeartbeat(digest: GossipHeartbeat): Uint8Array {
  */
 export function decodeHeartbeat(bytes: Uint8Array): GossipHeartbeat {
   const malformed = (reason: string) => membershipErrors('malformed-digest', { reason });
-  if (bytes.byteLength > HEARTBEAT_DIGEST_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
+  if (bytes.byteLength > GOSSIP_HEARTBEAT_BYTES_MAX) throw malformed(`it is too large (${bytes.byteLength} bytes)`);
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString('utf8'));

@@ -8,16 +8,16 @@ import { PEERS_MAX } from '../wire/limits.js';
 import { type GossipHeartbeat, isNewerHeartbeat } from './heartbeat.js';
 import {
   assessLiveness,
-  createObserverHealth,
+  createLocalTimerHealth,
   getLivenessTimeouts,
   type Liveness,
   type LivenessAssessment,
   type LivenessParameters,
-  type ObserverHealth,
-  updateObserverHealth,
+  type LocalTimerHealth,
+  updateLocalTimerHealth,
 } from './liveness.js';
 
-export interface PeerRecord {
+export interface PeerHeartbeatRecord {
   digest: GossipHeartbeat;
   /** When the last heartbeat arrived, on the local monotonic clock. */
   heardAt: number;
@@ -25,12 +25,12 @@ export interface PeerRecord {
   reason: string;
 }
 
-export interface PeerView extends PeerRecord {
+export interface PeerLivenessSnapshot extends PeerHeartbeatRecord {
   peer: string;
   silentMs: number;
 }
 
-export interface PeerChange {
+export interface PeerLivenessChange {
   peer: string;
   /** The previous liveness. Undefined if the peer was not in the table. */
   from: Liveness | undefined;
@@ -51,9 +51,9 @@ export interface PeerTableOptions {
 export type HeartbeatUpdateResult = 'new' | 'newer' | 'restarted' | 'stale';
 
 export class PeerTable {
-  private readonly peers = new Map<string, PeerRecord>();
-  private readonly listeners = new Listeners<PeerChange>();
-  private observer: ObserverHealth;
+  private readonly peers = new Map<string, PeerHeartbeatRecord>();
+  private readonly listeners = new Listeners<PeerLivenessChange>();
+  private observer: LocalTimerHealth;
   private readonly max: number;
 
   constructor(
@@ -61,7 +61,7 @@ export class PeerTable {
     private readonly options: PeerTableOptions,
     nowMs: number,
   ) {
-    this.observer = createObserverHealth(nowMs);
+    this.observer = createLocalTimerHealth(nowMs);
     this.max = options.peersMax ?? PEERS_MAX;
   }
 
@@ -82,7 +82,7 @@ export class PeerTable {
 
   /** Re-evaluates the liveness of all peers. Call it every `tickMs`. */
   tick(nowMs: number): void {
-    this.observer = updateObserverHealth(this.observer, nowMs, this.options.tickMs);
+    this.observer = updateLocalTimerHealth(this.observer, nowMs, this.options.tickMs);
     for (const [peer, record] of this.peers) {
       const assessment = this.judge(record, nowMs);
       const from = record.liveness;
@@ -94,7 +94,7 @@ export class PeerTable {
     }
   }
 
-  get(peer: string): PeerRecord | undefined {
+  get(peer: string): PeerHeartbeatRecord | undefined {
     return this.peers.get(peer);
   }
 
@@ -126,7 +126,7 @@ export class PeerTable {
     return this.peers.size;
   }
 
-  get health(): ObserverHealth {
+  get health(): LocalTimerHealth {
     return this.observer;
   }
 
@@ -139,17 +139,17 @@ export class PeerTable {
   }
 
   /** Returns all peers for display, ordered by PeerId. */
-  snapshot(nowMs: number): PeerView[] {
+  snapshot(nowMs: number): PeerLivenessSnapshot[] {
     return [...this.peers]
       .map(([peer, record]) => ({ peer, ...record, silentMs: Math.max(0, nowMs - record.heardAt) }))
       .sort((a, b) => (a.peer < b.peer ? -1 : 1));
   }
 
-  onChange(listener: (change: PeerChange) => void): () => void {
+  onChange(listener: (change: PeerLivenessChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
-  private judge(record: PeerRecord, nowMs: number): LivenessAssessment {
+  private judge(record: PeerHeartbeatRecord, nowMs: number): LivenessAssessment {
     const parameters = (this.options.parameters ?? getLivenessTimeouts)(this.peers.size + 1);
     const assessment = assessLiveness(record.heardAt, nowMs, parameters, this.observer);
     if (record.digest.state !== 'drained' || assessment.liveness === 'alive') return assessment;
@@ -162,7 +162,7 @@ export class PeerTable {
     if (oldest !== undefined) this.forget(oldest, 'the table is full');
   }
 
-  private notify(change: PeerChange): void {
+  private notify(change: PeerLivenessChange): void {
     const { peer, from, to, reason } = change;
     this.deps.log.info({ peer, from, to, reason }, 'peer liveness changed');
     this.listeners.tell(change);

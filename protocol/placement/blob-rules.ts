@@ -3,7 +3,7 @@
  * content is one blob, so otherwise the strictest owner would block replication of everyone's empty files. A node that
  * holds a blob without its owner's log asks the repository for the owners.
  */
-import { BLOBS_PAGE_MAX, type BlobOwner, OWNERS_PER_BLOB_MAX } from '../calls/placement.js';
+import { type BlobOwner, OWNERS_PER_BLOB_MAX, PLACEMENT_BLOBS_PAGE_MAX } from '../calls/placement.js';
 import { keyRangeUnder, LOG_NAMESPACE } from '../log/namespaces.js';
 import type { Store } from '../runtime/store/store.js';
 import type { PlacementPolicy } from './policy.js';
@@ -90,7 +90,7 @@ export class BlobPlacementRules {
 
   /** Returns all owners of one blob. Concurrent calls are batched into one repository query. */
   async ownersOf(blob: string): Promise<BlobOwner[]> {
-    if (this.nextQuery === undefined || this.nextQuery.blobs.length >= BLOBS_PAGE_MAX) {
+    if (this.nextQuery === undefined || this.nextQuery.blobs.length >= PLACEMENT_BLOBS_PAGE_MAX) {
       const blobs: string[] = [];
       const owners = this.lastQuery.then(() => {
         if (this.nextQuery?.blobs === blobs) this.nextQuery = undefined;
@@ -115,7 +115,7 @@ export class BlobPlacementRules {
       rules.set(blob, owners.length > 0 ? this.ruleFor(owners) : UNKNOWN_OWNER);
     }
     while (unknown.length > 0) {
-      const page = unknown.splice(0, BLOBS_PAGE_MAX);
+      const page = unknown.splice(0, PLACEMENT_BLOBS_PAGE_MAX);
       const owners = await this.deps.askOwners?.(page).catch(() => undefined);
       if (owners === undefined) break;
       const unnamed = this.ruleForUnnamed();

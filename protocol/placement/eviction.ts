@@ -15,7 +15,7 @@ import { defineRpcHandler } from '../wire/rpc.js';
 import type { BlobPlacementRules } from './blob-rules.js';
 import type { PlacementPolicy } from './policy.js';
 
-export const EVICTED_NAMESPACE = 'placement.evicted';
+export const EVICTED_LOGS_NAMESPACE = 'placement.evicted';
 
 /**
  * Records that an account's log was erased from this holder. `serial` identifies the placement rule that required it,
@@ -25,7 +25,7 @@ const mark = z.object({ serial: z.number(), isFinished: z.boolean(), times: z.nu
 type Mark = z.output<typeof mark>;
 
 /** The accounts whose log this holder has erased. The log treats them as absent while they stay local-only. */
-export class EvictedLogs {
+export class EvictedLocalOnlyLogs {
   readonly marks = new Map<string, Mark>();
 
   private constructor(
@@ -33,9 +33,9 @@ export class EvictedLogs {
     private readonly policy: Pick<PlacementPolicy, 'ruleOf'>,
   ) {}
 
-  static async open(store: Store, policy: Pick<PlacementPolicy, 'ruleOf'>): Promise<EvictedLogs> {
-    const evicted = new EvictedLogs(store, policy);
-    for await (const [account, bytes] of store.iterate(EVICTED_NAMESPACE))
+  static async open(store: Store, policy: Pick<PlacementPolicy, 'ruleOf'>): Promise<EvictedLocalOnlyLogs> {
+    const evicted = new EvictedLocalOnlyLogs(store, policy);
+    for await (const [account, bytes] of store.iterate(EVICTED_LOGS_NAMESPACE))
       evicted.marks.set(account, mark.parse(readJson(bytes)));
     return evicted;
   }
@@ -51,14 +51,14 @@ export class EvictedLogs {
   }
 
   async set(account: string, next: Mark): Promise<void> {
-    await this.store.commit([{ ns: EVICTED_NAMESPACE, key: account, value: JSON.stringify(next) }]);
+    await this.store.commit([{ ns: EVICTED_LOGS_NAMESPACE, key: account, value: JSON.stringify(next) }]);
     this.marks.set(account, next);
   }
 }
 
 export interface LocalOnlyDataEvictorDeps {
   blobRules: BlobPlacementRules;
-  evicted: EvictedLogs;
+  evicted: EvictedLocalOnlyLogs;
   store: Store;
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;

@@ -2,12 +2,12 @@
  * Distributes placement rules: each process sends all its rules to a peer that connects, and new rules to all connected
  * peers. A restored coordinator thus recovers them from any member. If there are no rules, nothing is sent.
  */
-import { placementCalls, RULES_PAGE_MAX } from '../calls/placement.js';
+import { PLACEMENT_RULES_PAGE_MAX, placementCalls } from '../calls/placement.js';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { Host } from '../runtime/p2p/host.js';
+import type { P2pHost } from '../runtime/p2p/host.js';
 import { getExponentialDelayMs } from '../runtime/waiting/backoff.js';
 import { raceWithAbortSignal } from '../runtime/waiting/deadline.js';
 import { KeyedMutex } from '../runtime/waiting/keyed-mutex.js';
@@ -18,7 +18,7 @@ import type { PlacementRules } from './rules.js';
 const RETRY = { firstMs: 250, mostMs: 30_000 };
 
 export interface PlacementRuleExchangeDeps {
-  host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
+  host: Pick<P2pHost, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
   rules: PlacementRules;
   /** Handlers for the protocol's other calls. */
   answers: Parameters<typeof serveCalls>[2];
@@ -123,7 +123,7 @@ function pagesOf(tokens: readonly string[]): string[][] {
   const pages: string[][] = [];
   let chars = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
-    if (chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === RULES_PAGE_MAX) {
+    if (chars > PROTOCOL_LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === PLACEMENT_RULES_PAGE_MAX) {
       pages.push([]);
       chars = 0;
     }

@@ -22,16 +22,16 @@ import {
   type PlacementNodeInfo,
   type PlacementOwnerInfo,
 } from './decisions.js';
-import { getLatestAccountRule, type PlacementRules } from './rules.js';
+import { getLatestAccountPlacementRule, type PlacementRules } from './rules.js';
 
-export interface PlacementNetwork {
+export interface PlacementMembershipView {
   members: Pick<MemberList, 'coordinator' | 'institutionOf' | 'byNumber' | 'version'>;
   statusOf(peer: string): { state: string; version?: string | undefined } | undefined;
   /** The coordinator's standby. Only the coordinator sends data to it. */
   standby?(): Pick<CoordinatorListEntry, 'peerId' | 'institution'> | undefined;
 }
 
-export interface PlacementDeps {
+export interface PlacementPolicyDeps {
   /** This process's PeerId. */
   self: string;
   rules: PlacementRules;
@@ -55,17 +55,17 @@ export type AccountOrBlobOwner = string | BlobOwner;
 export class PlacementPolicy {
   readonly self: string;
   readonly rules: PlacementRules;
-  private network: PlacementNetwork | undefined;
+  private network: PlacementMembershipView | undefined;
   /** Account → the node that created it, cached from the stored logs. */
   private readonly origins = new Map<string, string>();
   private cachedIndex: MemberIndex | undefined;
 
-  constructor(private readonly deps: PlacementDeps) {
+  constructor(private readonly deps: PlacementPolicyDeps) {
     this.self = deps.self;
     this.rules = deps.rules;
   }
 
-  use(network: PlacementNetwork): void {
+  use(network: PlacementMembershipView): void {
     this.network = network;
   }
 
@@ -149,12 +149,12 @@ export class PlacementPolicy {
    * Returns the account's placement rule, if the account is or ever was local-only. Rules that another institution
    * signed are ignored.
    */
-  ruleOf(owner: AccountOrBlobOwner): ReturnType<typeof getLatestAccountRule> {
+  ruleOf(owner: AccountOrBlobOwner): ReturnType<typeof getLatestAccountPlacementRule> {
     const signed = this.rules.accounts.get(typeof owner === 'string' ? owner : owner.account);
     if (signed === undefined) return undefined;
     const institution = this.institutionOfPeer(this.originOf(owner));
     const counts = (signer: string) => institution === undefined || this.institutionOfPeer(signer) === institution;
-    return getLatestAccountRule([...signed].filter(([signer]) => counts(signer)));
+    return getLatestAccountPlacementRule([...signed].filter(([signer]) => counts(signer)));
   }
 
   isLocalOnly(owner: AccountOrBlobOwner): boolean {

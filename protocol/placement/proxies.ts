@@ -1,4 +1,6 @@
-/** Decides which members may proxy an account's requests. The proxy, the coordinator and the home all apply these rules. */
+/**
+ * Decides which members may proxy an account's requests. The proxy, the coordinator and the home all apply these rules.
+ */
 import { defineErrors } from '../runtime/errors.js';
 import type { MemberList } from '../trust/members.js';
 import type { AccountOrBlobOwner, PlacementPolicy } from './policy.js';
@@ -36,13 +38,13 @@ export const entranceErrors = defineErrors('entrance', {
   },
 });
 
-export interface ProxyRulesDeps {
+export interface ProxyPermissionPolicyDeps {
   members: Pick<MemberList, 'get' | 'list' | 'institutionOf'>;
   placement: Pick<PlacementPolicy, 'factsOf' | 'whyNot'>;
 }
 
-export class ProxyRules {
-  constructor(private readonly deps: ProxyRulesDeps) {}
+export class ProxyPermissionPolicy {
+  constructor(private readonly deps: ProxyPermissionPolicyDeps) {}
 
   get hasEntrances(): boolean {
     return this.deps.members.list().some(({ entrance }) => entrance);

@@ -14,7 +14,7 @@ import { Semaphore } from '../runtime/waiting/semaphore.js';
 import type { Signer } from '../trust/identity.js';
 import { signToken, verifySignedToken } from '../trust/signed.js';
 
-export const RULES_NAMESPACE = 'placement.rule';
+export const PLACEMENT_RULES_NAMESPACE = 'placement.rule';
 const KIND = 'placement';
 const RULE_CHARS_MAX = 64 * 2 ** 20;
 
@@ -56,7 +56,7 @@ export class PlacementRules {
 
   static async open(store: Pick<Store, 'iterate' | 'commit'>): Promise<PlacementRules> {
     const rules = new PlacementRules(store);
-    for await (const [, bytes] of store.iterate(RULES_NAMESPACE))
+    for await (const [, bytes] of store.iterate(PLACEMENT_RULES_NAMESPACE))
       rules.put(verifyPlacementRule(Buffer.from(bytes).toString('utf8')));
     return rules;
   }
@@ -109,7 +109,9 @@ export class PlacementRules {
     }
     if (fresh.size === 0) return;
     if (this.chars > RULE_CHARS_MAX) throw placementErrors('too-many-rules');
-    await this.store.commit([...fresh].map(([key, { token }]) => ({ ns: RULES_NAMESPACE, key, value: token })));
+    await this.store.commit(
+      [...fresh].map(([key, { token }]) => ({ ns: PLACEMENT_RULES_NAMESPACE, key, value: token })),
+    );
     for (const one of fresh.values()) this.put(one);
     this.listeners.tell();
   }
@@ -128,7 +130,7 @@ export class PlacementRules {
 }
 
 /** Returns an account's latest placement rule, with its signer. Of two with the same serial, the stricter one wins. */
-export function getLatestAccountRule(
+export function getLatestAccountPlacementRule(
   rules: Iterable<[string, AccountPlacementRule]>,
 ): (AccountPlacementRule & { signer: string }) | undefined {
   return Array.from(rules, ([signer, one]) => ({ ...one, signer })).sort(

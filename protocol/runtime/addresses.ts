@@ -108,7 +108,7 @@ export function resolveClientAddress(
 }
 
 /** Returns the key that identifies a client machine: its IPv4 address or IPv6 /64. Other text is returned unchanged. */
-export function getClientNetworkKey(address: string): string {
+export function getClientIpOrSubnet(address: string): string {
   const parsed = parseAddress(address);
   if (parsed === undefined) return address;
   return parsed.bits === 32 ? String(parsed.value) : `${parsed.value >> 64n}/64`;

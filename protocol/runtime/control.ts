@@ -10,16 +10,22 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Clock, systemClock } from './clock.js';
-import { CONTROL_SOCKET, DataFolder, folderErrors, getFallbackSocketName, isPermissionError } from './data-folder.js';
+import {
+  CONTROL_SOCKET,
+  DataFolder,
+  dataFolderErrors,
+  getFallbackSocketName,
+  isPermissionError,
+} from './data-folder.js';
 import { createPreformattedError, DomainError, defineErrors, describeError, type ErrorData } from './errors.js';
 import type { LifecycleService } from './lifecycle.js';
 import type { Logger } from './logging/logger.js';
 import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
-import { waitAtMost, within } from './waiting/deadline.js';
+import { runWithTimeout, waitAtMost } from './waiting/deadline.js';
 
 const QUERY_TIMEOUT_MS = 20_000;
 
-export const controlErrors = defineErrors('control', {
+export const controlSocketErrors = defineErrors('control', {
   'not-running': {
     kind: 'unavailable',
     say: 'No process is running on {folder}{copy}.',
@@ -58,7 +64,7 @@ export const controlErrors = defineErrors('control', {
 });
 
 export type ControlProgressCallback = (progress: Record<string, unknown>) => void;
-export type ControlHandler = (
+export type ControlCommandHandler = (
   args: Record<string, unknown>,
   progress: ControlProgressCallback,
   signal: AbortSignal,
@@ -93,14 +99,14 @@ const STOP_WAIT_MS = 5000;
 const SOCKET_PATH_MAX = 100;
 const NEWLINE = 0x0a;
 
-export class ControlServer implements LifecycleService {
+export class ControlSocketServer implements LifecycleService {
   private server: Server | undefined;
   private readonly sockets = new Set<Socket>();
   private readonly pending = new Set<Promise<void>>();
 
   constructor(
     private readonly deps: { folder: DataFolder; log: Logger; clock?: Clock },
-    private readonly handlers: Record<string, ControlHandler>,
+    private readonly handlers: Record<string, ControlCommandHandler>,
   ) {}
 
   /**
@@ -118,7 +124,7 @@ export class ControlServer implements LifecycleService {
       rmSync(path, { force: true });
       await listen(server, path);
     } catch (cause) {
-      throw controlErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
+      throw controlSocketErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
     }
     server.on('error', (error) => log.error({ err: error }, 'control socket error'));
     this.server = server;
@@ -182,10 +188,10 @@ export class ControlServer implements LifecycleService {
   private async answer(text: string | undefined, send: (line: object) => void, signal: AbortSignal): Promise<void> {
     try {
       if (text === undefined)
-        throw controlErrors('malformed', { reason: `it has more than ${REQUEST_BYTES_MAX} bytes` });
+        throw controlSocketErrors('malformed', { reason: `it has more than ${REQUEST_BYTES_MAX} bytes` });
       const { command, args } = parseRequest(text);
       const handler = Object.hasOwn(this.handlers, command) ? this.handlers[command] : undefined;
-      if (handler === undefined) throw controlErrors('unknown-command', { command });
+      if (handler === undefined) throw controlSocketErrors('unknown-command', { command });
       send({ result: (await handler(args, (progress) => send({ progress }), signal)) ?? null });
     } catch (error) {
       if (signal.aborted) return;
@@ -203,7 +209,7 @@ export class ControlServer implements LifecycleService {
  * Sends a command to the process running on a data folder.
  * @throws `control/not-running`, or the command's own error
  */
-export async function callControl(
+export async function sendControlCommand(
   folder: string,
   command: string,
   args: Record<string, unknown>,
@@ -214,8 +220,8 @@ export async function callControl(
   if (lock?.control === undefined) {
     const original = DataFolder.runningOnOriginal(folder);
     const copy = original === undefined ? '' : `, which is a copy of the folder that process ${original.pid} is using`;
-    if (lock !== undefined) throw controlErrors('starting', { folder, pid: lock.pid });
-    throw controlErrors('not-running', { folder, copy });
+    if (lock !== undefined) throw controlSocketErrors('starting', { folder, pid: lock.pid });
+    throw controlSocketErrors('not-running', { folder, copy });
   }
   const path = lock.control;
   return new Promise((resolve, reject) => {
@@ -232,7 +238,9 @@ export async function callControl(
       if (settled) return;
       const parsed = answer.safeParse(asJson(line));
       if (!parsed.success)
-        return settle(() => reject(controlErrors('malformed', { reason: 'the response has an unexpected format' })));
+        return settle(() =>
+          reject(controlSocketErrors('malformed', { reason: 'the response has an unexpected format' })),
+        );
       if ('progress' in parsed.data) return onProgress(parsed.data.progress);
       if ('error' in parsed.data) {
         const { code, message, mend, data } = parsed.data.error;
@@ -249,12 +257,12 @@ export async function callControl(
     });
     socket.on('error', (cause) =>
       settle(() => {
-        if (connected) reject(controlErrors('broken', {}, { cause }));
-        else if (isPermissionError(cause)) reject(folderErrors('no-permission', { folder }, { cause }));
-        else reject(controlErrors('not-running', { folder, copy: '' }));
+        if (connected) reject(controlSocketErrors('broken', {}, { cause }));
+        else if (isPermissionError(cause)) reject(dataFolderErrors('no-permission', { folder }, { cause }));
+        else reject(controlSocketErrors('not-running', { folder, copy: '' }));
       }),
     );
-    socket.on('close', () => settle(() => reject(controlErrors('broken'))));
+    socket.on('close', () => settle(() => reject(controlSocketErrors('broken'))));
     socket.on('data', (chunk: Buffer) => {
       let from = 0;
       for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, from)) {
@@ -266,24 +274,24 @@ export async function callControl(
       rest.push(chunk.subarray(from));
       bytes += chunk.byteLength - from;
       if (bytes > RESPONSE_BYTES_MAX)
-        settle(() => reject(controlErrors('malformed', { reason: 'the response is too large' })));
+        settle(() => reject(controlSocketErrors('malformed', { reason: 'the response is too large' })));
     });
   });
 }
 
 /**
- * Like `callControl`, with a timeout, for commands that should respond immediately.
- * @throws `control/silent`, or the errors of `callControl`
+ * Like `sendControlCommand`, with a timeout, for commands that should respond immediately.
+ * @throws `control/silent`, or the errors of `sendControlCommand`
  */
-export function callControlWithTimeout(
+export function sendControlCommandWithTimeout(
   folder: string,
   command: string,
   clock: Clock = systemClock,
   args: Record<string, unknown> = {},
 ): Promise<unknown> {
-  return within(clock, QUERY_TIMEOUT_MS, undefined, (limit) =>
-    callControl(folder, command, args, undefined, limit).catch((error: unknown) => {
-      throw limit.aborted ? controlErrors('silent', { folder, seconds: QUERY_TIMEOUT_MS / 1000 }) : error;
+  return runWithTimeout(clock, QUERY_TIMEOUT_MS, undefined, (limit) =>
+    sendControlCommand(folder, command, args, undefined, limit).catch((error: unknown) => {
+      throw limit.aborted ? controlSocketErrors('silent', { folder, seconds: QUERY_TIMEOUT_MS / 1000 }) : error;
     }),
   );
 }
@@ -325,10 +333,10 @@ function parseRequest(text: string): z.output<typeof request> {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw controlErrors('malformed', { reason: 'it is not JSON' }, { cause: error });
+    throw controlSocketErrors('malformed', { reason: 'it is not JSON' }, { cause: error });
   }
   const { data, problem } = validateWithSchema(request, value);
-  if (problem !== undefined) throw controlErrors('malformed', { reason: formatSchemaProblem(problem) });
+  if (problem !== undefined) throw controlSocketErrors('malformed', { reason: formatSchemaProblem(problem) });
   return data;
 }
 
@@ -342,7 +350,7 @@ function socketPath(folder: string): string {
   const { uid, outside } = privateFolder();
   const path = join(outside, getFallbackSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {
-    throw controlErrors('cannot-listen', {
+    throw controlSocketErrors('cannot-listen', {
       path,
       reason: 'the paths of both the data folder and the temporary folder are too long for a socket',
     });
@@ -350,12 +358,12 @@ function socketPath(folder: string): string {
   try {
     mkdirSync(outside, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw controlErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
+    throw controlSocketErrors('cannot-listen', { path, reason: (cause as Error).message }, { cause });
   }
   // Any user can create folders in the temporary folder, so check the owner and permissions.
   const stats = lstatSync(outside);
   if (!stats.isDirectory() || stats.uid !== uid || (stats.mode & 0o077) !== 0) {
-    throw controlErrors('cannot-listen', { path, reason: `${outside} is not a private folder of this user` });
+    throw controlSocketErrors('cannot-listen', { path, reason: `${outside} is not a private folder of this user` });
   }
   return path;
 }
@@ -374,7 +382,7 @@ export function prepareFallbackSocketFolder(folder: string): string {
   try {
     socketPath(folder);
   } catch {
-    // Ignore the error here: `ControlServer.start` reports it.
+    // Ignore the error here: `ControlSocketServer.start` reports it.
   }
   return privateFolder().outside;
 }

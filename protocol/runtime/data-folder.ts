@@ -25,7 +25,7 @@ import { z } from 'zod';
 import { defineErrors, isDomainError } from './errors.js';
 import { formatSchemaProblem, validateWithSchema } from './text/schema-messages.js';
 
-export const folderErrors = defineErrors('folder', {
+export const dataFolderErrors = defineErrors('folder', {
   'not-initialised': {
     kind: 'bad-request',
     say: 'There is no {kind} in {folder} yet.',
@@ -87,7 +87,7 @@ export const folderErrors = defineErrors('folder', {
  * The data folder's format version. Each increase needs a migration in node/app/migrations.ts and
  * coordinator/app/migrations.ts.
  */
-export const FOLDER_FORMAT = 3;
+export const DATA_FOLDER_FORMAT_VERSION = 3;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 
 const folderFile = z.object({
@@ -113,8 +113,8 @@ const folderFile = z.object({
   onTerminate: z.enum(['away', 'drain']).optional(),
 });
 
-export type FolderInfo = z.output<typeof folderFile>;
-export type FolderKind = FolderInfo['kind'];
+export type DataFolderInfo = z.output<typeof folderFile>;
+export type DataFolderKind = DataFolderInfo['kind'];
 
 const lockFile = z.object({
   pid: z.number().int().positive(),
@@ -125,7 +125,7 @@ const lockFile = z.object({
 });
 
 /** The content of `process.lock`, through which CLI commands find the running process. */
-export type LockInfo = z.output<typeof lockFile>;
+export type ProcessLockInfo = z.output<typeof lockFile>;
 
 export class DataFolder {
   private locked = false;
@@ -133,7 +133,7 @@ export class DataFolder {
 
   constructor(
     readonly path: string,
-    readonly info: FolderInfo,
+    readonly info: DataFolderInfo,
   ) {}
 
   file(...parts: string[]): string {
@@ -144,10 +144,10 @@ export class DataFolder {
    * Creates the folder if necessary and writes `folder.json`.
    * @throws `folder/already-initialised`, `folder/unwritable`
    */
-  static create(path: string, info: Omit<FolderInfo, 'format' | 'boot'>): DataFolder {
+  static create(path: string, info: Omit<DataFolderInfo, 'format' | 'boot'>): DataFolder {
     const folder = resolve(path);
-    if (readInfo(folder) !== undefined) throw folderErrors('already-initialised', { folder, kind: info.kind });
-    const complete: FolderInfo = { ...info, format: FOLDER_FORMAT, boot: 0 };
+    if (readInfo(folder) !== undefined) throw dataFolderErrors('already-initialised', { folder, kind: info.kind });
+    const complete: DataFolderInfo = { ...info, format: DATA_FOLDER_FORMAT_VERSION, boot: 0 };
     makeFolder(folder);
     writeDurably(folder, 'folder.json', `${JSON.stringify(complete, null, 2)}\n`);
     return new DataFolder(folder, complete);
@@ -162,7 +162,7 @@ export class DataFolder {
    * repair them.
    * @throws `folder/other-kind`, `folder/no-permission`
    */
-  static refuseOtherKind(path: string, kind: FolderKind): void {
+  static refuseOtherKind(path: string, kind: DataFolderKind): void {
     const folder = resolve(path);
     let found = kind;
     try {
@@ -170,26 +170,27 @@ export class DataFolder {
     } catch (error) {
       if (isDomainError(error, 'folder/no-permission')) throw error;
     }
-    if (found !== kind) throw folderErrors('other-kind', { folder, found, kind });
+    if (found !== kind) throw dataFolderErrors('other-kind', { folder, found, kind });
   }
 
-  static open(path: string, kind: FolderKind): DataFolder {
+  static open(path: string, kind: DataFolderKind): DataFolder {
     const folder = resolve(path);
     const info = readInfo(folder);
-    if (info === undefined) throw folderErrors('not-initialised', { folder, kind });
-    if (info.format > FOLDER_FORMAT) throw folderErrors('newer', { folder, found: info.format, format: FOLDER_FORMAT });
-    if (info.kind !== kind) throw folderErrors('other-kind', { folder, found: info.kind, kind });
+    if (info === undefined) throw dataFolderErrors('not-initialised', { folder, kind });
+    if (info.format > DATA_FOLDER_FORMAT_VERSION)
+      throw dataFolderErrors('newer', { folder, found: info.format, format: DATA_FOLDER_FORMAT_VERSION });
+    if (info.kind !== kind) throw dataFolderErrors('other-kind', { folder, found: info.kind, kind });
     return new DataFolder(folder, info);
   }
 
   /** The process that runs on this folder, or undefined. */
-  static running(path: string): LockInfo | undefined {
+  static running(path: string): ProcessLockInfo | undefined {
     const lock = readLock(resolve(path));
     return lock !== undefined && isLockOwnerAlive(lock) && isLockOf(lock, resolve(path)) ? lock : undefined;
   }
 
   /** If this folder is a copy, returns the live process that its copied lock file refers to. */
-  static runningOnOriginal(path: string): LockInfo | undefined {
+  static runningOnOriginal(path: string): ProcessLockInfo | undefined {
     const lock = readLock(resolve(path));
     return lock !== undefined && isLockOwnerAlive(lock) && !isLockOf(lock, resolve(path)) ? lock : undefined;
   }
@@ -201,7 +202,7 @@ export class DataFolder {
   lock(startedAt: string): this {
     const other = DataFolder.running(this.path);
     if (other !== undefined && other.pid !== process.pid) {
-      throw folderErrors('in-use', { folder: this.path, pid: other.pid, kind: this.info.kind });
+      throw dataFolderErrors('in-use', { folder: this.path, pid: other.pid, kind: this.info.kind });
     }
     this.lockStarted = getProcessStartTime(process.pid) ?? startedAt;
     this.writeLock({});
@@ -213,10 +214,10 @@ export class DataFolder {
    * Increments the boot number. Call after the store has opened, so that a non-zero number implies a store and a failed
    * start changes nothing.
    */
-  countStart(): FolderInfo {
+  countStart(): DataFolderInfo {
     // Re-read the file: another command may have changed it, and a boot number must never be reused.
     const { boot } = readInfo(this.path) ?? this.info;
-    const next: FolderInfo = { ...this.info, boot: boot + 1 };
+    const next: DataFolderInfo = { ...this.info, boot: boot + 1 };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     return next;
   }
@@ -225,17 +226,17 @@ export class DataFolder {
    * Gives a restored folder a new store id and a boot number above any that the lost folder can have used. The number
    * is the seconds since 2024, which exceeds any count of starts.
    */
-  beginAnew(storeId: string, nowMs: number): FolderInfo {
+  beginAnew(storeId: string, nowMs: number): DataFolderInfo {
     const { boot } = readInfo(this.path) ?? this.info;
     const seconds = Math.floor((nowMs - BOOTS_BEGAN_MS) / 1000);
-    const next: FolderInfo = { ...this.info, storeId, boot: Math.max(boot + 1, seconds) };
+    const next: DataFolderInfo = { ...this.info, storeId, boot: Math.max(boot + 1, seconds) };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     return next;
   }
 
   /** Writes the folder's format version. Only store/migrations/upgrade.ts should call this. */
   setFormat(format: number): void {
-    const next: FolderInfo = { ...(readInfo(this.path) ?? this.info), format };
+    const next: DataFolderInfo = { ...(readInfo(this.path) ?? this.info), format };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     this.info.format = format;
   }
@@ -245,8 +246,13 @@ export class DataFolder {
     this.writeLock({ control });
   }
 
-  private writeLock(more: Pick<LockInfo, 'control'>): void {
-    const lock: LockInfo = { pid: process.pid, started: this.lockStarted, folder: getFolderInode(this.path), ...more };
+  private writeLock(more: Pick<ProcessLockInfo, 'control'>): void {
+    const lock: ProcessLockInfo = {
+      pid: process.pid,
+      started: this.lockStarted,
+      folder: getFolderInode(this.path),
+      ...more,
+    };
     writeDurably(this.path, 'process.lock', JSON.stringify(lock));
   }
 
@@ -321,7 +327,7 @@ const LISTED_FILES_MAX = 3;
  * Checks that a prospective data folder contains only the expected files.
  * @throws `folder/not-empty`, `folder/unwritable`
  */
-export function assertNoUnexpectedFiles(path: string, expected: readonly string[], kind: FolderKind): void {
+export function assertNoUnexpectedFiles(path: string, expected: readonly string[], kind: DataFolderKind): void {
   const folder = resolve(path);
   let names: string[];
   try {
@@ -337,15 +343,16 @@ export function assertNoUnexpectedFiles(path: string, expected: readonly string[
   if (foreign.length === 0) return;
   const named = foreign.slice(0, LISTED_FILES_MAX).join(', ');
   const files = foreign.length > LISTED_FILES_MAX ? `${named} and ${foreign.length - LISTED_FILES_MAX} more` : named;
-  throw folderErrors('not-empty', { folder, files, suggestion: join(folder, `galaxy-${kind}-data`) });
+  throw dataFolderErrors('not-empty', { folder, files, suggestion: join(folder, `galaxy-${kind}-data`) });
 }
 
 function toFolderError(folder: string, error: unknown) {
-  if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return folderErrors('no-space', { folder }, { cause: error });
-  return folderErrors('unwritable', { folder, reason: (error as Error).message }, { cause: error });
+  if ((error as NodeJS.ErrnoException).code === 'ENOSPC')
+    return dataFolderErrors('no-space', { folder }, { cause: error });
+  return dataFolderErrors('unwritable', { folder, reason: (error as Error).message }, { cause: error });
 }
 
-function readInfo(folder: string): FolderInfo | undefined {
+function readInfo(folder: string): DataFolderInfo | undefined {
   const file = join(folder, 'folder.json');
   let text: string;
   try {
@@ -354,25 +361,25 @@ function readInfo(folder: string): FolderInfo | undefined {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return undefined;
     // Permission and path errors do not mean that the file is damaged.
-    if (isPermissionError(error)) throw folderErrors('no-permission', { folder }, { cause: error });
+    if (isPermissionError(error)) throw dataFolderErrors('no-permission', { folder }, { cause: error });
     if (code === 'ENOTDIR' || code === 'ELOOP' || code === 'ENAMETOOLONG') {
-      throw folderErrors('unwritable', { folder, reason: message }, { cause: error });
+      throw dataFolderErrors('unwritable', { folder, reason: message }, { cause: error });
     }
-    throw folderErrors('damaged', { file, reason: (error as Error).message }, { cause: error });
+    throw dataFolderErrors('damaged', { file, reason: (error as Error).message }, { cause: error });
   }
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
   } catch (error) {
-    throw folderErrors('damaged', { file, reason: 'it is not JSON' }, { cause: error });
+    throw dataFolderErrors('damaged', { file, reason: 'it is not JSON' }, { cause: error });
   }
   const format = z.object({ format: z.number().int() }).safeParse(parsed);
   // A newer format may have other fields, so report it as newer before validating.
-  if (format.success && format.data.format > FOLDER_FORMAT) {
-    throw folderErrors('newer', { folder, found: format.data.format, format: FOLDER_FORMAT });
+  if (format.success && format.data.format > DATA_FOLDER_FORMAT_VERSION) {
+    throw dataFolderErrors('newer', { folder, found: format.data.format, format: DATA_FOLDER_FORMAT_VERSION });
   }
   const { data, problem } = validateWithSchema(folderFile, parsed);
-  if (problem !== undefined) throw folderErrors('damaged', { file, reason: formatSchemaProblem(problem) });
+  if (problem !== undefined) throw dataFolderErrors('damaged', { file, reason: formatSchemaProblem(problem) });
   return data;
 }
 
@@ -380,13 +387,13 @@ function readInfo(folder: string): FolderInfo | undefined {
  * Reads the advisory lock file. Returns undefined if it is missing or damaged.
  * @throws `folder/no-permission`
  */
-function readLock(folder: string): LockInfo | undefined {
+function readLock(folder: string): ProcessLockInfo | undefined {
   try {
     const lock = lockFile.safeParse(JSON.parse(readFileSync(join(folder, 'process.lock'), 'utf8')));
     return lock.success ? lock.data : undefined;
   } catch (cause) {
     // Without read permission, it is unknown whether a process is running.
-    if (isPermissionError(cause)) throw folderErrors('no-permission', { folder }, { cause });
+    if (isPermissionError(cause)) throw dataFolderErrors('no-permission', { folder }, { cause });
     return undefined;
   }
 }
@@ -400,7 +407,7 @@ export function isPermissionError(error: unknown): boolean {
  * Whether the lock file was written for this folder and not copied from another. Older versions recorded no inode, so
  * their socket path is compared instead.
  */
-function isLockOf({ folder: number, control }: LockInfo, folder: string): boolean {
+function isLockOf({ folder: number, control }: ProcessLockInfo, folder: string): boolean {
   if (number !== undefined) return number === getFolderInode(folder);
   if (control === undefined) return true;
   if (basename(control) !== CONTROL_SOCKET) {
@@ -424,7 +431,7 @@ export function getFallbackSocketName(folder: string): string {
 }
 
 /** Whether the process in a lock file is still running. Compares start times, because pids are reused. */
-export function isLockOwnerAlive(lock: LockInfo): boolean {
+export function isLockOwnerAlive(lock: ProcessLockInfo): boolean {
   const started = getProcessStartTime(lock.pid);
   if (started !== undefined) return started === lock.started;
   try {

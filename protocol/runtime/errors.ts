@@ -1,9 +1,9 @@
 /**
  * This folder provides the infrastructure that both programs share: errors, time, lifecycle, storage, networking and
- * configuration. This file defines expected errors, as opposed to bugs, which are plain `Error`s.
- * Each folder declares a catalogue with `defineErrors`, whose entries state what happened and what to do. Only the code
- * and public data cross the wire. `docs/reference/errors.md` is tested against the catalogues. One subclass per error was
- * rejected, because it scatters the texts.
+ * configuration. This file defines expected errors, as opposed to bugs, which are plain `Error`s. Each folder declares
+ * a catalogue with `defineErrors`, whose entries state what happened and what to do. Only the code and public data
+ * cross the wire. `docs/reference/errors.md` is tested against the catalogues. One subclass per error was rejected,
+ * because it scatters the texts.
  */
 import { withoutControlCharacters } from './text/text.js';
 

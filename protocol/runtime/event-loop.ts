@@ -2,7 +2,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { onTaskActivity, type TaskActivityMark } from './work-marks.js';
 
-export interface EventLoop {
+export interface EventLoopProbe {
   /** Returns the main thread's CPU time in milliseconds, excluding time spent suspended or waiting for a core. */
   cpuMs(): number;
   /** Runs a function after the current callback and its microtasks, before the next callback. */
@@ -10,9 +10,9 @@ export interface EventLoop {
   close(): void;
 }
 
-export type OpenEventLoop = (listener: (mark: TaskActivityMark) => void) => EventLoop;
+export type EventLoopProbeFactory = (listener: (mark: TaskActivityMark) => void) => EventLoopProbe;
 
-export const openEventLoop: OpenEventLoop = (listener) => {
+export const openEventLoopProbe: EventLoopProbeFactory = (listener) => {
   const file = openThreadTimes();
   const release = onTaskActivity(listener);
   const buffer = Buffer.alloc(64);

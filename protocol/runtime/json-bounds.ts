@@ -13,7 +13,7 @@ const jsonErrors = defineErrors('json', {
 });
 
 /** Maximum nesting depth of users' documents: enough for nested subworkflows, and far below the stack limit. */
-export const DOCUMENT_DEPTH_MAX = 256;
+export const USER_JSON_DEPTH_MAX = 256;
 
 export interface JsonShapeLimits {
   /** Maximum nesting depth of objects and arrays. */
@@ -35,7 +35,7 @@ export function isWithinJsonLimits(
 }
 
 /** Creates a `json/too-deep` error. `what` is the subject of its message. */
-export function createTooDeepError(what: string, depthMax = DOCUMENT_DEPTH_MAX): Error {
+export function createTooDeepError(what: string, depthMax = USER_JSON_DEPTH_MAX): Error {
   return jsonErrors('too-deep', { what, max: depthMax });
 }
 
@@ -43,7 +43,7 @@ export function createTooDeepError(what: string, depthMax = DOCUMENT_DEPTH_MAX):
  * Checks a value's nesting depth.
  * @throws `json/too-deep`
  */
-export function assertJsonDepth(value: unknown, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
+export function assertJsonDepth(value: unknown, what: string, depthMax = USER_JSON_DEPTH_MAX): void {
   if (!isWithinJsonLimits(value, { depthMax })) throw createTooDeepError(what, depthMax);
 }
 
@@ -52,7 +52,7 @@ export function assertJsonDepth(value: unknown, what: string, depthMax = DOCUMEN
  * syntax.
  * @throws `json/too-deep`
  */
-export function assertJsonTextDepth(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): void {
+export function assertJsonTextDepth(text: string, what: string, depthMax = USER_JSON_DEPTH_MAX): void {
   if (text.length <= depthMax || !/^\s*[[{]/.test(text)) return;
   let depth = 0;
   for (let at = 0; at < text.length; at++) {

@@ -11,7 +11,7 @@ export interface LifecycleService {
   stop?(): Promise<void>;
 }
 
-export class Lifecycle {
+export class ServiceLifecycleManager {
   private readonly started: { name: string; part: LifecycleService }[] = [];
   private services: { name: string; part: LifecycleService }[] = [];
   private starting: Promise<void> = Promise.resolve();

@@ -1,5 +1,5 @@
 /** A readers-writer lock. It has no timeouts, so use it only for local work that always finishes. */
-export class SharedLock {
+export class ReadWriteLock {
   private readonly sharing = new Set<Promise<unknown>>();
   private exclusive: Promise<unknown> | undefined;
 

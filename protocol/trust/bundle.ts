@@ -1,6 +1,7 @@
 /**
- * A node's signature on a bundle of tools or reference data. The node's credential travels with the signature, so a member
- * can verify it with the coordinator's key alone, even after the publisher has left and its credential has expired.
+ * A node's signature on a bundle of tools or reference data. The node's credential travels with the signature, so a
+ * member can verify it with the coordinator's key alone, even after the publisher has left and its credential has
+ * expired.
  */
 import { z } from 'zod';
 import { hasControlCharacters } from '../runtime/text/text.js';
@@ -47,7 +48,10 @@ export function signBundle(signer: Signer, credential: string, summary: BundleSu
  * Verifies a bundle's signature. The caller must check whether the publisher was revoked.
  * @throws The errors of `checkCredential`.
  */
-export function checkBundle(signed: SignedBundle, expected: { network: string; coordinator: string }): PublishedBundle {
+export function verifyBundleSignature(
+  signed: SignedBundle,
+  expected: { network: string; coordinator: string },
+): PublishedBundle {
   const { name: institution, peerId } = checkCredential(signed.credential, expected);
   const { payload, signer } = verifySignedToken(signed.statement, KIND, bundleSummary);
   if (signer !== peerId) throw trustErrors('wrong-signer', { kind: KIND, signer });

@@ -5,8 +5,8 @@
  */
 
 import { z } from 'zod';
-import { nameSchema, networkSchema } from './credential.js';
-import { TERM_MAX } from './epoch.js';
+import { nameSchema, networkNameSchema } from './credential.js';
+import { COORDINATOR_TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { peerIdSchema } from './identity.js';
@@ -15,7 +15,7 @@ import { signToken, TOKEN_CHARS_MAX, verifySignedToken } from './signed.js';
 const KIND = 'roster';
 const ADDRESSES_MAX = 32;
 /** The machine number of a coordinator that has never had a standby. */
-export const SINGLE_COORDINATOR_NUMBER = 0;
+export const SOLE_COORDINATOR_MACHINE_NUMBER = 0;
 export const REMOVED_STANDBYS_LISTED_MAX = 8;
 
 const count = z.number().int().nonnegative();
@@ -40,8 +40,8 @@ const seatSchema = z.object({
 export type CoordinatorListEntry = z.output<typeof seatSchema>;
 
 const rosterSchema = z.object({
-  network: networkSchema,
-  term: count.min(1).max(TERM_MAX),
+  network: networkNameSchema,
+  term: count.min(1).max(COORDINATOR_TERM_MAX),
   /** Orders the coordinator lists within one term. */
   serial: count,
   active: count,

@@ -1,7 +1,7 @@
 /**
  * A member's credential: the coordinator's signed statement that a PeerId belongs to the network, with its name, node
- * number and location. It is valid for 90 days and renewed after 30. `getCredentialValidity` adds a grace period, so that
- * the network survives a long coordinator outage.
+ * number and location. It is valid for 90 days and renewed after 30. `getCredentialValidity` adds a grace period, so
+ * that the network survives a long coordinator outage.
  */
 import { z } from 'zod';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
@@ -18,18 +18,20 @@ export const NODE_NUMBER_MAX = 2 ** 17 - 1;
 
 const KIND = 'credential';
 
-export const networkSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and -');
+export const networkNameSchema = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and -');
 export const timeSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 export const locationSchema = z.object({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) });
-export type Location = z.output<typeof locationSchema>;
+export type GeoCoordinates = z.output<typeof locationSchema>;
 export const nameSchema = z.string().min(1).max(200);
 /**
  * The failure domain of the coordinator's repository. The name is reserved, because copies in one domain count once.
  */
 export const REPOSITORY_FAILURE_DOMAIN = 'the main repository';
 
-export const credentialSchema = z.object({
-  network: networkSchema,
+export const memberCredentialSchema = z.object({
+  network: networkNameSchema,
   peerId: peerIdSchema,
   name: nameSchema,
   nodeNumber: z.number().int().min(0).max(NODE_NUMBER_MAX),
@@ -43,14 +45,18 @@ export const credentialSchema = z.object({
   issuedAt: timeSchema,
   expiresAt: timeSchema,
 });
-export type Credential = z.output<typeof credentialSchema>;
+export type MemberCredential = z.output<typeof memberCredentialSchema>;
 
 export function issueCredential(
   signer: Signer,
-  subject: Omit<Credential, 'issuedAt' | 'expiresAt'>,
+  subject: Omit<MemberCredential, 'issuedAt' | 'expiresAt'>,
   now: number,
-): { token: string; credential: Credential } {
-  const credential = credentialSchema.parse({ ...subject, issuedAt: now, expiresAt: now + CREDENTIAL_LIFETIME_MS });
+): { token: string; credential: MemberCredential } {
+  const credential = memberCredentialSchema.parse({
+    ...subject,
+    issuedAt: now,
+    expiresAt: now + CREDENTIAL_LIFETIME_MS,
+  });
   return { token: signToken(signer, KIND, credential), credential };
 }
 
@@ -58,8 +64,8 @@ export function issueCredential(
  * Verifies a credential's signature and network, but not its expiry (see `getCredentialValidity`).
  * @throws `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`, `trust/wrong-network`
  */
-export function checkCredential(token: string, expected: { network: string; coordinator: string }): Credential {
-  const { payload, signer } = verifySignedToken(token, KIND, credentialSchema);
+export function checkCredential(token: string, expected: { network: string; coordinator: string }): MemberCredential {
+  const { payload, signer } = verifySignedToken(token, KIND, memberCredentialSchema);
   if (signer !== expected.coordinator) throw trustErrors('wrong-signer', { kind: KIND, signer });
   if (payload.network !== expected.network) {
     throw trustErrors('wrong-network', { kind: KIND, found: payload.network, network: expected.network });
@@ -86,7 +92,7 @@ export interface CredentialValidity {
  * coordinator, or 0 if none since startup.
  */
 export function getCredentialValidity(
-  credential: Pick<Credential, 'issuedAt' | 'expiresAt'>,
+  credential: Pick<MemberCredential, 'issuedAt' | 'expiresAt'>,
   now: number,
   coordinatorHeardAt: number,
 ): CredentialValidity {

@@ -5,7 +5,7 @@
 
 const COUNT = 2 ** 32;
 /** The highest coordinator term, chosen so that epochs remain safe integers. */
-export const TERM_MAX = 2 ** 20;
+export const COORDINATOR_TERM_MAX = 2 ** 20;
 
 /** Extracts the term from an epoch or revocation number. */
 export function getTermFromEpoch(number: number): number {
@@ -13,7 +13,8 @@ export function getTermFromEpoch(number: number): number {
 }
 
 export function composeEpoch(term: number, count: number): number {
-  if (!Number.isSafeInteger(term) || term < 0 || term > TERM_MAX) throw new Error(`term ${term} is out of range`);
+  if (!Number.isSafeInteger(term) || term < 0 || term > COORDINATOR_TERM_MAX)
+    throw new Error(`term ${term} is out of range`);
   if (!Number.isSafeInteger(count) || count < 0 || count >= COUNT) throw new Error(`count ${count} is out of range`);
   return term * COUNT + count;
 }

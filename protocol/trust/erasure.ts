@@ -14,7 +14,7 @@ const TOMBSTONE = 'tombstone';
 const orderSchema = z.strictObject({ account: entityIdSchema });
 const tombstoneSchema = z.object({ order: z.string(), orderedAt: timeSchema, round: z.number().int().nonnegative() });
 
-export interface Tombstone {
+export interface AccountTombstone {
   account: string;
   orderedAt: number;
   /** The erasure round. The coordinator increases it to make every holder search for the account's files again. */
@@ -50,7 +50,7 @@ export function signNextErasureRound(coordinator: Signer, tombstone: string): st
  * Verifies the signatures of a tombstone and of the order inside it.
  * @throws `trust/wrong-signer`, and the errors of `verifySignedToken`
  */
-export function checkTombstone(token: string, coordinator: string): Tombstone {
+export function checkTombstone(token: string, coordinator: string): AccountTombstone {
   const { payload, signer } = verifySignedToken(token, TOMBSTONE, tombstoneSchema);
   if (signer !== coordinator) throw trustErrors('wrong-signer', { kind: TOMBSTONE, signer });
   const { account } = verifySignedToken(payload.order, ORDER, orderSchema).payload;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ConnectionGate, Host } from '../runtime/p2p/host.js';
+import type { ConnectionGate, P2pHost } from '../runtime/p2p/host.js';
 import type { MemberList } from './members.js';
 
 /** The part of the member list that a connection gate uses. */
@@ -35,7 +35,7 @@ const CHECK_INTERVAL_MS = 60_000;
  * member list changes, when a connection opens (which may race with a change), and every minute (credentials expire).
  */
 export function disconnectUnadmittedPeers(deps: {
-  host: Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;
+  host: Pick<P2pHost, 'connectedPeers' | 'disconnect' | 'onPeer'>;
   gate: ConnectionGate;
   members: Pick<MemberList, 'onChange'>;
   clock: Pick<Clock, 'every'>;

@@ -9,17 +9,17 @@ import { join } from 'node:path';
 import {
   assertNoUnexpectedFiles,
   DataFolder,
-  type FolderKind,
-  folderErrors,
+  type DataFolderKind,
+  dataFolderErrors,
   makeFolder,
   writeDurably,
 } from '../runtime/data-folder.js';
 import { copyNodeKey, loadOrCreateNodeKey, type NodeKey, saveNodeKey } from './identity.js';
 
-export const KEY_FILES: Record<FolderKind, string> = { node: 'node.key', coordinator: 'coordinator.key' };
+export const KEY_FILES: Record<DataFolderKind, string> = { node: 'node.key', coordinator: 'coordinator.key' };
 
 export async function initFolder(
-  kind: FolderKind,
+  kind: DataFolderKind,
   folder: string,
   config: { name: string; text: string },
   now: Date,
@@ -27,7 +27,7 @@ export async function initFolder(
   keyFile?: string,
   standby?: { key: NodeKey; roster: string },
 ): Promise<{ peerId: string; configFile: string; isKeyKnown: boolean }> {
-  if (DataFolder.exists(folder)) throw folderErrors('already-initialised', { folder, kind });
+  if (DataFolder.exists(folder)) throw dataFolderErrors('already-initialised', { folder, kind });
   // Allow the files that an interrupted `init` may have left.
   assertNoUnexpectedFiles(folder, [KEY_FILES[kind], config.name, 'folder.json'], kind);
   makeFolder(folder);

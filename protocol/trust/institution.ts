@@ -1,13 +1,14 @@
 /**
  * Identifies an institution's log, and decides who may write it.
  *
- * The log is stored and exchanged as an account's, under an id that is derived from the institution's name. Each node of the
- * institution writes its own segments, under a lease of epoch 0 that encloses the node's credential. An older peer ignores the
- * credential and stores such a segment as one of an account that is not in the directory, so it can hold copies.
+ * The log is stored and exchanged as an account's, under an id that is derived from the institution's name. Each node
+ * of the institution writes its own segments, under a lease of epoch 0 that encloses the node's credential. An older
+ * peer ignores the credential and stores such a segment as one of an account that is not in the directory, so it can
+ * hold copies.
  */
 import { hash } from 'node:crypto';
 import { getNodeNumberFromId } from '../wire/ids.js';
-import { credentialSchema } from './credential.js';
+import { memberCredentialSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Lease } from './lease.js';
 import type { MemberList } from './members.js';
@@ -19,7 +20,7 @@ import { VerifiedTokenCache } from './token-cache.js';
 const MEMBER_PREFIX = 'ffe1';
 const STANDALONE_PREFIX = 'ffe2';
 
-const credentials = new VerifiedTokenCache('credential', credentialSchema);
+const credentials = new VerifiedTokenCache('credential', memberCredentialSchema);
 
 export function institutionLogId(name: string): string {
   return MEMBER_PREFIX + hash('sha256', name).slice(0, 12);
@@ -58,8 +59,8 @@ export function checkInstitutionLease(lease: Lease, trust: { coordinator: string
 }
 
 /**
- * The name of the institution at which a user signed up; hosting never changes it. `origin` is the node that registered the
- * account, as the directory and its leases record it. Without one, the node number in the id decides.
+ * The name of the institution at which a user signed up; hosting never changes it. `origin` is the node that registered
+ * the account, as the directory and its leases record it. Without one, the node number in the id decides.
  */
 export function institutionOfAccount(
   { account, origin }: { account: string; origin?: string | undefined },

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isDomainError } from '../runtime/errors.js';
-import { locationSchema, nameSchema, networkSchema, timeSchema } from './credential.js';
+import { locationSchema, nameSchema, networkNameSchema, timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -16,7 +16,7 @@ const PREFIX = 'galaxy-invite:';
 const LINE_CHARS_MAX = 8192;
 
 export const invitationSchema = z.object({
-  network: networkSchema,
+  network: networkNameSchema,
   /** PeerId of the coordinator, the only peer that the joining node connects to. */
   coordinator: peerIdSchema,
   /** Multiaddrs of the coordinator's endpoint for joining nodes, which accepts non-members. */

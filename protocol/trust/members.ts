@@ -9,9 +9,14 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
-import { type Credential, type CredentialValidity, checkCredential, getCredentialValidity } from './credential.js';
+import {
+  type CredentialValidity,
+  checkCredential,
+  getCredentialValidity,
+  type MemberCredential,
+} from './credential.js';
 import { trustErrors } from './errors.js';
-import { checkRevocation, type Revocation } from './revocation.js';
+import { checkRevocation, type MemberRevocation } from './revocation.js';
 
 export interface MemberListDeps {
   store: Store;
@@ -28,12 +33,12 @@ export interface MemberListOptions {
 }
 
 export interface Member {
-  credential: Credential;
+  credential: MemberCredential;
   token: string;
 }
 
 export interface SignedRevocation {
-  revocation: Revocation;
+  revocation: MemberRevocation;
   token: string;
 }
 
@@ -46,14 +51,14 @@ export interface MemberListVersion {
   revocation: number;
 }
 
-export interface MemberChange {
+export interface MemberListChange {
   /** The newly added tokens, to forward to other peers. */
   tokens: string[];
   /** PeerIds whose admission may have changed. */
   peers: string[];
 }
 
-export type Admission =
+export type PeerAdmissionResult =
   | { admitted: true; reason: string }
   | { admitted: false; reason: 'not a member' | 'revoked' | 'expired' | 'early' };
 
@@ -69,7 +74,7 @@ export class MemberList {
   private readonly numbers = new Map<number, string>();
   /** The tokens of all current credentials and revocations. */
   private readonly known = new Set<string>();
-  private readonly listeners = new Listeners<MemberChange>();
+  private readonly listeners = new Listeners<MemberListChange>();
   private readonly merging = new Semaphore(1);
   private versionNow: MemberListVersion | undefined;
   private heardAt = 0;
@@ -117,7 +122,7 @@ export class MemberList {
     return this.members.get(peer);
   }
 
-  byNumber(nodeNumber: number): Credential | undefined {
+  byNumber(nodeNumber: number): MemberCredential | undefined {
     const credential = this.get(this.numbers.get(nodeNumber) ?? '')?.credential;
     return credential?.nodeNumber === nodeNumber ? credential : undefined;
   }
@@ -127,7 +132,7 @@ export class MemberList {
     return this.get(peer)?.credential.name ?? this.revocationOf(peer)?.name;
   }
 
-  revocationOf(peer: string): Revocation | undefined {
+  revocationOf(peer: string): MemberRevocation | undefined {
     return this.revocations.get(peer)?.revocation;
   }
 
@@ -137,11 +142,11 @@ export class MemberList {
   }
 
   /** Returns all credentials, including expired ones, ordered by node number. */
-  list(): Credential[] {
+  list(): MemberCredential[] {
     return [...this.members.values()].map((member) => member.credential).sort((a, b) => a.nodeNumber - b.nodeNumber);
   }
 
-  revoked(): Revocation[] {
+  revoked(): MemberRevocation[] {
     return [...this.revocations.values()].map((item) => item.revocation).sort((a, b) => a.number - b.number);
   }
 
@@ -149,7 +154,7 @@ export class MemberList {
     return this.admission(peer, now).admitted;
   }
 
-  admission(peer: string, now: number): Admission {
+  admission(peer: string, now: number): PeerAdmissionResult {
     if (peer === this.options.coordinator) return { admitted: true, reason: 'the coordinator' };
     if (this.revocations.has(peer)) return { admitted: false, reason: 'revoked' };
     const member = this.members.get(peer);
@@ -159,7 +164,7 @@ export class MemberList {
     return { admitted: false, reason: standing.state === 'early' ? 'early' : 'expired' };
   }
 
-  standing(credential: Credential, now: number): CredentialValidity {
+  standing(credential: MemberCredential, now: number): CredentialValidity {
     return getCredentialValidity(credential, now, this.heardAt);
   }
 
@@ -200,7 +205,7 @@ export class MemberList {
     return this.merging.run(() => this.mergeNow(tokens));
   }
 
-  onChange(listener: (change: MemberChange) => void): () => void {
+  onChange(listener: (change: MemberListChange) => void): () => void {
     return this.listeners.add(listener);
   }
 
@@ -232,7 +237,7 @@ export class MemberList {
     await this.deps.store.commit([...accepted.values()].flatMap((item) => this.opsFor(item)));
     for (const item of accepted.values()) this.put(item);
     this.versionNow = undefined;
-    const change: MemberChange = {
+    const change: MemberListChange = {
       tokens: [...accepted.values()].map((item) => item.item.token),
       peers: [...new Set([...accepted.values()].map(peerOf))],
     };

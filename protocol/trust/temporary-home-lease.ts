@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { isDomainError } from '../runtime/errors.js';
-import { credentialSchema } from './credential.js';
+import { memberCredentialSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { checkLease, type Lease } from './lease.js';
@@ -40,7 +40,7 @@ export function checkSegmentLease(token: string, trust: { coordinator: string | 
   const { payload, signer } = verifySignedToken(token, KIND, temporaryHomeLeaseSchema);
   const lease = checkLease(payload.lease, trust);
   // Do not check the credential's expiry, because segments must stay readable for ever.
-  const credential = verifySignedToken(payload.credential, 'credential', credentialSchema);
+  const credential = verifySignedToken(payload.credential, 'credential', memberCredentialSchema);
   const isMember = credential.signer === trust.coordinator && credential.payload.peerId === signer;
   // Reject epoch 0, because any node can self-sign such a lease.
   if (!isMember || lease.epoch === 0) throw trustErrors('wrong-signer', { kind: KIND, signer });

@@ -14,7 +14,7 @@ const KIND = 'ticket';
 export const SIGN_IN_TICKET_LIFETIME_MS = 60_000;
 const hex = (chars: number) => z.string().regex(new RegExp(`^[0-9a-f]{${chars}}$`));
 
-export const ticketSchema = z.object({
+export const signInTicketSchema = z.object({
   /** A random ticket id of 32 hex digits. */
   id: hex(32),
   account: hex(16),
@@ -32,17 +32,21 @@ export const ticketSchema = z.object({
     .refine((vector) => Object.keys(vector).length <= 256, 'too many segments')
     .optional(),
 });
-export type Ticket = z.output<typeof ticketSchema>;
+export type SignInTicket = z.output<typeof signInTicketSchema>;
 
-export function issueTicket(signer: Signer, ticket: Omit<Ticket, 'issuedAt' | 'expiresAt'>, now: number): string {
+export function issueSignInTicket(
+  signer: Signer,
+  ticket: Omit<SignInTicket, 'issuedAt' | 'expiresAt'>,
+  now: number,
+): string {
   return signToken(
     signer,
     KIND,
-    ticketSchema.parse({ ...ticket, issuedAt: now, expiresAt: now + SIGN_IN_TICKET_LIFETIME_MS }),
+    signInTicketSchema.parse({ ...ticket, issuedAt: now, expiresAt: now + SIGN_IN_TICKET_LIFETIME_MS }),
   );
 }
 
-export interface TicketCheckOptions {
+export interface SignInTicketCheckOptions {
   /** Whether the signer may issue tickets: the coordinator, and possibly members. */
   issuedBy: (signer: string) => boolean;
   node: string;
@@ -55,11 +59,11 @@ export interface TicketCheckOptions {
  * Verifies a sign-in ticket, allowing for `CLOCK_SKEW_MAX_MS` of clock skew.
  * @throws `trust/ticket-refused`
  */
-export function checkTicket(token: string, expected: TicketCheckOptions): Ticket {
+export function verifySignInTicket(token: string, expected: SignInTicketCheckOptions): SignInTicket {
   const refused = (reason: string, cause?: unknown) => trustErrors('ticket-refused', { reason }, { cause });
-  let opened: { payload: Ticket; signer: string };
+  let opened: { payload: SignInTicket; signer: string };
   try {
-    opened = verifySignedToken(token, KIND, ticketSchema);
+    opened = verifySignedToken(token, KIND, signInTicketSchema);
   } catch (cause) {
     throw refused('it was changed or is incomplete', cause);
   }

@@ -4,8 +4,8 @@
  * avoids reusing numbers. It is signed so that a member cannot exhaust the numbers with false claims.
  */
 import { z } from 'zod';
-import { NODE_NUMBER_MAX, networkSchema } from './credential.js';
-import { TERM_MAX } from './epoch.js';
+import { NODE_NUMBER_MAX, networkNameSchema } from './credential.js';
+import { COORDINATOR_TERM_MAX } from './epoch.js';
 import { trustErrors } from './errors.js';
 import type { Signer } from './identity.js';
 import { signToken, verifySignedToken } from './signed.js';
@@ -13,9 +13,9 @@ import { signToken, verifySignedToken } from './signed.js';
 const KIND = 'witness';
 
 const witnessSchema = z.object({
-  network: networkSchema,
+  network: networkNameSchema,
   /** The coordinator's term. */
-  term: z.number().int().min(1).max(TERM_MAX),
+  term: z.number().int().min(1).max(COORDINATOR_TERM_MAX),
   /**
    * Identifies the coordinator's current process start; `mark` is its write counter. Together they reveal a restore
    * from a backup (protocol/runtime/store/lineage.ts).

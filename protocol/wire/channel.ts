@@ -6,12 +6,12 @@
 import type { z } from 'zod';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { abortStreamOnSignal, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
-import { CHANNEL_SENDS_MAX, PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from './limits.js';
+import { CHANNEL_QUEUED_MESSAGES_MAX, PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from './limits.js';
 import { PeerRateLimiter } from './quota.js';
 import { decodeJsonMessage, encodeJsonMessage, validateWireMessage } from './rpc.js';
 
@@ -57,8 +57,8 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
   send(message: z.input<Out>): Promise<void> {
     const { protocol, sends } = this.options;
     const limits = PROTOCOL_LIMITS[protocol];
-    if (this.waiting >= CHANNEL_SENDS_MAX) {
-      return Promise.reject(wireErrors('too-many', { protocol, limit: CHANNEL_SENDS_MAX, unit: 'waiting' }));
+    if (this.waiting >= CHANNEL_QUEUED_MESSAGES_MAX) {
+      return Promise.reject(wireErrors('too-many', { protocol, limit: CHANNEL_QUEUED_MESSAGES_MAX, unit: 'waiting' }));
     }
     let bytes: Uint8Array;
     try {
@@ -130,7 +130,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
 
 /** Opens a channel to a connected peer. The caller must either `close` it and read to the end, or `abort` it. */
 export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
-  host: Pick<Host, 'openStream'> & Partial<Pick<Host, 'clock'>>,
+  host: Pick<P2pHost, 'openStream'> & Partial<Pick<P2pHost, 'clock'>>,
   peer: string,
   def: ChannelDef<Up, Down>,
   signal?: AbortSignal,
@@ -150,7 +150,7 @@ export async function openChannel<Up extends z.ZodType, Down extends z.ZodType>(
  * against the peer's rate limit.
  */
 export async function serveChannel<Up extends z.ZodType, Down extends z.ZodType>(
-  deps: { host: Pick<Host, 'handle'>; clock: Clock },
+  deps: { host: Pick<P2pHost, 'handle'>; clock: Clock },
   def: ChannelDef<Up, Down>,
   handleChannel: (channel: MessageChannel<Down, Up>) => Promise<void>,
 ): Promise<void> {

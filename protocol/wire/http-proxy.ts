@@ -12,7 +12,7 @@ import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { CSP_HEADER, getProxiedResponseCsp } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
-import { within } from '../runtime/waiting/deadline.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import type { KeyedSemaphore, TunnelAgent } from './http-tunnel.js';
 import { PROTOCOL_LIMITS } from './limits.js';
 import { ReplayableRequestBody, ReplayBufferBudget } from './replayable-body.js';
@@ -29,7 +29,7 @@ export interface ProxyTarget {
   name: string;
 }
 
-export interface ForwardedFor {
+export interface ForwardedRequestOrigin {
   client: string;
   proto: string;
   host: string;
@@ -83,14 +83,16 @@ export function proxyRequestToNode(
   request: IncomingMessage,
   response: ServerResponse,
   target: ProxyTarget,
-  forwarded: ForwardedFor,
+  forwarded: ForwardedRequestOrigin,
   options: ProxyOptions = {},
 ): Promise<ProxyOutcome> {
   const { clock, places } = deps;
   // Deadlines are costly, so create one only if the request has to wait for a slot.
   const slot = places.hasRoom(target.peerId)
     ? places.take(target.peerId)
-    : within(clock, PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) => places.take(target.peerId, limit));
+    : runWithTimeout(clock, PROTOCOL_LIMITS.http.deadlineMs / 2, undefined, (limit) =>
+        places.take(target.peerId, limit),
+      );
   return slot.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
     (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
@@ -102,7 +104,7 @@ function send(
   request: IncomingMessage,
   response: ServerResponse,
   target: ProxyTarget,
-  forwarded: ForwardedFor,
+  forwarded: ForwardedRequestOrigin,
   {
     extra = {},
     holdMoved = false,
@@ -197,7 +199,11 @@ function hadNoEffect({ headers }: IncomingMessage): boolean {
   return headers['x-galaxy-effect'] === 'none';
 }
 
-function headersForNode(request: IncomingMessage, forwarded: ForwardedFor, isRelay: boolean): http.OutgoingHttpHeaders {
+function headersForNode(
+  request: IncomingMessage,
+  forwarded: ForwardedRequestOrigin,
+  isRelay: boolean,
+): http.OutgoingHttpHeaders {
   const headers: http.OutgoingHttpHeaders = {};
   const named = namedByConnection(request.headers.connection);
   for (const [name, value] of Object.entries(request.headers)) {

@@ -1,15 +1,15 @@
 /**
  * Tunnels HTTP/1.1 over `/galaxy/http/1` streams, by wrapping each in a socket-like Duplex for Node's HTTP client and
  * server. Bodies stream with end-to-end backpressure, and keep-alive reuses streams.
- * Requests must first acquire a slot from `KeyedSemaphore`. `http.Agent` counts only connections that are already open, so a
- * burst would otherwise exceed the muxer's stream limit.
+ * Requests must first acquire a slot from `KeyedSemaphore`. `http.Agent` counts only connections that are already open,
+ * so a burst would otherwise exceed the muxer's stream limit.
  */
 import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
-import { within } from '../runtime/waiting/deadline.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
+import { runWithTimeout } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
 import { PROTOCOL_LIMITS, PROTOCOLS } from './limits.js';
 
@@ -144,7 +144,7 @@ export function acceptTunnel(server: http.Server, stream: ByteStream, deps: { cl
 /** An agent for `http.request({ agent, host: peerId, … })`. Streams are kept alive and used again, per peer. */
 export class TunnelAgent extends http.Agent {
   constructor(
-    private readonly deps: { host: Pick<Host, 'openStream'>; clock: Clock },
+    private readonly deps: { host: Pick<P2pHost, 'openStream'>; clock: Clock },
     options: { streamsPerPeerMax: number; idleMs?: number },
   ) {
     super({
@@ -163,7 +163,7 @@ export class TunnelAgent extends http.Agent {
   ): undefined {
     const done = callback as (error: Error | null, socket?: Duplex) => void;
     const { host, clock } = this.deps;
-    within(clock, PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
+    runWithTimeout(clock, PROTOCOL_LIMITS.http.deadlineMs / 4, undefined, (limit) =>
       host.openStream(String(options.host), PROTOCOLS.http, limit),
     ).then(
       (stream) => done(null, toDuplex(stream, this.deps)),

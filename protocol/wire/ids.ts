@@ -28,14 +28,14 @@ const HORIZON_MS = 10_000;
 const RESERVE_MS = 5000;
 const RETRY_MS = 1000;
 
-export interface IdSourceDeps {
+export interface EntityIdGeneratorDeps {
   clock: Clock;
   random: Random;
   store: Pick<Store, 'get' | 'commit'>;
   log: Logger;
 }
 
-export interface IdSourceOptions {
+export interface EntityIdGeneratorOptions {
   /** The store namespace in which the reserved id range is saved. */
   namespace: string;
   /** The node number assigned on joining a network. Undefined for a standalone node. */
@@ -52,7 +52,7 @@ interface Persisted {
 const KEY = 'horizon';
 const LAST_DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-export class IdSource {
+export class EntityIdGenerator {
   /** The timestamp of the last id, in milliseconds since `ID_EPOCH_MS`. */
   private lastMs = 0;
   private sequence = SEQUENCES - 1;
@@ -66,8 +66,8 @@ export class IdSource {
   private background: BackgroundTasks;
 
   constructor(
-    private readonly deps: IdSourceDeps,
-    private readonly options: IdSourceOptions,
+    private readonly deps: EntityIdGeneratorDeps,
+    private readonly options: EntityIdGeneratorOptions,
   ) {
     this.number = options.nodeNumber ?? -1;
     this.background = new BackgroundTasks({ log: deps.log });

@@ -170,7 +170,7 @@ export const PROTOCOL_LIMITS: Record<ProtocolName, ProtocolLimits> = {
 };
 
 /** The size of a blob chunk. It must never change, because blob ids depend on it. */
-export const CHUNK_BYTES = 1 * MiB;
+export const BLOB_CHUNK_BYTES = 1 * MiB;
 /** Maximum size of a log entry's JSON payload. */
 export const ENTRY_PAYLOAD_BYTES_MAX = 64 * KiB;
 /** Maximum nesting depth of a message: that of a log entry plus its envelope. */
@@ -187,11 +187,11 @@ export const CALL_STREAM_IDLE_MS = 30_000;
 /** Maximum number of calls waiting for a free stream, per peer and protocol. */
 export const CALLS_WAITING_MAX = 1000;
 /** Maximum number of messages queued for sending on a channel. Further sends are rejected. */
-export const CHANNEL_SENDS_MAX = 256;
+export const CHANNEL_QUEUED_MESSAGES_MAX = 256;
 /** Maximum size of a gossip message. */
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /** Maximum size of an encoded gossip heartbeat. */
-export const HEARTBEAT_DIGEST_BYTES_MAX = 2 * KiB;
+export const GOSSIP_HEARTBEAT_BYTES_MAX = 2 * KiB;
 /** Maximum number of peers whose heartbeats or rate limits are tracked. */
 export const PEERS_MAX = 10_000;
 
@@ -214,30 +214,30 @@ export const BLOB_GET_CHUNKS_MAX = 16;
 export const BLOB_GET_CONCURRENCY = 2;
 /** Maximum number of blob ids in one `have` request, which asks a peer which blobs it holds. */
 export const BLOB_HAVE_IDS_MAX = 4096;
-/** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_MAX` limits the chunks. */
+/** Maximum bytes per stream that are received but not yet written. `BLOB_UNWRITTEN_CHUNKS_MAX` limits the chunks. */
 export const BLOB_UNWRITTEN_BYTES_MAX = 8 * MiB;
-export const BLOB_UNWRITTEN_MAX = 128;
+export const BLOB_UNWRITTEN_CHUNKS_MAX = 128;
 /** Maximum bytes of complete blobs per stream that await their fsync. `BLOB_UNSYNCED_MAX` limits the blobs. */
 export const BLOB_UNSYNCED_BYTES_MAX = 64 * MiB;
 export const BLOB_UNSYNCED_MAX = 512;
-/** Maximum bytes per stream that are read but not yet sent. `BLOB_READ_AHEAD_MAX` limits the chunks. */
+/** Maximum bytes per stream that are read but not yet sent. `BLOB_READ_AHEAD_CHUNKS_MAX` limits the chunks. */
 export const BLOB_READ_AHEAD_BYTES_MAX = 4 * MiB;
-export const BLOB_READ_AHEAD_MAX = 32;
+export const BLOB_READ_AHEAD_CHUNKS_MAX = 32;
 /** Maximum number of sources that one fetch uses concurrently. */
 export const BLOB_SOURCE_CONCURRENCY = 4;
 /** Maximum number of candidate sources per fetch. */
 export const BLOB_SOURCES_MAX = 64;
 /** Time without progress after which a fetch also tries the next source. */
-export const BLOB_HEDGE_MS = 1000;
+export const BLOB_FETCH_HEDGE_DELAY_MS = 1000;
 /** Maximum number of concurrent fetches. More are queued, up to `BLOB_FETCHES_MAX` in total. */
 export const BLOB_FETCH_CONCURRENCY = 24;
 export const BLOB_FETCHES_MAX = 10_000;
 /** Maximum size of a blob that is fetched over a shared, pipelined stream. */
-export const BLOB_BATCHED_BYTES_MAX = 256 * KiB;
+export const PIPELINED_BLOB_BYTES_MAX = 256 * KiB;
 /** Maximum number of concurrent small blob fetches, in addition to ordinary fetches. */
 export const SMALL_BLOB_FETCH_CONCURRENCY = 512;
 /** Maximum number of shared streams for small blobs per source. */
-export const BLOB_BATCHED_STREAMS_MAX = 4;
+export const PIPELINED_BLOB_STREAMS_MAX = 4;
 /** Time allowed for a peer to close a blob stream after the last exchange. */
 export const BLOB_STREAM_CLOSE_TIMEOUT_MS = 2000;
 /** Minimum transfer size for a fast channel. Below it, the setup costs more time than it saves. */

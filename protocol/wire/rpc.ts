@@ -12,7 +12,7 @@ import { type Cancel, type Clock, systemClock } from '../runtime/clock.js';
 import { DomainError, type ErrorData, errorFromCode } from '../runtime/errors.js';
 import { isWithinJsonLimits } from '../runtime/json-bounds.js';
 import type { Logger } from '../runtime/logging/logger.js';
-import type { ByteStream, Host } from '../runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../runtime/p2p/host.js';
 import { formatSchemaProblem, validateWithSchema } from '../runtime/text/schema-messages.js';
 import { raceWithAbortSignal, startDeadline } from '../runtime/waiting/deadline.js';
 import { Semaphore } from '../runtime/waiting/semaphore.js';
@@ -30,7 +30,7 @@ import {
 } from './limits.js';
 import { PeerRateLimiter } from './quota.js';
 
-export interface CallDef<Req extends z.ZodType = z.ZodType, Res extends z.ZodType = z.ZodType> {
+export interface RpcMethodDefinition<Req extends z.ZodType = z.ZodType, Res extends z.ZodType = z.ZodType> {
   protocol: ProtocolName;
   /** The method name, unique within its protocol. */
   name: string;
@@ -38,11 +38,13 @@ export interface CallDef<Req extends z.ZodType = z.ZodType, Res extends z.ZodTyp
   response: Res;
 }
 
-export function defineCall<Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>): CallDef<Req, Res> {
+export function defineCall<Req extends z.ZodType, Res extends z.ZodType>(
+  def: RpcMethodDefinition<Req, Res>,
+): RpcMethodDefinition<Req, Res> {
   return def;
 }
 
-export interface CallContext {
+export interface RpcCallContext {
   /** The authenticated PeerId of the caller. */
   peer: string;
   /** Aborts when the call's deadline passes or the caller disconnects. */
@@ -51,13 +53,13 @@ export interface CallContext {
 
 /** An RPC method with its handler. Create it with `defineRpcHandler`, which checks that their types match. */
 export interface RpcHandler {
-  def: CallDef;
-  handle(request: unknown, context: CallContext): Promise<unknown>;
+  def: RpcMethodDefinition;
+  handle(request: unknown, context: RpcCallContext): Promise<unknown>;
 }
 
 export function defineRpcHandler<Req extends z.ZodType, Res extends z.ZodType>(
-  def: CallDef<Req, Res>,
-  handle: (request: z.output<Req>, context: CallContext) => Promise<z.input<Res>>,
+  def: RpcMethodDefinition<Req, Res>,
+  handle: (request: z.output<Req>, context: RpcCallContext) => Promise<z.input<Res>>,
 ): RpcHandler {
   return { def, handle: (request, context) => handle(request as z.output<Req>, context) };
 }
@@ -87,7 +89,7 @@ const responseFrame = z.union([
 
 /** Serves the RPC methods of one protocol. Errors other than `DomainError` are logged and not exposed to the caller. */
 export async function serveCalls(
-  deps: { host: Pick<Host, 'handle'>; clock: Clock; log: Logger },
+  deps: { host: Pick<P2pHost, 'handle'>; clock: Clock; log: Logger },
   protocol: ProtocolName,
   calls: readonly RpcHandler[],
 ): Promise<void> {
@@ -178,9 +180,9 @@ export async function serveCalls(
  * errors, or the signal's reason
  */
 export async function callPeer<Req extends z.ZodType, Res extends z.ZodType>(
-  host: Pick<Host, 'openStream'> & Partial<Pick<Host, 'clock'>>,
+  host: Pick<P2pHost, 'openStream'> & Partial<Pick<P2pHost, 'clock'>>,
   peer: string,
-  def: CallDef<Req, Res>,
+  def: RpcMethodDefinition<Req, Res>,
   request: z.input<Req>,
   signal?: AbortSignal,
   clock: Clock = host.clock ?? systemClock,
@@ -229,7 +231,7 @@ class StreamPool {
   private readonly permits: Semaphore;
 
   constructor(
-    private readonly host: Pick<Host, 'openStream'>,
+    private readonly host: Pick<P2pHost, 'openStream'>,
     private readonly peer: string,
     private readonly protocol: ProtocolName,
     private readonly clock: Clock,
@@ -280,7 +282,7 @@ class StreamPool {
 
 const pools = new WeakMap<object, Map<string, StreamPool>>();
 
-function getPool(host: Pick<Host, 'openStream'>, peer: string, protocol: ProtocolName, clock: Clock): StreamPool {
+function getPool(host: Pick<P2pHost, 'openStream'>, peer: string, protocol: ProtocolName, clock: Clock): StreamPool {
   let ofHost = pools.get(host);
   if (ofHost === undefined) {
     ofHost = new Map();

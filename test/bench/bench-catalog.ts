@@ -1,10 +1,10 @@
 /** Measures what tool advertising costs a node and the coordinator. No two nodes have the same catalog. */
-import { createRequirementGapCounter } from '../../coordinator/homes/fit.js';
-import { chooseBestNode, type RoutingNode } from '../../coordinator/members/routing.js';
-import { CapabilityCatalog, fingerprintRequirement } from '../../protocol/account/catalog.js';
+import { createUnmetRequirementCounter } from '../../coordinator/homes/fit.js';
+import { chooseBestNode, type RoutingCandidateNode } from '../../coordinator/members/routing.js';
+import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../protocol/account/catalog.js';
 import type { RunRequirement } from '../../protocol/account/needs.js';
 import { encodeJsonMessage } from '../../protocol/wire/rpc.js';
-import { Figures, type Row } from './rows.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
 
 const OPEN_NEEDS = 10;
 const RECENT_NEEDS = 30;
@@ -16,8 +16,16 @@ const tool = (number: number): RunRequirement => ({
 });
 const toolsFrom = (first: number, length: number) => Array.from({ length }, (_, index) => tool(first + index));
 
-export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: number[]; tools: number }): Row[] {
-  const figures = new Figures();
+export function benchCatalog({
+  runs,
+  nodes,
+  tools,
+}: {
+  runs: number;
+  nodes: number[];
+  tools: number;
+}): BenchResultRow[] {
+  const figures = new BenchResults();
   for (const count of nodes) {
     const add = (metric: string, value: number, unit: string) =>
       figures.add({ case: `${count} nodes`, metric, value, unit });
@@ -28,7 +36,7 @@ export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: numb
       return result;
     };
     const catalogs = Array.from({ length: count }, (_, node) => {
-      const catalog = timed('build', () => CapabilityCatalog.of(toolsFrom(node, tools)));
+      const catalog = timed('build', () => ToolAndReferenceCatalog.of(toolsFrom(node, tools)));
       add('sent by a node', encodeJsonMessage({ catalog: catalog.bytes.toString('base64') }).length / 1e3, 'kB');
       return catalog;
     });
@@ -38,7 +46,7 @@ export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: numb
       const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintRequirement);
       const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintRequirement);
       timed('choice of a home', () => {
-        const gapOf = createRequirementGapCounter({ open, recent }, known);
+        const gapOf = createUnmetRequirementCounter({ open, recent }, known);
         return chooseBestNode(
           {},
           catalogs.map((_, node) => ({ ...idleNode(String(node)), gap: gapOf(String(node)) })),
@@ -49,6 +57,6 @@ export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: numb
   return figures.medians();
 }
 
-function idleNode(peerId: string): RoutingNode {
+function idleNode(peerId: string): RoutingCandidateNode {
   return { peerId, name: peerId, state: 'serving', routable: true, slots: 4, queued: 0, running: 0, assigned: 0 };
 }

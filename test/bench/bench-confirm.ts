@@ -1,6 +1,6 @@
 /**
- * The cost of a write's wait for a second holder. A node and the coordinator run as processes, with a relay between them
- * that adds the round trip. The same node is measured with `replication.waitSeconds` at 0 and at its default.
+ * The cost of a write's wait for a second holder. A node and the coordinator run as processes, with a relay between
+ * them that adds the round trip. The same node is measured with `replication.waitSeconds` at 0 and at its default.
  */
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -11,8 +11,8 @@ import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { killAllPrograms } from '../../bin/demo/processes.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { Figures, percentile, type Row } from './rows.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 
 const HOST = '127.0.0.1';
 const ROUND_TRIPS_MS = [0, 150];
@@ -26,7 +26,7 @@ interface ConfirmOptions {
   signal: AbortSignal;
 }
 
-export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
+export async function benchSecondHolderWait(options: ConfirmOptions): Promise<BenchResultRow[]> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-confirm-'));
   const link = { port: await freePort(), roundTripMs: 0 };
   const relay = createRelay(link);
@@ -45,7 +45,7 @@ export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
     let count = 0;
     const write = () => user.rename(history, `name ${count++}`);
     const measure = async (clients: number, value: number) => {
-      await callControl(node.folder, 'option', { name: 'replication.waitSeconds', value });
+      await sendControlCommand(node.folder, 'option', { name: 'replication.waitSeconds', value });
       await write();
       return medianMs(write, clients, options);
     };
@@ -63,8 +63,8 @@ async function compare(
   link: { roundTripMs: number },
   measure: (clients: number, waitSeconds: number) => Promise<number>,
   runs: number,
-): Promise<Row[]> {
-  const figures = new Figures();
+): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   for (const roundTripMs of ROUND_TRIPS_MS) {
     link.roundTripMs = roundTripMs;
     for (const clients of CLIENTS) {

@@ -6,7 +6,7 @@ import type { Page } from 'playwright-core';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { TestBrowser } from '../support/chromium.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
-import { Figures, percentile, type Row } from './rows.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 
 const UPDATES = 20;
 const WARM_UP = 3;
@@ -38,8 +38,12 @@ function awaitPaint(page: Page, running: number): Promise<unknown> {
   }))`);
 }
 
-export async function benchDashboard(options: { runs: number; nodes: number; signal: AbortSignal }): Promise<Row[]> {
-  const figures = new Figures();
+export async function benchDashboard(options: {
+  runs: number;
+  nodes: number;
+  signal: AbortSignal;
+}): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   const network = await SimulatedNetwork.start();
   let browser: TestBrowser | undefined;
   try {

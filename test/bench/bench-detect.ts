@@ -7,14 +7,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import type { Cluster } from './detect/cluster.js';
-import { Ours } from './detect/ours.js';
-import { Serf } from './detect/serf.js';
-import { Figures, type Row } from './rows.js';
+import type { FailureDetectionCluster } from './detect/cluster.js';
+import { GalaxyNodeCluster } from './detect/ours.js';
+import { SerfCluster } from './detect/serf.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
 
-export const DETECT_CASES = ['ours-coordinator', 'ours', 'serf'];
+export const FAILURE_DETECTION_CASES = ['ours-coordinator', 'ours', 'serf'];
 
-export interface DetectOptions {
+export interface DetectionBenchOptions {
   /** Cases to run. Defaults to all. */
   only?: readonly string[] | undefined;
   runs: number;
@@ -33,15 +33,17 @@ const [STARVED_RUNS_MS, STARVED_WAITS_MS] = [50, 450];
 const STOPPED_MS = 2000;
 const BETWEEN_STOPS_MS = 3000;
 
-export async function benchDetect(options: DetectOptions): Promise<{ rows: Row[]; notes: string[] }> {
-  const { only = DETECT_CASES, members, signal } = options;
-  const figures = new Figures();
+export async function benchFailureDetection(
+  options: DetectionBenchOptions,
+): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
+  const { only = FAILURE_DETECTION_CASES, members, signal } = options;
+  const figures = new BenchResults();
   if (only.some((name) => name !== 'serf')) await measureOurs(only, figures, options);
   signal.throwIfAborted();
   if (!only.includes('serf')) return { rows: figures.medians(), notes: [] };
-  const missing = Serf.unavailable();
+  const missing = SerfCluster.unavailable();
   if (missing !== undefined) return { rows: figures.medians(), notes: [`serf: not measured, ${missing}`] };
-  const serf = new Serf(signal);
+  const serf = new SerfCluster(signal);
   try {
     await serf.start(members);
     await measure(serf, 'serf', figures, options);
@@ -51,10 +53,14 @@ export async function benchDetect(options: DetectOptions): Promise<{ rows: Row[]
   return { rows: figures.medians(), notes: [] };
 }
 
-async function measureOurs(only: readonly string[], figures: Figures, options: DetectOptions): Promise<void> {
+async function measureOurs(
+  only: readonly string[],
+  figures: BenchResults,
+  options: DetectionBenchOptions,
+): Promise<void> {
   const { members, signal, say } = options;
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-detect-'));
-  const ours = new Ours(folder, signal);
+  const ours = new GalaxyNodeCluster(folder, signal);
   // Stopping the processes unblocks any code that waits for them, so that the cleanup runs.
   signal.addEventListener('abort', () => void ours.stop(), { once: true });
   try {
@@ -70,7 +76,12 @@ async function measureOurs(only: readonly string[], figures: Figures, options: D
   }
 }
 
-async function measure(cluster: Cluster, name: string, figures: Figures, options: DetectOptions): Promise<void> {
+async function measure(
+  cluster: FailureDetectionCluster,
+  name: string,
+  figures: BenchResults,
+  options: DetectionBenchOptions,
+): Promise<void> {
   const { signal, say, runs, seconds } = options;
   const { members, sightings } = cluster;
   const add = (metric: string, ms: number) => {
@@ -121,7 +132,7 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
 }
 
 /** Throttles one member to a tenth of a CPU, and suspends each of the others in turn for two seconds. */
-async function disturb(cluster: Cluster, seconds: number, signal: AbortSignal): Promise<void> {
+async function disturb(cluster: FailureDetectionCluster, seconds: number, signal: AbortSignal): Promise<void> {
   const [starved, ...others] = cluster.members as [string, ...string[]];
   const end = systemClock.monotonic() + seconds * 1000;
   const isOver = () => systemClock.monotonic() >= end || signal.aborted;

@@ -9,12 +9,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler/handler-pool.js';
+import { JOB_HANDLER_DEFAULTS, JobHandlerPool } from '../../node/jobs/handler/handler-pool.js';
 import { standaloneHomeNodeClient } from '../../node/jobs/handover/outbox.js';
 import type { JobSubmission } from '../../node/jobs/job.js';
 import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_NAMESPACES } from '../../node/jobs/namespaces.js';
-import type { JobExecutor, RunEvents, RunSpec } from '../../node/jobs/run-spec.js';
+import type { JobExecutor, JobRunCallbacks, RunSpec } from '../../node/jobs/run-spec.js';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
@@ -28,14 +28,14 @@ import { openStore, type Store } from '../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { deriveEntityId } from '../../protocol/wire/ids.js';
-import { bareCommit, type Measured, measureFloor, WARM_UP } from './floor.js';
-import { listenAt, Moments } from './moments.js';
-import { type Probe, probesOf } from './probes.js';
-import { cpuMsWith } from './process-tree.js';
-import { machineMs, Receipts } from './receipts.js';
-import { Figures, percentile, type Row } from './rows.js';
+import { type MetricTimings, measureDispatchBaseline, timeStoreCommit, WARM_UP_JOBS } from './floor.js';
+import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
+import { getSystemMonotonicMs, JobPickupRecorder } from './job-pickup-recorder.js';
+import { type JobTimingProbe, toJobTimingProbes } from './probes.js';
+import { getCpuMsIncludingSelf } from './process-tree.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 
-export interface DispatchOptions {
+export interface DispatchBenchOptions {
   /** Number of runs. Each result is their median. */
   runs?: number;
   /** Number of latency samples per run. The polling cases, where a job takes up to a second, use `pollingSamples`. */
@@ -63,7 +63,7 @@ const HISTORY = '00000000000000b1';
 const GALAXY_POLL_MS = 1000;
 const PROBED_JOBS = 5;
 
-export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[]> {
+export async function benchDispatch(options: DispatchBenchOptions = {}): Promise<BenchResultRow[]> {
   const { runs = 3, samples = 300, pollingSamples = 29, acceptedJobs = 10_000 } = options;
   const local: Case = { name: 'local', pollMs: undefined, samples, gapMs: 5 };
   const cases: Case[] = [
@@ -71,11 +71,11 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
     { name: 'polling-500ms', pollMs: 500, samples: pollingSamples, gapMs: 137 },
     { name: 'polling-1s', pollMs: 1000, samples: pollingSamples, gapMs: 137 },
   ];
-  const figures = new Figures();
+  const figures = new BenchResults();
   const note = (name: string, metric: string, unit: string, value: number) =>
     figures.add({ case: name, metric, value, unit });
   for (let run = 0; run < runs; run++) {
-    for (const [metric, ms] of await measureFloor(local)) note('floor', metric, 'ms', ms);
+    for (const [metric, ms] of await measureDispatchBaseline(local)) note('floor', metric, 'ms', ms);
     for (const it of cases) {
       const measure = it.pollMs === undefined ? measurePushed : measurePolled;
       for (const [metric, ms] of await withJobs(it, options, (bench) => measure(bench, it))) {
@@ -89,8 +89,8 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
 }
 
 /** Times a few single jobs on an idle node, with Galaxy-style polling and with our event-driven dispatch. */
-export async function probeDispatch(options: DispatchOptions = {}): Promise<Probe[]> {
-  const probes: Probe[] = [];
+export async function probeDispatch(options: DispatchBenchOptions = {}): Promise<JobTimingProbe[]> {
+  const probes: JobTimingProbe[] = [];
   for (const it of [
     { name: 'polling-1s', pollMs: GALAXY_POLL_MS },
     { name: 'local', pollMs: undefined },
@@ -105,7 +105,7 @@ export async function probeDispatch(options: DispatchOptions = {}): Promise<Prob
       }
       return found;
     });
-    probes.push(...probesOf(it.name, times));
+    probes.push(...toJobTimingProbes(it.name, times));
   }
   return probes;
 }
@@ -119,19 +119,19 @@ async function probe(bench: Bench): Promise<{ submitted: number; pickedUp: numbe
 interface Bench {
   jobs: JobManager;
   store: Store;
-  receipts: Receipts;
+  receipts: JobPickupRecorder;
   /** Time at which the node learned that a handler had started each job. */
-  started: Moments;
+  started: JobEventTimes;
   /** Time of each job's first output. */
-  spoke: Moments;
-  ended: Moments;
+  spoke: JobEventTimes;
+  ended: JobEventTimes;
   /** Returns the CPU time used so far by this process, the handler and its children. */
   cpuMs(): number | undefined;
 }
 
 interface Times {
   job: string;
-  /** Submission time, on the `machineMs` clock. */
+  /** Submission time, on the `getSystemMonotonicMs` clock. */
   submittedAt: number;
   started: number;
   spoke: number;
@@ -139,7 +139,7 @@ interface Times {
 
 /** Runs and times one job. Resolves when its outcome is stored and its files are removed. */
 async function runOne(bench: Bench): Promise<Times> {
-  const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
+  const [from, submittedAt] = [systemClock.monotonic(), getSystemMonotonicMs()];
   const [{ job = '' } = {}] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
   await bench.ended.of(job);
   await bench.jobs.idle(new AbortController().signal);
@@ -150,11 +150,11 @@ async function runOne(bench: Bench): Promise<Times> {
  * Measures event-driven dispatch. Jobs alternate with plain store commits, each after the same pause, because an idle
  * disk responds more slowly.
  */
-async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
+async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<MetricTimings> {
   const times: (Times & { commit: number })[] = [];
-  for (let count = -WARM_UP; count < samples; count++) {
+  for (let count = -WARM_UP_JOBS; count < samples; count++) {
     await sleep(systemClock, gapMs);
-    const commit = await bareCommit(bench.store, String(count));
+    const commit = await timeStoreCommit(bench.store, String(count));
     await sleep(systemClock, gapMs);
     const job = await runOne(bench);
     if (count >= 0) times.push({ commit, ...job });
@@ -177,7 +177,7 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
     for (const { job } of submitted) await bench.ended.of(job);
     await bench.jobs.idle(new AbortController().signal);
   };
-  const measured: Measured = [
+  const measured: MetricTimings = [
     ['commit_p50', at('commit', 0.5)],
     ['picked_p50', percentile(picked, 0.5)],
     ['started_p50', at('started', 0.5)],
@@ -194,15 +194,15 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
 }
 
 /** Measures polled dispatch. Jobs do not wait for each other, which would lock them all to one phase of the timer. */
-async function measurePolled(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
+async function measurePolled(bench: Bench, { samples, gapMs }: Case): Promise<MetricTimings> {
   const waiting: Promise<number>[] = [];
-  for (let count = 0; count < samples + WARM_UP; count++) {
+  for (let count = 0; count < samples + WARM_UP_JOBS; count++) {
     const from = systemClock.monotonic();
     const [submitted] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
     waiting.push(bench.spoke.of(submitted?.job ?? '').then((at) => at - from));
     await sleep(systemClock, gapMs);
   }
-  const latencies = (await Promise.all(waiting)).slice(WARM_UP);
+  const latencies = (await Promise.all(waiting)).slice(WARM_UP_JOBS);
   return [
     ['p50', percentile(latencies, 0.5)],
     ['p99', percentile(latencies, 0.99)],
@@ -219,7 +219,7 @@ async function measureAcceptance(bench: Bench, count: number): Promise<number> {
 
 async function withJobs<T>(
   it: Pick<Case, 'pollMs'>,
-  options: DispatchOptions,
+  options: DispatchBenchOptions,
   measure: (bench: Bench) => Promise<T>,
 ): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-dispatch-'));
@@ -237,10 +237,10 @@ async function withJobs<T>(
     { store, clock, random, log },
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
-  const receipts = new Receipts(folder, options.handlerEntry ?? BUILT_HANDLER);
-  const pool = new HandlerPool(
+  const receipts = new JobPickupRecorder(folder, options.handlerEntry ?? BUILT_HANDLER);
+  const pool = new JobHandlerPool(
     { clock, log },
-    { ...HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
+    { ...JOB_HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
   );
   const polling = it.pollMs === undefined ? undefined : new PollingExecutor(pool, store, it.pollMs);
   const pipe = join(folder, 'words');
@@ -270,13 +270,17 @@ async function withJobs<T>(
       fetchBytesMax: 2 ** 30,
     },
   );
-  const [started, spoke, ended] = [new Moments('started'), new Moments('produced output'), new Moments('ended')];
-  const stopListening = listenAt(pipe, (job) => spoke.note(job));
+  const [started, spoke, ended] = [
+    new JobEventTimes('started'),
+    new JobEventTimes('produced output'),
+    new JobEventTimes('ended'),
+  ];
+  const stopListening = listenOnNamedPipe(pipe, (job) => spoke.note(job));
   jobs.onChange(({ job, state }) => {
     if (state === 'running') started.note(job);
     else if (state === 'ok') ended.note(job);
   });
-  const cpuMs = () => cpuMsWith(pool.pids());
+  const cpuMs = () => getCpuMsIncludingSelf(pool.pids());
   try {
     await pool.start();
     await jobs.start();
@@ -302,7 +306,7 @@ class PollingExecutor implements JobExecutor {
   private reading: Promise<void> | undefined;
 
   constructor(
-    private readonly inner: HandlerPool,
+    private readonly inner: JobHandlerPool,
     private readonly store: Store,
     private readonly pollMs: number,
   ) {}
@@ -328,7 +332,7 @@ class PollingExecutor implements JobExecutor {
     return this.open ? this.inner.free() : 0;
   }
 
-  run(spec: RunSpec, events: RunEvents): boolean {
+  run(spec: RunSpec, events: JobRunCallbacks): boolean {
     return this.inner.run(spec, events);
   }
 

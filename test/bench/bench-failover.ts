@@ -7,17 +7,17 @@ import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { listBlobFiles } from '../../bin/demo/hashes.js';
-import type { RunningNode } from '../../bin/demo/network.js';
+import type { RunningDemoNode } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import type { RunningEtcd } from '../support/etcd.js';
 import { startEtcd } from '../support/etcd.js';
 import { startStandby } from '../support/standby-process.js';
-import { Figures, type Row } from './rows.js';
-import { MiB, SmallNetwork, STEP_MS } from './small-network.js';
-import { until } from './transfer/programs.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
+import { BENCH_STEP_TIMEOUT_MS, MiB, SmallNetwork } from './small-network.js';
+import { pollUntilTrue } from './transfer/programs.js';
 
-export interface FailoverOptions {
+export interface FailoverBenchOptions {
   runs: number;
   largeMib: number;
   say: (line: string) => void;
@@ -29,8 +29,8 @@ const ONE_COPY = ['--set', 'replication.copies=1'];
 /** Period after its start in which the coordinator reassigns no home nodes (`liveness.startGraceMs`). */
 const START_GRACE_MS = 15_000;
 
-export async function benchFailover(options: FailoverOptions): Promise<Row[]> {
-  const figures = new Figures();
+export async function benchFailover(options: FailoverBenchOptions): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   for (let run = 0; run < options.runs; run++) {
     const setting = { signal: options.signal, homeArguments: ONE_COPY };
     const rows = await SmallNetwork.run(setting, (network, home) => failOver(network, home, options));
@@ -40,7 +40,11 @@ export async function benchFailover(options: FailoverOptions): Promise<Row[]> {
   return figures.medians();
 }
 
-async function failOver(network: SmallNetwork, home: RunningNode, options: FailoverOptions): Promise<Row[]> {
+async function failOver(
+  network: SmallNetwork,
+  home: RunningDemoNode,
+  options: FailoverBenchOptions,
+): Promise<BenchResultRow[]> {
   const { largeMib, say, signal } = options;
   const { user, history } = network;
   const now = systemClock.monotonic;
@@ -59,7 +63,7 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
     const items = await user.contents(history).catch(() => []);
     return items.some((item) => item.id === id && item.state === 'ok');
   };
-  await until('a successful response', isAnswered, STEP_MS);
+  await pollUntilTrue('a successful response', isAnswered, BENCH_STEP_TIMEOUT_MS);
   const answered = now();
   for (const node of others) await assertLacks(node, largeMib * MiB);
 
@@ -76,7 +80,7 @@ async function failOver(network: SmallNetwork, home: RunningNode, options: Failo
   ];
 }
 
-async function takeOverWithEtcd(options: FailoverOptions): Promise<Row> {
+async function takeOverWithEtcd(options: FailoverBenchOptions): Promise<BenchResultRow> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-etcd-'));
   let etcd: RunningEtcd | undefined;
   try {
@@ -91,7 +95,11 @@ async function takeOverWithEtcd(options: FailoverOptions): Promise<Row> {
   }
 }
 
-async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }: FailoverOptions): Promise<Row> {
+async function takeOver(
+  small: SmallNetwork,
+  node: RunningDemoNode,
+  { say, signal }: FailoverBenchOptions,
+): Promise<BenchResultRow> {
   for (const name of ['Second', 'Third']) await small.addNode(name);
   await startStandby(small.network);
   say('killing the active coordinator');
@@ -106,11 +114,11 @@ async function takeOver(small: SmallNetwork, node: RunningNode, { say, signal }:
       () => false,
     );
   };
-  await until('a sign-up', signsUp, STEP_MS, 500);
+  await pollUntilTrue('a sign-up', signsUp, BENCH_STEP_TIMEOUT_MS, 500);
   return { case: 'standby', metric: 'first_sign_up', value: (systemClock.monotonic() - killed) / 1000, unit: 's' };
 }
 
-async function assertLacks(node: RunningNode, bytes: number): Promise<void> {
+async function assertLacks(node: RunningDemoNode, bytes: number): Promise<void> {
   for (const file of await listBlobFiles(node.folder, { unfinished: true })) {
     if ((await stat(file)).size === bytes)
       throw new Error(`${node.place.name} had the dataset before it was requested`);

@@ -6,18 +6,24 @@ import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { measureAccounts } from './grow/accounts.js';
-import { missedAims, partOf } from './grow/aims.js';
-import { type Maker, makeFolder, type Owner } from './grow/folder.js';
+import { type AccountGenerator, type GeneratedUser, generateDataFolder } from './grow/folder.js';
 import { measureHistory } from './grow/history.js';
-import { type Note, oneCore, requireProc, untilQuiet, withNode } from './grow/node-process.js';
-import { measurePages, POLL_MS } from './grow/pages.js';
-import { aligned, Figures, type Row } from './rows.js';
+import {
+  getSingleCoreLauncher,
+  type MetricRecorder,
+  requireProcFilesystem,
+  waitForIdleAfterStart,
+  withNode,
+} from './grow/node-process.js';
+import { measurePagePolling, PAGE_POLL_INTERVAL_MS } from './grow/pages.js';
+import { getBenchPartName, listMissedTargets } from './grow/targets.js';
+import { alignTableCells, type BenchResultRow, BenchResults } from './rows.js';
 
-export const GROW_PARTS = ['history', 'accounts', 'pages'] as const;
+export const GROWTH_BENCH_PARTS = ['history', 'accounts', 'pages'] as const;
 
-export interface GrowOptions {
+export interface GrowthBenchOptions {
   runs: number;
-  only: readonly (typeof GROW_PARTS)[number][];
+  only: readonly (typeof GROWTH_BENCH_PARTS)[number][];
   /** History sizes to measure. `accounts` and `pages` list the sizes for the other parts. */
   items: readonly number[];
   accounts: readonly number[];
@@ -27,8 +33,8 @@ export interface GrowOptions {
   signal: AbortSignal;
 }
 
-export const GROW_DEFAULTS = {
-  only: GROW_PARTS,
+export const GROWTH_BENCH_DEFAULTS = {
+  only: GROWTH_BENCH_PARTS,
   items: [500, 1000, 5000, 10_000, 50_000],
   accounts: [100, 1000, 10_000],
   pages: [100, 1000],
@@ -39,11 +45,13 @@ const CALLS = 100;
 /** Number of history items per user in the cases with many users. */
 const FEW_ITEMS = 2;
 
-export async function benchGrow(options: GrowOptions): Promise<{ rows: Row[]; notes: string[] }> {
-  requireProc();
+export async function benchDataGrowth(
+  options: GrowthBenchOptions,
+): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
+  requireProcFilesystem();
   const scratch = await mkdtemp(join(tmpdir(), 'galaxy-bench-grow-'));
   const growth = new GrowBench(scratch, options);
-  const sizes = (part: GrowOptions['only'][number], all: readonly number[]) =>
+  const sizes = (part: GrowthBenchOptions['only'][number], all: readonly number[]) =>
     options.only.includes(part) ? [...new Set(all)] : [];
   const histories = sizes('history', options.items);
   const accounts = sizes('accounts', options.accounts);
@@ -57,33 +65,33 @@ export async function benchGrow(options: GrowOptions): Promise<{ rows: Row[]; no
     await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
   }
   const rows = growth.figures.medians();
-  const notes = missedAims(rows);
-  if (options.only.includes('pages') && oneCore() === undefined) {
+  const notes = listMissedTargets(rows);
+  if (options.only.includes('pages') && getSingleCoreLauncher() === undefined) {
     notes.push('The node in the open-pages cases used all cores, because taskset is not installed.');
   }
   return { rows, notes };
 }
 
 class GrowBench {
-  readonly figures = new Figures();
+  readonly figures = new BenchResults();
   /** The users in each data folder, by folder name. */
-  private readonly users = new Map<string, Owner[]>();
+  private readonly users = new Map<string, GeneratedUser[]>();
 
   constructor(
     private readonly scratch: string,
-    private readonly options: GrowOptions,
+    private readonly options: GrowthBenchOptions,
   ) {}
 
   /** Generates the data folders, largest first, so that their nodes catch up while the rest are generated. */
   async makeFolders(histories: readonly number[], accountCounts: readonly number[]): Promise<void> {
     const { say, signal } = this.options;
     const firstStarts: Promise<PromiseSettledResult<void>[]>[] = [];
-    const make = async (name: string, fill: (maker: Maker) => Promise<Owner[]>) => {
+    const make = async (name: string, fill: (maker: AccountGenerator) => Promise<GeneratedUser[]>) => {
       const folder = join(this.scratch, name);
       say(`${name}: generating the data folder`);
-      this.users.set(name, await makeFolder(folder, fill, signal));
+      this.users.set(name, await generateDataFolder(folder, fill, signal));
       // A node that had run all along would have its caches and usage tables up to date, so this start is not measured.
-      firstStarts.push(Promise.allSettled([withNode({ folder, signal }, untilQuiet)]));
+      firstStarts.push(Promise.allSettled([withNode({ folder, signal }, waitForIdleAfterStart)]));
     };
     const descending = (sizes: readonly number[]) => [...sizes].sort((a, b) => b - a);
     try {
@@ -102,7 +110,7 @@ class GrowBench {
   async history(items: number): Promise<void> {
     const name = `history-${items}`;
     const { runs, say, signal } = this.options;
-    const [owner, other] = this.users.get(name) as [Owner, Owner];
+    const [owner, other] = this.users.get(name) as [GeneratedUser, GeneratedUser];
     // Each run ends with a purge, and so needs a folder of its own.
     const folder = join(this.scratch, 'copy');
     for (let run = 1; run <= runs; run++) {
@@ -133,27 +141,31 @@ class GrowBench {
     const name = `pages-${count}`;
     const { runs, seconds, say, signal } = this.options;
     const { folder, owners } = this.getAccountsFolder(count);
-    const schedule = { runs, rounds: Math.ceil((seconds * 1000) / POLL_MS), pollMs: POLL_MS };
-    say(`${name}: ${runs} × ${(schedule.rounds * POLL_MS) / 1000} s of polling`);
-    await withNode({ folder, signal, launcher: oneCore() }, async (node) => {
-      await untilQuiet(node);
-      await measurePages(node, owners, schedule, this.createRecorder(name));
+    const schedule = {
+      runs,
+      rounds: Math.ceil((seconds * 1000) / PAGE_POLL_INTERVAL_MS),
+      pollMs: PAGE_POLL_INTERVAL_MS,
+    };
+    say(`${name}: ${runs} × ${(schedule.rounds * PAGE_POLL_INTERVAL_MS) / 1000} s of polling`);
+    await withNode({ folder, signal, launcher: getSingleCoreLauncher() }, async (node) => {
+      await waitForIdleAfterStart(node);
+      await measurePagePolling(node, owners, schedule, this.createRecorder(name));
     });
   }
 
-  private getAccountsFolder(count: number): { folder: string; owners: Owner[] } {
+  private getAccountsFolder(count: number): { folder: string; owners: GeneratedUser[] } {
     const name = `accounts-${count}`;
     return { folder: join(this.scratch, name), owners: this.users.get(name) ?? [] };
   }
 
-  private createRecorder(name: string): Note {
+  private createRecorder(name: string): MetricRecorder {
     return (metric, unit, value) => this.figures.add({ case: name, metric, value, unit });
   }
 }
 
 /** Formats one table per benchmark part, with a column for each size. */
-export function growTables(all: readonly Row[]): string[] {
-  const tables = GROW_PARTS.map((part) => all.filter((row) => partOf(row) === part))
+export function formatGrowTables(all: readonly BenchResultRow[]): string[] {
+  const tables = GROWTH_BENCH_PARTS.map((part) => all.filter((row) => getBenchPartName(row) === part))
     .filter((rows) => rows.length > 0)
     .map((rows) => {
       const cases = [...new Set(rows.map((row) => row.case))];
@@ -163,7 +175,7 @@ export function growTables(all: readonly Row[]): string[] {
         `${metric} (${unit})`,
         ...cases.map((name) => value(name, metric)),
       ]);
-      return aligned([['', ...cases], ...lines]);
+      return alignTableCells([['', ...cases], ...lines]);
     });
   return tables.flatMap((lines) => ['', ...lines]).slice(1);
 }

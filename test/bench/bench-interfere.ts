@@ -2,12 +2,12 @@
  * Measures API latency through the network address while the home node replicates a large dataset to the repository and
  * another node with default settings. Also measures replication throughput with and without API requests.
  */
-import type { RunningNode } from '../../bin/demo/network.js';
+import type { RunningDemoNode } from '../../bin/demo/network.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { Figures, percentile, type Row } from './rows.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 import { MiB, SmallNetwork } from './small-network.js';
 
-export interface InterfereOptions {
+export interface InterferenceBenchOptions {
   runs: number;
   largeMib: number;
   /** API requests per second. */
@@ -25,8 +25,8 @@ const WARM_UP_REQUESTS = 1000;
 /** Time after the last request until a node considers its API idle. */
 const QUIET_MS = 5000;
 
-export async function benchInterfere(options: InterfereOptions): Promise<Row[]> {
-  const figures = new Figures();
+export async function benchReplicationInterference(options: InterferenceBenchOptions): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   for (let run = 0; run < options.runs; run++) {
     const rows = await SmallNetwork.run(options, (network, home) => interfere(network, home, options));
     for (const row of rows) figures.add(row);
@@ -34,7 +34,11 @@ export async function benchInterfere(options: InterfereOptions): Promise<Row[]> 
   return figures.medians();
 }
 
-async function interfere(network: SmallNetwork, home: RunningNode, options: InterfereOptions): Promise<Row[]> {
+async function interfere(
+  network: SmallNetwork,
+  home: RunningDemoNode,
+  options: InterferenceBenchOptions,
+): Promise<BenchResultRow[]> {
   const { largeMib, requests, seconds, say, signal } = options;
   const { user, history } = network;
   await network.addNode('Holder');
@@ -72,7 +76,7 @@ async function interfere(network: SmallNetwork, home: RunningNode, options: Inte
   const replicating = await measureLatencies(rate, requests, request);
   const rest = [...before, ...(await measureIdle())];
   say(`${rest.length} requests while idle, ${replicating.length} while replicating`);
-  const row = (metric: string, value: number, unit: string): Row => ({ case: 'ours', metric, value, unit });
+  const row = (metric: string, value: number, unit: string): BenchResultRow => ({ case: 'ours', metric, value, unit });
   return [
     row('p99_rest', percentile(rest, 0.99), 'ms'),
     row('p99_replicating', percentile(replicating, 0.99), 'ms'),

@@ -5,21 +5,23 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { scratchFolder } from '../support/processes.js';
-import { Figures, type Row } from './rows.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
 
 const UNITS = { report: 'µs', connect: 'µs', memory: 'MB', start: 'ms' } as const;
-export type LedgerFigures = Record<keyof typeof UNITS, number>;
+export type LedgerMeasurements = Record<keyof typeof UNITS, number>;
 
-export async function benchLedger({ runs, blobs }: { runs: number; blobs: number[] }): Promise<Row[]> {
-  const figures = new Figures();
+export async function benchLedger({ runs, blobs }: { runs: number; blobs: number[] }): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   for (const count of blobs) {
     const folder = scratchFolder('galaxy-bench-ledger-');
     try {
       await runLedgerProcess('fill', folder.path, String(count));
       for (let run = 0; run < runs; run++) {
-        const measured = JSON.parse(await runLedgerProcess('measure', folder.path, String(count))) as LedgerFigures;
+        const measured = JSON.parse(
+          await runLedgerProcess('measure', folder.path, String(count)),
+        ) as LedgerMeasurements;
         for (const [metric, unit] of Object.entries(UNITS)) {
-          figures.add({ case: String(count), metric, value: measured[metric as keyof LedgerFigures], unit });
+          figures.add({ case: String(count), metric, value: measured[metric as keyof LedgerMeasurements], unit });
         }
       }
     } finally {

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REDIAL_MS } from '../../node/peers/contacts.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
-import { NetworkSim, peerName } from '../support/network-sim.js';
-import { OneNode } from './members/one-node.js';
-import { Figures, type Row } from './rows.js';
+import { getSimulatedPeerName, MembershipSimulator } from '../support/network-sim.js';
+import { MembershipBenchNode } from './members/one-node.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
 
 type RecordMetric = (metric: string, value: number, unit: string) => void;
 
@@ -22,8 +22,8 @@ export async function benchMembers(options: {
   runs: number;
   members: readonly number[];
   signal: AbortSignal;
-}): Promise<Row[]> {
-  const figures = new Figures();
+}): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-members-'));
   try {
     for (let seed = 1; seed <= options.runs; seed++) {
@@ -41,12 +41,12 @@ export async function benchMembers(options: {
 }
 
 function measurePropagation(members: number, seed: number, add: RecordMetric): void {
-  const sim = new NetworkSim({ members, seed, loss: 0.01, missed: 0.01, redialMs: REDIAL_MS });
+  const sim = new MembershipSimulator({ members, seed, loss: 0.01, missed: 0.01, redialMs: REDIAL_MS });
   const seen = (event: 'start' | 'leave' | 'crash' | 'cut', index: number, to: Liveness) => {
     const since = sim.now;
-    sim[event](peerName(index));
+    sim[event](getSimulatedPeerName(index));
     sim.run(DETECTION_TIMEOUT_MS);
-    const at = sim.allSaw(peerName(index), to);
+    const at = sim.allSaw(getSimulatedPeerName(index), to);
     if (at === undefined) throw new Error(`not all of ${members} members saw a ${event} (seed ${seed})`);
     return (at - since) / 1000;
   };
@@ -61,7 +61,7 @@ function measurePropagation(members: number, seed: number, add: RecordMetric): v
 }
 
 async function measureCpuCost(members: number, file: string, add: RecordMetric): Promise<void> {
-  const node = await OneNode.start(members, file);
+  const node = await MembershipBenchNode.start(members, file);
   const cpuMs = async (work: () => Promise<void>) => {
     const before = process.cpuUsage();
     await work();

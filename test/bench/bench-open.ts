@@ -5,11 +5,11 @@
  */
 import type { DraftEntry } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { ACCOUNT, type TestNode, World } from '../support/homes-world.js';
-import { longUsedAccount } from './open/entries.js';
-import { Figures, type Row } from './rows.js';
+import { HOMES_TEST_ACCOUNT_ID, HomesTestCluster, type TestNode } from '../support/homes-cluster.js';
+import { generateAccountLogEntries } from './open/entries.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
 
-export interface OpenOptions {
+export interface OpenBenchOptions {
   entries: number;
   seed: number;
   runs: number;
@@ -23,9 +23,16 @@ const ENTRIES_PER_APPEND = 1000;
 const ENTRIES_PER_PROGRESS_LINE = 50_000;
 const RUN_BYTES = 2 ** 20;
 
-export async function benchOpen({ entries, seed, runs, stranger, say, signal }: OpenOptions): Promise<Row[]> {
-  const figures = new Figures();
-  const world = await World.create();
+export async function benchOpenLargeAccount({
+  entries,
+  seed,
+  runs,
+  stranger,
+  say,
+  signal,
+}: OpenBenchOptions): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
+  const world = await HomesTestCluster.create();
   try {
     say(`writing ${entries} entries and replicating them to a log partner`);
     const partner = await world.node('partner');
@@ -50,28 +57,28 @@ export async function benchOpen({ entries, seed, runs, stranger, say, signal }: 
 
 /** Writes the account's entries at a home node and passes them to the log partner, as replication would. */
 async function fill(
-  world: World,
+  world: HomesTestCluster,
   partner: TestNode,
-  { entries, seed, say, signal }: Pick<OpenOptions, 'entries' | 'seed' | 'say' | 'signal'>,
+  { entries, seed, say, signal }: Pick<OpenBenchOptions, 'entries' | 'seed' | 'say' | 'signal'>,
 ): Promise<void> {
   const home = await world.node('home');
-  const { epoch, token } = world.lease(ACCOUNT, 1, home);
-  await home.leases.grant(ACCOUNT, epoch, token);
-  const key = { account: ACCOUNT, epoch, writer: home.log.writer };
+  const { epoch, token } = world.lease(HOMES_TEST_ACCOUNT_ID, 1, home);
+  await home.leases.grant(HOMES_TEST_ACCOUNT_ID, epoch, token);
+  const key = { account: HOMES_TEST_ACCOUNT_ID, epoch, writer: home.log.writer };
   let drafts: DraftEntry[] = [];
   let replicated = 0;
   const flush = async () => {
     signal.throwIfAborted();
     const batch = drafts;
     drafts = [];
-    await home.log.append(ACCOUNT, () => batch);
+    await home.log.append(HOMES_TEST_ACCOUNT_ID, () => batch);
     for (;;) {
       const run = await home.log.read(key, replicated + 1, RUN_BYTES);
       if (run === undefined || run.entries.length === 0) return;
       replicated = (await partner.log.receive(run)).seq;
     }
   };
-  for (const draft of longUsedAccount(ACCOUNT, { seed, entries })) {
+  for (const draft of generateAccountLogEntries(HOMES_TEST_ACCOUNT_ID, { seed, entries })) {
     drafts.push(draft);
     if (drafts.length < ENTRIES_PER_APPEND) continue;
     await flush();
@@ -81,21 +88,23 @@ async function fill(
   await home.stop();
 }
 
-async function timeFirstResponse(world: World, node: TestNode, epoch: number): Promise<number> {
+async function timeFirstResponse(world: HomesTestCluster, node: TestNode, epoch: number): Promise<number> {
   // A real repository already has the log. The test repository would receive and apply all of it inside the measured
   // process.
   node.logReplicator.setPaused(true);
   const from = systemClock.monotonic();
   // The node retries by itself if the first attempt fails.
-  await node.homes.adopt(ACCOUNT, undefined, world.lease(ACCOUNT, epoch, node)).catch(() => {});
-  while (node.homes.status(ACCOUNT).at !== 'here') await sleep(systemClock, 10);
-  const view = await node.log.view(ACCOUNT);
+  await node.homes
+    .adopt(HOMES_TEST_ACCOUNT_ID, undefined, world.lease(HOMES_TEST_ACCOUNT_ID, epoch, node))
+    .catch(() => {});
+  while (node.homes.status(HOMES_TEST_ACCOUNT_ID).at !== 'here') await sleep(systemClock, 10);
+  const view = await node.log.view(HOMES_TEST_ACCOUNT_ID);
   const newest = [...view.list('history')].at(-1);
   const { datasets } = view.items(newest?.id ?? '');
   if (datasets.length === 0) throw new Error('the adopted account has no datasets');
   return systemClock.monotonic() - from;
 }
 
-function seconds(name: string, ms: number): Row {
+function seconds(name: string, ms: number): BenchResultRow {
   return { case: name, metric: 'first_answer', value: ms / 1000, unit: 's' };
 }

@@ -7,16 +7,16 @@
 import { setMaxListeners } from 'node:events';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { Semaphore } from '../../protocol/runtime/waiting/semaphore.js';
-import { Figures, type Row } from './rows.js';
-import { Client } from './thousand/client.js';
-import { Cluster, NODES, type NodeName } from './thousand/cluster.js';
-import { sum, tally } from './thousand/tally.js';
-import { User } from './thousand/user.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
+import { RetryingApiClient } from './thousand/client.js';
+import { LOAD_TEST_NODE_NAMES, LoadTestCluster, type LoadTestNodeName } from './thousand/cluster.js';
+import { sum, summarizeLoadTest } from './thousand/summary.js';
+import { LoadTestUser } from './thousand/user.js';
 
-export const THOUSAND_CASES = ['calm', 'killed'] as const;
-type Case = (typeof THOUSAND_CASES)[number];
+export const THOUSAND_USERS_CASES = ['calm', 'killed'] as const;
+type Case = (typeof THOUSAND_USERS_CASES)[number];
 
-export interface ThousandOptions {
+export interface ThousandUsersOptions {
   runs: number;
   users: number;
   jobs: number;
@@ -26,7 +26,7 @@ export interface ThousandOptions {
 }
 
 interface LoadTestResult {
-  rows: Row[];
+  rows: BenchResultRow[];
   /** Descriptions of violated guarantees. */
   faults: string[];
   notes: string[];
@@ -43,20 +43,20 @@ const SETTLE_MS = 120_000;
 const SETUP_REQUESTS_MAX = 12;
 const JAIN_TARGET = 0.95;
 const EXAMPLES_MAX = 3;
-const KILLED_HANDLER_NODE: NodeName = 'First';
-const KILLED_NODE: NodeName = 'Third';
+const KILLED_HANDLER_NODE: LoadTestNodeName = 'First';
+const KILLED_NODE: LoadTestNodeName = 'Third';
 
 const now = () => systemClock.monotonic();
 
-export async function benchThousand(options: ThousandOptions): Promise<LoadTestResult> {
-  const figures = new Figures();
+export async function benchThousandUsers(options: ThousandUsersOptions): Promise<LoadTestResult> {
+  const figures = new BenchResults();
   const faults: string[] = [];
   const notes: string[] = [];
   for (let run = 0; run < options.runs; run++) {
-    for (const name of THOUSAND_CASES.filter((one) => options.only?.includes(one) ?? true)) {
+    for (const name of THOUSAND_USERS_CASES.filter((one) => options.only?.includes(one) ?? true)) {
       const say = (line: string) => options.say(`${name}: ${line}`);
       say('starting a coordinator and three nodes');
-      const one = await Cluster.run(options.signal, (cluster) =>
+      const one = await LoadTestCluster.run(options.signal, (cluster) =>
         new LoadTest(cluster, name, { ...options, say }).run(),
       );
       for (const row of one.rows) figures.add(row);
@@ -71,7 +71,7 @@ export async function benchThousand(options: ThousandOptions): Promise<LoadTestR
 class LoadTest {
   /** Cancels all work in progress on an interrupt, on the first failure, and when the case finishes. */
   private readonly cancellation = new AbortController();
-  private readonly users: User[] = [];
+  private readonly users: LoadTestUser[] = [];
   private readonly notes: string[] = [];
   private accepted = 0;
   private acceptMs = 0;
@@ -79,9 +79,9 @@ class LoadTest {
   private isWatching = true;
 
   constructor(
-    private readonly cluster: Cluster,
+    private readonly cluster: LoadTestCluster,
     private readonly name: Case,
-    private readonly options: ThousandOptions,
+    private readonly options: ThousandUsersOptions,
   ) {
     setMaxListeners(0, this.cancellation.signal);
   }
@@ -96,8 +96,8 @@ class LoadTest {
       await this.submitAndWait();
       await this.settle('after the last job finished');
       say('killing all nodes, starting them again, and reading every job');
-      await Promise.all(NODES.map((name) => this.cluster.kill(name)));
-      await Promise.all(NODES.map((name) => this.cluster.start(name)));
+      await Promise.all(LOAD_TEST_NODE_NAMES.map((name) => this.cluster.kill(name)));
+      await Promise.all(LOAD_TEST_NODE_NAMES.map((name) => this.cluster.start(name)));
       await this.settle('after the restart');
       const limit = new Semaphore(SETUP_REQUESTS_MAX);
       await Promise.all(this.users.map((user) => limit.run(() => user.readAll())));
@@ -113,11 +113,13 @@ class LoadTest {
     const { cluster, options } = this;
     const { signal } = this.cancellation;
     options.say(`creating ${options.users} users`);
-    const admins = NODES.map((name) => new Client({ signal }, { url: cluster.urlOf(name), key: cluster.masterKey }));
+    const admins = LOAD_TEST_NODE_NAMES.map(
+      (name) => new RetryingApiClient({ signal }, { url: cluster.urlOf(name), key: cluster.masterKey }),
+    );
     const limit = new Semaphore(SETUP_REQUESTS_MAX);
     const make = async (number: number) => {
-      const admin = admins[number % admins.length] as Client;
-      const count = this.users.push(await User.create({ admin, signal }, number, cluster.url));
+      const admin = admins[number % admins.length] as RetryingApiClient;
+      const count = this.users.push(await LoadTestUser.create({ admin, signal }, number, cluster.url));
       if (count % 200 === 0) options.say(`${count} users created`);
     };
     try {
@@ -180,7 +182,7 @@ class LoadTest {
   }
 
   /** Polls a user's job list, even after those jobs have finished, to detect a final state that changes. */
-  private async watch(user: User, number: number, from: number): Promise<void> {
+  private async watch(user: LoadTestUser, number: number, from: number): Promise<void> {
     const roundMs = Math.max(1, this.users.length / POLLS_PER_SECOND) * 1000;
     let turn = from + (roundMs * number) / this.users.length;
     while (this.isWatching) {
@@ -191,7 +193,7 @@ class LoadTest {
   }
 
   /** Waits until a fresh job list satisfies the predicate for every user, or until jobs stop finishing. */
-  private async untilAll(holds: (user: User) => boolean): Promise<void> {
+  private async untilAll(holds: (user: LoadTestUser) => boolean): Promise<void> {
     const from = now();
     let last = { ends: this.countFinished(), at: from };
     while (!this.users.every((user) => user.lookedAt >= from && holds(user))) {
@@ -210,8 +212,13 @@ class LoadTest {
 
   private buildResult(): LoadTestResult {
     const { users, notes } = this;
-    const all = tally(users.map(({ book }) => book));
-    const row = (metric: string, value: number, unit = 'jobs'): Row => ({ case: this.name, metric, value, unit });
+    const all = summarizeLoadTest(users.map(({ book }) => book));
+    const row = (metric: string, value: number, unit = 'jobs'): BenchResultRow => ({
+      case: this.name,
+      metric,
+      value,
+      unit,
+    });
     // Round down, so that a value just below the target never prints as the target.
     const jain = Math.floor(all.jain * 100) / 100;
     if (jain < JAIN_TARGET) notes.push(`The Jain index is ${jain}; the target is ${JAIN_TARGET}.`);

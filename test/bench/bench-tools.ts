@@ -8,21 +8,30 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
-import { compileTemplate, type Template } from '../../node/toolbox/cheetah/template.js';
+import { type CompiledTemplate, compileTemplate } from '../../node/toolbox/cheetah/template.js';
 import { createToolbox } from '../../node/toolbox/toolbox.js';
-import { createHashedSourceFile, getImportRootFolder, SourceFileCache } from '../../node/toolbox/wrapper/sources.js';
+import {
+  createHashedSourceFile,
+  getMacroImportRootFolder,
+  SourceFileCache,
+} from '../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../node/toolbox/wrapper/wrapper-file.js';
 import { childElement, getTextWithLocation } from '../../node/toolbox/wrapper/wrapper-xml.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { Figures, type Row } from './rows.js';
-import { Cheetah, type CheetahTemplate, cheetahIsInstalled, shared } from './tools/cheetah.js';
-import { generate, writeGenerated } from './tools/generate.js';
-import { firstLine } from './tools/process.js';
-import { type Mix, type MixedJob, renderMix } from './tools/render-mix.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
+import {
+  type CheetahTemplate,
+  isCheetahInstalled,
+  PythonCheetahProcess,
+  serializeTemplateVariables,
+} from './tools/cheetah.js';
+import { generateWrappers, writeGeneratedWrappers } from './tools/generate.js';
+import { spawnUntilFirstLine } from './tools/process.js';
+import { type RenderedSampleJob, type RenderedSampleJobs, renderSampleJobs } from './tools/sample-jobs.js';
 
-export interface ToolsOptions {
+export interface ToolsBenchOptions {
   runs: number;
   /** Number of wrappers to generate and load. */
   wrappers: number;
@@ -39,14 +48,14 @@ const CHEETAH_PASSES = 2;
 const BUNDLED = join(packageRoot(), 'node', 'toolbox', 'tools');
 const compiled = (...path: string[]) => join(import.meta.dirname, '..', '..', ...path);
 
-export async function benchTools(options: ToolsOptions): Promise<{ rows: Row[]; notes: string[] }> {
+export async function benchTools(options: ToolsBenchOptions): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
   const { runs, wrappers, seed, say, signal } = options;
   const scratch = await mkdtemp(join(tmpdir(), 'galaxy-bench-tools-'));
-  const figures = new Figures();
+  const figures = new BenchResults();
   try {
     const folder = join(scratch, 'wrappers');
-    const generated = generate(wrappers, seed);
-    const bytes = await writeGenerated(generated, folder);
+    const generated = generateWrappers(wrappers, seed);
+    const bytes = await writeGeneratedWrappers(generated, folder);
     const notes = [
       `${wrappers} wrappers of ${Math.round(bytes / wrappers)} bytes each, macro files included, seed ${seed}`,
     ];
@@ -80,9 +89,18 @@ export async function benchTools(options: ToolsOptions): Promise<{ rows: Row[]; 
 const loadedSchema = z.object({ seconds: z.number(), tools: z.number(), problems: z.number(), rssBytes: z.number() });
 
 /** Measures wrapper loading with a cold cache, then with a warm one. */
-async function measureLoads(folder: string, cache: string, wrappers: number, signal: AbortSignal): Promise<Row[]> {
+async function measureLoads(
+  folder: string,
+  cache: string,
+  wrappers: number,
+  signal: AbortSignal,
+): Promise<BenchResultRow[]> {
   const load = async () => {
-    const { line, program } = await firstLine(compiled('test', 'bench', 'tools', 'load.js'), [folder, cache], signal);
+    const { line, program } = await spawnUntilFirstLine(
+      compiled('test', 'bench', 'tools', 'load.js'),
+      [folder, cache],
+      signal,
+    );
     await program.done();
     const report = loadedSchema.parse(JSON.parse(line));
     if (report.problems > 0 || report.tools !== wrappers) {
@@ -103,8 +121,13 @@ async function measureLoads(folder: string, cache: string, wrappers: number, sig
 }
 
 /** Measures node startup until the ready line: with the wrappers and a warm cache, and without the wrappers. */
-async function measureStarts(folder: string, scratch: string, run: number, signal: AbortSignal): Promise<Row[]> {
-  const rows: Row[] = [];
+async function measureStarts(
+  folder: string,
+  scratch: string,
+  run: number,
+  signal: AbortSignal,
+): Promise<BenchResultRow[]> {
+  const rows: BenchResultRow[] = [];
   for (const name of ['start-warm', 'start-without']) {
     const data = join(scratch, name);
     const folders = name === 'start-warm' ? [folder] : [];
@@ -120,7 +143,7 @@ async function measureStarts(folder: string, scratch: string, run: number, signa
 const readySchema = z.looseObject({ ready: z.literal(true), toolProblems: z.number() });
 
 async function start(data: string, folders: readonly string[], signal: AbortSignal) {
-  const { program, line, seconds } = await firstLine(
+  const { program, line, seconds } = await spawnUntilFirstLine(
     compiled('bin', 'galaxy-node.js'),
     [
       ...['start', '--init', '--json', '--data', data, '--listen', '127.0.0.1:0', '--log-level', 'error'],
@@ -145,15 +168,15 @@ async function residentBytes(pid: number): Promise<number> {
 
 interface Case {
   source: string;
-  job: MixedJob;
-  template: Template;
+  job: RenderedSampleJob;
+  template: CompiledTemplate;
 }
 
 /** Benchmarks the command templates of generated and bundled wrappers, with the variables of a filled-in tool form. */
 class Rendering {
   private constructor(
     private readonly cases: readonly Case[],
-    private readonly cheetah: Cheetah | undefined,
+    private readonly cheetah: PythonCheetahProcess | undefined,
     private readonly crossing: readonly CheetahTemplate[],
     readonly notes: readonly string[],
   ) {}
@@ -164,17 +187,20 @@ class Rendering {
     const tools = toolbox
       .tools()
       .filter(({ id, file, action }) => action === 'command' && (chosen.has(id) || file.startsWith(BUNDLED)));
-    const { jobs, failed } = renderMix(toolbox, tools);
+    const { jobs, failed } = renderSampleJobs(toolbox, tools);
     const cases = await Promise.all(
       jobs.map((job) => createCase(job, job.tool.file.startsWith(BUNDLED) ? BUNDLED : folder)),
     );
     const notes = [
       `render: ${cases.length} commands, of which ${cases.length - ids.length} bundled${formatSkipped(failed)}`,
     ];
-    if (!cheetahIsInstalled())
+    if (!isCheetahInstalled())
       return new Rendering(cases, undefined, [], [...notes, 'cheetah: not measured, python3-cheetah is not installed']);
-    const cheetah = new Cheetah();
-    const all = cases.map(({ source, job: { names } }) => ({ source, names: shared(names, findQuotedWords(source)) }));
+    const cheetah = new PythonCheetahProcess();
+    const all = cases.map(({ source, job: { names } }) => ({
+      source,
+      names: serializeTemplateVariables(names, findQuotedWords(source)),
+    }));
     const { outputs } = await cheetah.render(all, 0, false);
     const same = cases.map(({ template, job: { names } }, index) => template.render(names) === outputs[index]);
     const equal = same.filter(Boolean).length;
@@ -187,9 +213,14 @@ class Rendering {
     );
   }
 
-  async measure(signal: AbortSignal): Promise<Row[]> {
+  async measure(signal: AbortSignal): Promise<BenchResultRow[]> {
     const { cases, cheetah, crossing } = this;
-    const row = (name: string, metric: string, value: number): Row => ({ case: name, metric, value, unit: '1/s' });
+    const row = (name: string, metric: string, value: number): BenchResultRow => ({
+      case: name,
+      metric,
+      value,
+      unit: '1/s',
+    });
     const rows = [
       row(
         'render',
@@ -225,16 +256,16 @@ class Rendering {
   }
 }
 
-function formatSkipped(failed: Mix['failed']): string {
+function formatSkipped(failed: RenderedSampleJobs['failed']): string {
   return failed.length === 0 ? '' : `; left out: ${failed.map(({ tool, reason }) => `${tool} (${reason})`).join(', ')}`;
 }
 
 const SOURCE_LOCATION = { file: 'command', line: 1 };
 
-async function createCase(job: MixedJob, folder: string): Promise<Case> {
+async function createCase(job: RenderedSampleJob, folder: string): Promise<Case> {
   const { file } = job.tool;
   const wrapper = createHashedSourceFile(file, await readFile(file));
-  const { root } = await expandWrapper(wrapper, getImportRootFolder(folder, 'folder'), new SourceFileCache());
+  const { root } = await expandWrapper(wrapper, getMacroImportRootFolder(folder, 'folder'), new SourceFileCache());
   const command = childElement(root, 'command');
   if (!command) throw new Error(`${file} has no command`);
   const { text } = getTextWithLocation(command);

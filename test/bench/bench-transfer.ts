@@ -7,15 +7,20 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Figures, type Row } from './rows.js';
-import type { Contender } from './transfer/contender.js';
-import { Holders } from './transfer/holders.js';
-import { digestOf, type Material, makeLarge, makeSmall } from './transfer/material.js';
-import { Ours } from './transfer/ours.js';
-import { Rsync } from './transfer/rsync.js';
-import { Syncthing } from './transfer/syncthing.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
+import type { TransferProgram } from './transfer/contender.js';
+import {
+  createLargeFileSet,
+  createSmallFileSet,
+  hashFolderContents,
+  type TransferFileSet,
+} from './transfer/file-sets.js';
+import { MultiHolderFetchBench } from './transfer/holders.js';
+import { GalaxyBlobTransfer } from './transfer/ours.js';
+import { RsyncTransfer } from './transfer/rsync.js';
+import { SyncthingTransfer } from './transfer/syncthing.js';
 
-export interface TransferOptions {
+export interface TransferBenchOptions {
   runs: number;
   /** Cases to run. Defaults to all. */
   only?: readonly string[];
@@ -27,15 +32,21 @@ export interface TransferOptions {
   signal: AbortSignal;
 }
 
-export async function benchTransfer(options: TransferOptions): Promise<{ rows: Row[]; notes: string[] }> {
+export async function benchTransfer(
+  options: TransferBenchOptions,
+): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
   const { runs, only, largeMib, smallFiles, say, signal } = options;
   const notes: string[] = [];
   const scratch = await mkdtemp(join(options.folder ?? tmpdir(), 'galaxy-bench-transfer-'));
   try {
-    const contenders = await selectAvailable([new Ours(), new Rsync(), new Syncthing()], only, notes);
+    const contenders = await selectAvailable(
+      [new GalaxyBlobTransfer(), new RsyncTransfer(), new SyncthingTransfer()],
+      only,
+      notes,
+    );
     const materials = [
-      await makeLarge(join(scratch, 'large'), largeMib),
-      await makeSmall(join(scratch, 'small'), smallFiles),
+      await createLargeFileSet(join(scratch, 'large'), largeMib),
+      await createSmallFileSet(join(scratch, 'small'), smallFiles),
     ];
     for (const contender of contenders) {
       for (const material of materials) {
@@ -44,9 +55,11 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
         await contender.prepare?.(material, folder);
       }
     }
-    const hasHolders = only?.includes(Holders.NAME) ?? true;
-    const holders = hasHolders ? await Holders.prepare(join(scratch, Holders.NAME), largeMib) : undefined;
-    const figures = new Figures();
+    const hasHolders = only?.includes(MultiHolderFetchBench.NAME) ?? true;
+    const holders = hasHolders
+      ? await MultiHolderFetchBench.prepare(join(scratch, MultiHolderFetchBench.NAME), largeMib)
+      : undefined;
+    const figures = new BenchResults();
     for (let round = 1; round <= runs; round++) {
       for (const contender of contenders.filter(({ name }) => !notes.some((note) => note.startsWith(`${name}:`)))) {
         signal.throwIfAborted();
@@ -65,7 +78,7 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
       signal.throwIfAborted();
       const rows = await holders.run();
       for (const row of rows) figures.add(row);
-      say(`run ${round} of ${runs}, ${Holders.NAME}: ${rows.map(formatRow).join(', ')}`);
+      say(`run ${round} of ${runs}, ${MultiHolderFetchBench.NAME}: ${rows.map(formatRow).join(', ')}`);
     }
     signal.throwIfAborted();
     return { rows: figures.medians(), notes };
@@ -75,13 +88,15 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
 }
 
 async function selectAvailable(
-  all: readonly Contender[],
+  all: readonly TransferProgram[],
   only: readonly string[] | undefined,
   notes: string[],
-): Promise<Contender[]> {
-  const unknown = only?.find((name) => name !== Holders.NAME && !all.some((contender) => contender.name === name));
+): Promise<TransferProgram[]> {
+  const unknown = only?.find(
+    (name) => name !== MultiHolderFetchBench.NAME && !all.some((contender) => contender.name === name),
+  );
   if (unknown !== undefined) throw new Error(`unknown case ${unknown}`);
-  const found: Contender[] = [];
+  const found: TransferProgram[] = [];
   for (const contender of all) {
     if (only !== undefined && !only.includes(contender.name)) continue;
     const reason = await contender.unavailable();
@@ -91,15 +106,19 @@ async function selectAvailable(
   return found;
 }
 
-async function runOnce(contender: Contender, materials: readonly Material[], folder: string): Promise<Row[]> {
-  const rows: Row[] = [];
+async function runOnce(
+  contender: TransferProgram,
+  materials: readonly TransferFileSet[],
+  folder: string,
+): Promise<BenchResultRow[]> {
+  const rows: BenchResultRow[] = [];
   let peakBytes = 0;
   for (const material of materials) {
     const received = join(folder, material.name);
     await mkdir(received, { recursive: true });
     try {
       const measured = await contender.run(material, received);
-      if ((await digestOf(measured.received)) !== material.digest) {
+      if ((await hashFolderContents(measured.received)) !== material.digest) {
         throw new Error(`the received ${material.name} files differ from those sent`);
       }
       const seconds = measured.ms / 1000;
@@ -121,6 +140,6 @@ async function runOnce(contender: Contender, materials: readonly Material[], fol
   return [...rows, { case: contender.name, metric: 'rss', value: peakBytes / 1e6, unit: 'MB' }];
 }
 
-function formatRow({ metric, value, unit }: Row): string {
+function formatRow({ metric, value, unit }: BenchResultRow): string {
   return `${metric} ${value.toFixed(value < 10 ? 2 : 0)} ${unit}`;
 }

@@ -3,14 +3,14 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runJsonCommand } from '../../bin/demo/network.js';
 import { createDuckDbProcessRunner, UsageQueryEngine } from '../../protocol/ops/usage/engine.js';
-import { MERGE_BATCH_LIMITS, readUsageState, UsageFiles } from '../../protocol/ops/usage/files.js';
+import { readUsageFolderState, USAGE_MERGE_BATCH_LIMITS, UsageFolderWriter } from '../../protocol/ops/usage/files.js';
 import { getUsageRetentionWindow, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
 import { listUsageReports } from '../../protocol/ops/usage/named-reports.js';
-import { TABLE_NAMES, USAGE_FORMAT } from '../../protocol/ops/usage/tables.js';
+import { USAGE_FILE_FORMAT_VERSION, USAGE_TABLE_NAMES } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { scratchFolder } from '../support/processes.js';
-import { Figures, type Row } from './rows.js';
-import { recordOf } from './usage/records.js';
+import { type BenchResultRow, BenchResults } from './rows.js';
+import { generateUsageRecord } from './usage/records.js';
 
 const BATCH_ROWS = 10_000;
 /** Number of the newest records that are written a second time and left unmerged. */
@@ -26,7 +26,7 @@ export interface UsageBenchOptions {
   signal: AbortSignal;
 }
 
-export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Row[]; notes: string[] }> {
+export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: BenchResultRow[]; notes: string[] }> {
   const { runs, records, keep, say, signal } = options;
   const scratch = keep === undefined ? scratchFolder('galaxy-bench-usage-') : { path: keep, remove() {} };
   const data = join(scratch.path, `coordinator-${records}-${options.days}`);
@@ -34,10 +34,13 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Ro
   try {
     if (!existsSync(data)) await command('init');
     const folder = join(data, USAGE_FOLDER);
-    if (!(await readUsageState(folder))?.isFilled) await fill(folder, options);
-    const total = await command('query', `SELECT ${TABLE_NAMES.map((t) => `(SELECT count(*) FROM ${t})`).join(' + ')}`);
+    if (!(await readUsageFolderState(folder))?.isFilled) await fill(folder, options);
+    const total = await command(
+      'query',
+      `SELECT ${USAGE_TABLE_NAMES.map((t) => `(SELECT count(*) FROM ${t})`).join(' + ')}`,
+    );
     if (String(total.rows) !== String(records)) throw new Error(`there are ${total.rows} records, not ${records}`);
-    const figures = new Figures();
+    const figures = new BenchResults();
     for (let run = 1; run <= runs; run++) {
       say(`run ${run} of ${runs}`);
       for (const { name } of listUsageReports()) {
@@ -57,19 +60,28 @@ export async function benchUsage(options: UsageBenchOptions): Promise<{ rows: Ro
 }
 
 async function fill(folder: string, { records, days, say, signal }: UsageBenchOptions): Promise<void> {
-  const files = new UsageFiles({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
-  await files.beginAnew({ format: USAGE_FORMAT, source: 'bench', generation: 'bench', merged: 0, isFilled: false });
+  const files = new UsageFolderWriter({ engine: new UsageQueryEngine(createDuckDbProcessRunner(clock)) }, folder);
+  await files.beginAnew({
+    format: USAGE_FILE_FORMAT_VERSION,
+    source: 'bench',
+    generation: 'bench',
+    merged: 0,
+    isFilled: false,
+  });
   const [now, spanMs] = [clock.now(), days * 86_400_000];
   const add = (first: number, end: number) => {
     const at = (number: number) => Math.floor(now - spanMs * (1 - number / records));
-    const rows = Array.from({ length: end - first }, (_, index) => recordOf(first + index, at(first + index)));
+    const rows = Array.from({ length: end - first }, (_, index) =>
+      generateUsageRecord(first + index, at(first + index)),
+    );
     return files.add(rows, now);
   };
   for (let first = 0; first < records; first += BATCH_ROWS) {
     signal.throwIfAborted();
     const end = Math.min(records, first + BATCH_ROWS);
     await add(first, end);
-    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < MERGE_BATCH_LIMITS.bytes) continue;
+    if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < USAGE_MERGE_BATCH_LIMITS.bytes)
+      continue;
     do await files.merge(getUsageRetentionWindow(now, null), signal);
     while (end === records && files.batches.length > 0);
     say(`${end} of ${records} records`);

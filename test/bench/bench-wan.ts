@@ -11,30 +11,31 @@ import { finished } from 'node:stream/promises';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { Figures, percentile, type Row } from './rows.js';
-import { MiB, STEP_MS } from './small-network.js';
-import { until } from './transfer/programs.js';
-import { Sites, type SitesOptions } from './wan/sites.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
+import { BENCH_STEP_TIMEOUT_MS, MiB } from './small-network.js';
+import { pollUntilTrue } from './transfer/programs.js';
+import { WanTestbed, type WanTestbedOptions } from './wan/sites.js';
 
-export const WAN_PARTS = ['line', 'archive', 'job', 'tunnel', 'replication'] as const;
+export const WAN_BENCH_PARTS = ['line', 'archive', 'job', 'tunnel', 'replication'] as const;
 
-export interface WanOptions extends SitesOptions {
+export interface WanBenchOptions extends WanTestbedOptions {
   runs: number;
   files: number;
   largeMib: number;
-  only?: (typeof WAN_PARTS)[number][];
+  only?: (typeof WAN_BENCH_PARTS)[number][];
 }
 
 const PLAIN_PORT = 8000;
 const LINE_CONNECTIONS = 8;
 const PREFETCH_BYTES = 128 * MiB;
 
-export async function benchWan(options: WanOptions): Promise<Row[]> {
-  const figures = new Figures();
-  await Sites.run(options, async (sites) => {
+export async function benchWan(options: WanBenchOptions): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
+  await WanTestbed.run(options, async (sites) => {
     const bench = new WanBench(sites, figures, options);
     await bench.startReferences();
-    for (const part of options.only ?? WAN_PARTS) for (let run = 0; run < options.runs; run++) await bench[part]();
+    for (const part of options.only ?? WAN_BENCH_PARTS)
+      for (let run = 0; run < options.runs; run++) await bench[part]();
   });
   return figures.medians();
 }
@@ -43,9 +44,9 @@ class WanBench {
   private readonly sent: string;
 
   constructor(
-    private readonly sites: Sites,
-    private readonly figures: Figures,
-    private readonly options: WanOptions,
+    private readonly sites: WanTestbed,
+    private readonly figures: BenchResults,
+    private readonly options: WanBenchOptions,
   ) {
     this.sent = join(sites.folder, 'sent');
   }
@@ -64,7 +65,7 @@ class WanBench {
         () => true,
         () => false,
       );
-    await until('the start of the plain server', answers, 30_000);
+    await pollUntilTrue('the start of the plain server', answers, 30_000);
   }
 
   /**
@@ -95,7 +96,7 @@ class WanBench {
       const complete = (await sites.fetchedAtFar()) + this.options.files;
       await sites.moveUser('far');
       if (when === 'prefetch finished')
-        await until('the prefetch', async () => (await sites.fetchedAtFar()) >= complete, 60_000, 100);
+        await pollUntilTrue('the prefetch', async () => (await sites.fetchedAtFar()) >= complete, 60_000, 100);
       // The move command returns before the new home has the account's log. Send one request to wait for the log.
       if (when !== 'during the move') await sites.proxied.whoAmI();
       const first = await measureMs(download);
@@ -120,7 +121,7 @@ class WanBench {
     const inputs = Object.fromEntries(elements.map(({ object: { id } }, index) => [nameOf(index), { src: 'hda', id }]));
     const concatenate = async () => {
       const id = (await user.runTool(history_id, 'cat1', inputs)).outputs[0]?.id ?? '';
-      await user.waitForDataset(id, STEP_MS);
+      await user.waitForDataset(id, BENCH_STEP_TIMEOUT_MS);
       if ((await user.download(id)).sha256 !== hash('sha256', texts.join(''))) throw new Error('the result is wrong');
     };
     this.compare(
@@ -198,7 +199,7 @@ class WanBench {
       },
     );
     const isCreated = async () => (await user.api(`/api/jobs/${created.jobs[0].id}`)).state === 'ok';
-    await until('the upload of the collection', isCreated, STEP_MS, 100);
+    await pollUntilTrue('the upload of the collection', isCreated, BENCH_STEP_TIMEOUT_MS, 100);
     return { collection: created.output_collections[0].id, texts };
   }
 
@@ -225,7 +226,7 @@ class WanBench {
     const rate = await this.measureRate(async () => {
       ({ id } = await user.uploadFile(history, join(this.sent, '0'), 'random.bin', { ext: 'binary' }));
     });
-    const { state, misc_info } = await user.waitForDataset(id, STEP_MS);
+    const { state, misc_info } = await user.waitForDataset(id, BENCH_STEP_TIMEOUT_MS);
     if (state !== 'ok') throw new Error(`the upload finished in state ${state}: ${misc_info}`);
     return { id, rate };
   }

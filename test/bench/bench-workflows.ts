@@ -4,10 +4,10 @@
  */
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { scratchFolder } from '../support/processes.js';
-import { newVisitor, startStandAlone } from '../support/stand-alone.js';
-import { Figures, percentile, type Row } from './rows.js';
+import { signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import { type BenchResultRow, BenchResults, percentile } from './rows.js';
 
-export interface WorkflowsOptions {
+export interface WorkflowsBenchOptions {
   steps: number;
   elements: number;
   /** Maximum time to wait for all jobs to be scheduled. */
@@ -21,22 +21,22 @@ const IDLE_MS = 5_000;
 /** Pause between the second user's requests. */
 const PAUSE_MS = 20;
 
-type Visitor = Awaited<ReturnType<typeof newVisitor>>['visitor'];
+type Visitor = Awaited<ReturnType<typeof signUpTestUser>>['visitor'];
 
-export async function benchWorkflows(options: WorkflowsOptions, signal: AbortSignal): Promise<Row[]> {
-  const figures = new Figures();
+export async function benchWorkflows(options: WorkflowsBenchOptions, signal: AbortSignal): Promise<BenchResultRow[]> {
+  const figures = new BenchResults();
   for (let run = 0; run < options.runs; run++) await measure(options, figures, signal);
   return figures.medians();
 }
 
 async function measure(
-  { steps, elements, seconds }: WorkflowsOptions,
-  figures: Figures,
+  { steps, elements, seconds }: WorkflowsBenchOptions,
+  figures: BenchResults,
   signal: AbortSignal,
 ): Promise<void> {
   const folder = scratchFolder('galaxy-bench-workflows-');
   const environment = { GALAXY_NODE_MASTER_API_KEY: KEY };
-  const { program, url } = await startStandAlone({ folder: folder.path, listen: ADDRESS, environment });
+  const { program, url } = await startStandaloneTestNode({ folder: folder.path, listen: ADDRESS, environment });
   try {
     const locked = await fetch(`${url}/api/job_lock`, {
       method: 'PUT',
@@ -44,8 +44,8 @@ async function measure(
       body: JSON.stringify({ active: true }),
     });
     if (!locked.ok) throw new Error(`the jobs could not be locked: ${await locked.text()}`);
-    const { visitor: anna, history } = await newVisitor(url, 'anna');
-    const { visitor: ben, history: other } = await newVisitor(url, 'ben');
+    const { visitor: anna, history } = await signUpTestUser(url, 'anna');
+    const { visitor: ben, history: other } = await signUpTestUser(url, 'ben');
     const { id: dataset } = await anna.paste(history, 'a line\n');
     const list = await anna.makeList(
       history,

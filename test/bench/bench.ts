@@ -6,35 +6,41 @@ import { benchCatalog } from './bench-catalog.js';
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { benchConfirm } from './bench-confirm.js';
+import { benchSecondHolderWait } from './bench-confirm.js';
 import { benchDashboard } from './bench-dashboard.js';
-import { benchDetect, DETECT_CASES } from './bench-detect.js';
+import { benchFailureDetection, FAILURE_DETECTION_CASES } from './bench-detect.js';
 import { benchDispatch, probeDispatch } from './bench-dispatch.js';
 import { benchFailover } from './bench-failover.js';
-import { benchGrow, GROW_DEFAULTS, GROW_PARTS, type GrowOptions, growTables } from './bench-grow.js';
-import { benchInterfere } from './bench-interfere.js';
+import {
+  benchDataGrowth,
+  formatGrowTables,
+  GROWTH_BENCH_DEFAULTS,
+  GROWTH_BENCH_PARTS,
+  type GrowthBenchOptions,
+} from './bench-grow.js';
+import { benchReplicationInterference } from './bench-interfere.js';
 import { benchLedger } from './bench-ledger.js';
 import { benchMembers } from './bench-members.js';
-import { benchOpen } from './bench-open.js';
-import { benchThousand, THOUSAND_CASES } from './bench-thousand.js';
+import { benchOpenLargeAccount } from './bench-open.js';
+import { benchThousandUsers, THOUSAND_USERS_CASES } from './bench-thousand.js';
 import { benchTools } from './bench-tools.js';
 import { benchTransfer } from './bench-transfer.js';
 import { benchUsage } from './bench-usage.js';
-import { benchWan, WAN_PARTS, type WanOptions } from './bench-wan.js';
-import { benchWorkflows, type WorkflowsOptions } from './bench-workflows.js';
-import { type Machine, thisMachine } from './machine.js';
-import { type Probe, probeTable } from './probes.js';
-import { aligned, type Row, table } from './rows.js';
-import { JOBS_MAX, USERS_MAX } from './thousand/user.js';
-import { endAllPrograms } from './transfer/programs.js';
+import { benchWan, WAN_BENCH_PARTS, type WanBenchOptions } from './bench-wan.js';
+import { benchWorkflows, type WorkflowsBenchOptions } from './bench-workflows.js';
+import { type BenchMachineInfo, getBenchMachineInfo } from './machine.js';
+import { formatProbeTable, type JobTimingProbe } from './probes.js';
+import { alignTableCells, type BenchResultRow, formatResultTable } from './rows.js';
+import { JOBS_PER_TEST_USER_MAX, LOAD_TEST_USERS_MAX } from './thousand/user.js';
+import { terminateBenchProcesses } from './transfer/programs.js';
 
 interface Report {
   bench: string;
-  machine: Machine;
-  rows: Row[];
+  machine: BenchMachineInfo;
+  rows: BenchResultRow[];
   /** Preformatted output, used when a single table of all rows would be too wide. */
   lines?: string[];
-  probes?: Probe[];
+  probes?: JobTimingProbe[];
   /** Caveats about the results, and reasons for skipped measurements. */
   notes?: string[];
 }
@@ -57,9 +63,13 @@ function printReport({ bench, machine, rows, lines, probes, notes }: Report, { j
     `${machine.cpus} CPUs (${machine.model}), ${machine.memoryGb} GB, Node ${machine.node}, load ${machine.load} at the start`,
   );
   print('');
-  for (const line of lines ?? table(rows)) print(line);
+  for (const line of lines ?? formatResultTable(rows)) print(line);
   if (probes)
-    print(['\nSingle jobs: submitted (probe 1), picked up by a handler (probe 2)\n', ...probeTable(probes)].join('\n'));
+    print(
+      ['\nSingle jobs: submitted (probe 1), picked up by a handler (probe 2)\n', ...formatProbeTable(probes)].join(
+        '\n',
+      ),
+    );
   for (const note of notes ?? []) print(`\n${note}`);
 }
 
@@ -85,7 +95,7 @@ const interrupted = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   const interrupt = () => {
     interrupted.abort(new Error('the benchmark was interrupted'));
-    endAllPrograms();
+    terminateBenchProcesses();
     systemClock.after(REPEATED_SIGNAL_MS, () => process.off(signal, interrupt));
   };
   process.on(signal, interrupt);
@@ -103,7 +113,7 @@ program
   .option('--runs <count>', 'number of runs; each result is their median', parseCount, 3)
   .addHelpText('after', '\nExample:\n  npm run bench -- dispatch')
   .action(async (options: CommonOptions) => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const rows = await benchDispatch({ runs: options.runs });
     printReport({ bench: 'dispatch', machine, rows, probes: await probeDispatch() }, options);
   });
@@ -113,13 +123,13 @@ program
   .description('Load-test three nodes with many concurrent users; repeat with a handler and a node killed midway.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'number of runs; each result is their median', parseCount, 1)
-  .option('--users <count>', 'number of users, split evenly over the nodes', parseCountUpTo(USERS_MAX), 1000)
-  .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_MAX), 10)
-  .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_CASES))
+  .option('--users <count>', 'number of users, split evenly over the nodes', parseCountUpTo(LOAD_TEST_USERS_MAX), 1000)
+  .option('--jobs <count>', 'jobs per user', parseCountUpTo(JOBS_PER_TEST_USER_MAX), 10)
+  .addOption(new Option('--only <cases...>', 'run only these cases').choices(THOUSAND_USERS_CASES))
   .addHelpText('after', '\nExample:\n  npm run bench -- thousand --users 30 --jobs 3')
   .action(async (options: CommonOptions & { users: number; jobs: number; only?: string[] }): Promise<void> => {
-    const machine = thisMachine();
-    const { rows, faults, notes } = await benchThousand({ ...options, say, signal: interrupted.signal });
+    const machine = getBenchMachineInfo();
+    const { rows, faults, notes } = await benchThousandUsers({ ...options, say, signal: interrupted.signal });
     printReport({ bench: 'thousand', machine, rows, notes: [...faults, ...notes] }, options);
     if (faults.length > 0) process.exitCode = 1;
   });
@@ -138,7 +148,7 @@ program
     async (
       options: CommonOptions & { only?: string[]; largeMib: number; smallFiles: number; folder?: string },
     ): Promise<void> => {
-      const machine = thisMachine();
+      const machine = getBenchMachineInfo();
       const { runs, only, largeMib, smallFiles, folder } = options;
       printReport(
         {
@@ -156,16 +166,34 @@ program
   .description('Measure how request cost grows with history size, accounts and open pages.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'number of runs; each result is their median', parseCount, 3)
-  .addOption(new Option('--only <parts...>', 'run only these parts').choices(GROW_PARTS))
-  .option('--items <counts...>', `items of a history, for each case (${GROW_DEFAULTS.items.join(' ')})`, collectCounts)
-  .option('--accounts <counts...>', `accounts, for each case (${GROW_DEFAULTS.accounts.join(' ')})`, collectCounts)
-  .option('--pages <counts...>', `open pages, for each case (${GROW_DEFAULTS.pages.join(' ')})`, collectCounts)
-  .option('--seconds <count>', 'how long to measure the open pages in each run', parseCount, GROW_DEFAULTS.seconds)
+  .addOption(new Option('--only <parts...>', 'run only these parts').choices(GROWTH_BENCH_PARTS))
+  .option(
+    '--items <counts...>',
+    `items of a history, for each case (${GROWTH_BENCH_DEFAULTS.items.join(' ')})`,
+    collectCounts,
+  )
+  .option(
+    '--accounts <counts...>',
+    `accounts, for each case (${GROWTH_BENCH_DEFAULTS.accounts.join(' ')})`,
+    collectCounts,
+  )
+  .option('--pages <counts...>', `open pages, for each case (${GROWTH_BENCH_DEFAULTS.pages.join(' ')})`, collectCounts)
+  .option(
+    '--seconds <count>',
+    'how long to measure the open pages in each run',
+    parseCount,
+    GROWTH_BENCH_DEFAULTS.seconds,
+  )
   .addHelpText('after', '\nExample:\n  npm run bench -- grow --only history --items 500 5000 --runs 1')
-  .action(async (options: CommonOptions & Partial<GrowOptions>): Promise<void> => {
-    const machine = thisMachine();
-    const { rows, notes } = await benchGrow({ ...GROW_DEFAULTS, ...options, say, signal: interrupted.signal });
-    printReport({ bench: 'grow', machine, rows, lines: growTables(rows), notes }, options);
+  .action(async (options: CommonOptions & Partial<GrowthBenchOptions>): Promise<void> => {
+    const machine = getBenchMachineInfo();
+    const { rows, notes } = await benchDataGrowth({
+      ...GROWTH_BENCH_DEFAULTS,
+      ...options,
+      say,
+      signal: interrupted.signal,
+    });
+    printReport({ bench: 'grow', machine, rows, lines: formatGrowTables(rows), notes }, options);
   });
 
 program
@@ -177,8 +205,8 @@ program
   .option('--elements <count>', 'elements of the list', parseCount, 1000)
   .option('--seconds <count>', 'maximum time to wait for scheduling', parseCount, 60)
   .addHelpText('after', '\nExample:\n  npm run bench -- workflows --steps 100')
-  .action(async (options: CommonOptions & Omit<WorkflowsOptions, 'runs'>) => {
-    const machine = thisMachine();
+  .action(async (options: CommonOptions & Omit<WorkflowsBenchOptions, 'runs'>) => {
+    const machine = getBenchMachineInfo();
     printReport({ bench: 'workflows', machine, rows: await benchWorkflows(options, interrupted.signal) }, options);
   });
 
@@ -190,7 +218,7 @@ program
   .option('--large-mib <size>', 'size of the dataset', parseCount, 1024)
   .addHelpText('after', '\nExample:\n  npm run bench -- failover --large-mib 128')
   .action(async (options: CommonOptions & { largeMib: number }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const rows = await benchFailover({ ...options, say, signal: interrupted.signal });
     printReport({ bench: 'failover', machine, rows }, options);
   });
@@ -203,9 +231,9 @@ program
   .option('--writes <count>', 'writes of each client in one measurement', parseCount, 30)
   .addHelpText('after', '\nExample:\n  npm run bench -- confirm --runs 1')
   .action(async (options: CommonOptions & { writes: number }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     printReport(
-      { bench: 'confirm', machine, rows: await benchConfirm({ ...options, signal: interrupted.signal }) },
+      { bench: 'confirm', machine, rows: await benchSecondHolderWait({ ...options, signal: interrupted.signal }) },
       options,
     );
   });
@@ -219,12 +247,12 @@ program
   .option('--files <count>', 'tiny files in the archive', parseCountUpTo(5000), 200)
   .option('--large-mib <size>', 'size of the large file', parseCountUpTo(2000), 256)
   .option('--near-package <folder>', 'run the coordinator and the former home from another release')
-  .addOption(new Option('--only <parts...>', 'run only these parts').choices(WAN_PARTS))
+  .addOption(new Option('--only <parts...>', 'run only these parts').choices(WAN_BENCH_PARTS))
   .addHelpText('after', '\nExample:\n  npm run bench -- wan --runs 1 --only archive')
-  .action(async (options: CommonOptions & Omit<WanOptions, 'signal'>): Promise<void> => {
-    const machine = thisMachine();
+  .action(async (options: CommonOptions & Omit<WanBenchOptions, 'signal'>): Promise<void> => {
+    const machine = getBenchMachineInfo();
     const rows = await benchWan({ ...options, signal: interrupted.signal });
-    const lines = aligned(rows.map((row) => [`${row.case}: ${row.metric}`, String(row.value), row.unit]));
+    const lines = alignTableCells(rows.map((row) => [`${row.case}: ${row.metric}`, String(row.value), row.unit]));
     printReport({ bench: 'wan', machine, rows, lines }, options);
   });
 
@@ -238,8 +266,8 @@ program
   .option('--seconds <count>', 'how long to measure the API on the idle node', parseCount, 20)
   .addHelpText('after', '\nExample:\n  npm run bench -- interfere --large-mib 256 --seconds 10')
   .action(async (options: CommonOptions & { largeMib: number; requests: number; seconds: number }): Promise<void> => {
-    const machine = thisMachine();
-    const rows = await benchInterfere({ ...options, say, signal: interrupted.signal });
+    const machine = getBenchMachineInfo();
+    const rows = await benchReplicationInterference({ ...options, say, signal: interrupted.signal });
     printReport({ bench: 'interfere', machine, rows }, options);
   });
 
@@ -253,9 +281,9 @@ program
   .option('--stranger', 'also measure, once, a node without a copy of the log')
   .addHelpText('after', '\nExample:\n  npm run bench -- open --entries 100000 --stranger')
   .action(async (options: CommonOptions & { entries: number; seed: number; stranger?: boolean }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     printReport(
-      { bench: 'open', machine, rows: await benchOpen({ ...options, say, signal: interrupted.signal }) },
+      { bench: 'open', machine, rows: await benchOpenLargeAccount({ ...options, say, signal: interrupted.signal }) },
       options,
     );
   });
@@ -268,7 +296,7 @@ program
   .option('--nodes <count>', 'simulated nodes', parseCountUpTo(4096), 1000)
   .addHelpText('after', '\nExample:\n  npm run bench -- dashboard')
   .action(async (options: CommonOptions & { nodes: number }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const rows = await benchDashboard({ ...options, signal: interrupted.signal });
     printReport({ bench: 'dashboard', machine, rows }, options);
   });
@@ -281,7 +309,7 @@ program
   .option('--blobs <counts...>', 'how many blobs, for each case', collectCounts)
   .addHelpText('after', '\nExample:\n  npm run bench -- ledger --blobs 1000000')
   .action(async (options: CommonOptions & { blobs?: number[] }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const { runs, blobs = [200_000, 1_000_000] } = options;
     printReport({ bench: 'ledger', machine, rows: await benchLedger({ runs, blobs }) }, options);
   });
@@ -296,7 +324,7 @@ program
   .option('--keep <folder>', 'generate and keep the records in this folder; existing records are reused')
   .addHelpText('after', '\nExample:\n  npm run bench -- usage --records 1000000')
   .action(async (options: CommonOptions & { records: number; days: number; keep?: string }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     printReport(
       { bench: 'usage', machine, ...(await benchUsage({ ...options, say, signal: interrupted.signal })) },
       options,
@@ -312,7 +340,7 @@ program
   .option('--seed <number>', 'random seed for the generated wrappers', parseCount, 1)
   .addHelpText('after', '\nExample:\n  npm run bench -- tools --json')
   .action(async (options: CommonOptions & { wrappers: number; seed: number }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const { runs, wrappers, seed } = options;
     const measured = await benchTools({ runs, wrappers, seed, say, signal: interrupted.signal });
     printReport({ bench: 'tools', machine, ...measured }, options);
@@ -329,7 +357,7 @@ program
   })
   .addHelpText('after', '\nExample:\n  npm run bench -- members --members 12 300')
   .action(async (options: CommonOptions & { members?: number[] }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const { runs, members = [100, 1000] } = options;
     printReport(
       { bench: 'members', machine, rows: await benchMembers({ runs, members, signal: interrupted.signal }) },
@@ -346,7 +374,7 @@ program
   .option('--tools <count>', 'tools of each node', parseCount, 3000)
   .addHelpText('after', '\nExample:\n  npm run bench -- catalog --nodes 10 1000')
   .action((options: CommonOptions & { nodes?: number[]; tools: number }) => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     printReport({ bench: 'catalog', machine, rows: benchCatalog({ nodes: [10, 100, 1000], ...options }) }, options);
   });
 
@@ -357,7 +385,9 @@ program
   .option('--runs <count>', 'number of runs; each result is their median', parseCount, 1)
   .option('--members <count>', 'processes', parseCount, 12)
   .addOption(
-    new Option('--only <cases...>', 'run only these cases; different cases can run in parallel').choices(DETECT_CASES),
+    new Option('--only <cases...>', 'run only these cases; different cases can run in parallel').choices(
+      FAILURE_DETECTION_CASES,
+    ),
   )
   .option(
     '--seconds <count>',
@@ -367,9 +397,9 @@ program
   )
   .addHelpText('after', '\nExample:\n  npm run bench -- detect --seconds 600')
   .action(async (options: CommonOptions & { members: number; seconds: number; only?: string[] }): Promise<void> => {
-    const machine = thisMachine();
+    const machine = getBenchMachineInfo();
     const { runs, members, seconds, only } = options;
-    const measured = await benchDetect({ runs, members, seconds, only, say, signal: interrupted.signal });
+    const measured = await benchFailureDetection({ runs, members, seconds, only, say, signal: interrupted.signal });
     printReport({ bench: 'detect', machine, ...measured }, options);
   });
 

@@ -2,9 +2,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, rmdirSync, unlinkSync, writeFileSync } from 'node:fs';
-import { machineMs } from './receipts.js';
+import { getSystemMonotonicMs } from './job-pickup-recorder.js';
 
-export interface FloorRun {
+export interface BaselineJob {
   folder: string;
   script: string;
 }
@@ -14,8 +14,8 @@ const shell = spawn('/bin/sh', ['-c', 'while (IFS= read -r file && exec /bin/sh 
   stdio: ['pipe', 'pipe', 'inherit'],
 });
 
-process.on('message', async ({ folder, script }: FloorRun) => {
-  const pickedAt = machineMs();
+process.on('message', async ({ folder, script }: BaselineJob) => {
+  const pickedAt = getSystemMonotonicMs();
   const file = `${folder}/script.sh`;
   mkdirSync(folder);
   writeFileSync(file, script);

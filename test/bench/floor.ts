@@ -11,10 +11,10 @@ import { fileURLToPath } from 'node:url';
 import { quoteForShell } from '../../node/jobs/runners/enclosed.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { openStore, type Store } from '../../protocol/runtime/store/store.js';
-import type { FloorRun } from './floor-handler.js';
-import { listenAt, Moments } from './moments.js';
-import { cpuMsWith } from './process-tree.js';
-import { machineMs } from './receipts.js';
+import type { BaselineJob } from './floor-handler.js';
+import { JobEventTimes, listenOnNamedPipe } from './job-event-times.js';
+import { getSystemMonotonicMs } from './job-pickup-recorder.js';
+import { getCpuMsIncludingSelf } from './process-tree.js';
 import { percentile } from './rows.js';
 
 const HANDLER = fileURLToPath(new URL('./floor-handler.js', import.meta.url));
@@ -22,39 +22,45 @@ const HANDLER = fileURLToPath(new URL('./floor-handler.js', import.meta.url));
 const COMMIT_BYTES = 2048;
 const WAIT_MS = 60_000;
 
-export const WARM_UP = 10;
+export const WARM_UP_JOBS = 10;
 
-export type Measured = [metric: string, ms: number][];
+export type MetricTimings = [metric: string, ms: number][];
 
 /** Returns the duration of one synced store commit, in ms. */
-export async function bareCommit(store: Store, key: string): Promise<number> {
+export async function timeStoreCommit(store: Store, key: string): Promise<number> {
   const from = systemClock.monotonic();
   await store.commit([{ ns: 'bench', key, value: 'x'.repeat(COMMIT_BYTES) }]);
   return systemClock.monotonic() - from;
 }
 
-export async function measureFloor({ samples, gapMs }: { samples: number; gapMs: number }): Promise<Measured> {
+export async function measureDispatchBaseline({
+  samples,
+  gapMs,
+}: {
+  samples: number;
+  gapMs: number;
+}): Promise<MetricTimings> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-floor-'));
   const store = await openStore(join(folder, 'store'));
   const pipe = join(folder, 'words');
-  const spoke = new Moments('produced output');
-  const stopListening = listenAt(pipe, (job) => spoke.note(job));
+  const spoke = new JobEventTimes('produced output');
+  const stopListening = listenOnNamedPipe(pipe, (job) => spoke.note(job));
   const handler = fork(HANDLER, { execArgv: [] });
   const runOne = async (job: string) => {
     await sleep(systemClock, gapMs);
-    const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
-    const commit = await bareCommit(store, job);
-    handler.send({ folder: join(folder, job), script: `echo ${job} >${quoteForShell(pipe)}` } satisfies FloorRun);
+    const [from, submittedAt] = [systemClock.monotonic(), getSystemMonotonicMs()];
+    const commit = await timeStoreCommit(store, job);
+    handler.send({ folder: join(folder, job), script: `echo ${job} >${quoteForShell(pipe)}` } satisfies BaselineJob);
     const [pickedAt] = await once(handler, 'message', { signal: AbortSignal.timeout(WAIT_MS) });
-    await bareCommit(store, `${job}/end`);
+    await timeStoreCommit(store, `${job}/end`);
     return { commit, picked: pickedAt - submittedAt, spoke: (await spoke.of(job)) - from };
   };
   try {
-    for (let count = 0; count < WARM_UP; count++) await runOne(`warm-${count}`);
+    for (let count = 0; count < WARM_UP_JOBS; count++) await runOne(`warm-${count}`);
     const times: Awaited<ReturnType<typeof runOne>>[] = [];
     for (let count = 0; count < samples; count++) times.push(await runOne(`job-${count}`));
     // Measure CPU in a second round, as the product's benchmark does, so that both are equally warmed up.
-    const cpuMs = () => cpuMsWith([handler.pid as number]);
+    const cpuMs = () => getCpuMsIncludingSelf([handler.pid as number]);
     const before = cpuMs();
     for (let count = 0; count < samples; count++) await runOne(`again-${count}`);
     const after = cpuMs();
@@ -63,7 +69,7 @@ export async function measureFloor({ samples, gapMs }: { samples: number; gapMs:
         times.map((one) => one[name]),
         share,
       );
-    const measured: Measured = [
+    const measured: MetricTimings = [
       ['commit_p50', at('commit', 0.5)],
       ['picked_p50', at('picked', 0.5)],
       ['p50', at('spoke', 0.5)],

@@ -5,13 +5,17 @@
  */
 import '../../protocol/runtime/polyfill.js';
 import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
-import { createServingDomainLookup, type Holder, type HolderList } from '../../node/network/replication/holders.js';
+import {
+  createServingFailureDomainLookup,
+  type Holder,
+  type HolderList,
+} from '../../node/network/replication/holders.js';
 import { Ledger } from '../../node/network/replication/ledger.js';
 import { systemClock, yieldToEventLoop } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore } from '../../protocol/runtime/store/store.js';
-import type { LedgerFigures } from './bench-ledger.js';
+import type { LedgerMeasurements } from './bench-ledger.js';
 
 const NODES = 50;
 const REPORTS = 1000;
@@ -41,7 +45,7 @@ if (command === 'fill') {
 } else process.stdout.write(JSON.stringify(await measure()));
 await store.close();
 
-async function measure(): Promise<LedgerFigures> {
+async function measure(): Promise<LedgerMeasurements> {
   const before = heap();
   const started = clock.monotonic();
   await ledger.start();
@@ -79,7 +83,7 @@ async function measure(): Promise<LedgerFigures> {
   await replicator.start();
   await settle();
   const report = await measureCpu(REPORTS, async () => {
-    const { safe } = ledger.count(2, createServingDomainLookup(holders));
+    const { safe } = ledger.count(2, createServingFailureDomainLookup(holders));
     if (safe.blobs !== Number(count)) throw new Error(`${safe.blobs} of ${count} blobs are safe`);
   });
   const connect = await measureCpu(CONNECTS, async (turn) => {

@@ -1,7 +1,7 @@
 /** Describes the machine that a benchmark ran on. */
 import { availableParallelism, cpus, loadavg, totalmem } from 'node:os';
 
-export interface Machine {
+export interface BenchMachineInfo {
   cpus: number;
   model: string;
   memoryGb: number;
@@ -10,7 +10,7 @@ export interface Machine {
   load: number;
 }
 
-export function thisMachine(): Machine {
+export function getBenchMachineInfo(): BenchMachineInfo {
   return {
     cpus: availableParallelism(),
     model: cpus()[0]?.model.trim() || process.arch,

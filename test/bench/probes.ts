@@ -1,8 +1,8 @@
 /** Timings of single jobs at two probe points: submission, and pickup by a handler. */
-import { aligned } from './rows.js';
+import { alignTableCells } from './rows.js';
 
 /** A job's submission (`probe1`) and pickup (`probe2`) times, in seconds since the first submission of its case. */
-export interface Probe {
+export interface JobTimingProbe {
   case: string;
   job: number;
   probe1: number;
@@ -11,7 +11,10 @@ export interface Probe {
 }
 
 /** Converts times in ms to probes. Rounds to 0.1 ms first, so that the printed difference matches the printed times. */
-export function probesOf(name: string, times: readonly { submitted: number; pickedUp: number }[]): Probe[] {
+export function toJobTimingProbes(
+  name: string,
+  times: readonly { submitted: number; pickedUp: number }[],
+): JobTimingProbe[] {
   const ticks = (ms: number) => Math.round((ms - (times[0]?.submitted ?? 0)) * 10);
   return times.map(({ submitted, pickedUp }, index) => ({
     case: name,
@@ -22,8 +25,8 @@ export function probesOf(name: string, times: readonly { submitted: number; pick
   }));
 }
 
-export function probeTable(probes: readonly Probe[]): string[] {
-  return aligned([
+export function formatProbeTable(probes: readonly JobTimingProbe[]): string[] {
+  return alignTableCells([
     ['', 'job', 'probe 1 (s)', 'probe 2 (s)', 'difference (s)'],
     ...probes.map((one) => [
       one.case,

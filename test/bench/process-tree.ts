@@ -8,7 +8,7 @@ const TICK_MS = 10;
  * Returns the CPU time of the given processes and all their descendants, including exited ones. Undefined without
  * /proc.
  */
-export function cpuMsOfTrees(roots: readonly number[]): number | undefined {
+export function getProcessTreeCpuMs(roots: readonly number[]): number | undefined {
   if (process.platform !== 'linux') return undefined;
   const all = readdirSync('/proc').flatMap((name) => (/^\d+$/.test(name) ? (readProcessStat(Number(name)) ?? []) : []));
   const tree = all.filter(({ pid }) => roots.includes(pid));
@@ -17,9 +17,9 @@ export function cpuMsOfTrees(roots: readonly number[]): number | undefined {
 }
 
 /** Returns the CPU time of the given process trees plus that of the current process. */
-export function cpuMsWith(roots: readonly number[]): number | undefined {
+export function getCpuMsIncludingSelf(roots: readonly number[]): number | undefined {
   const { user, system } = process.cpuUsage();
-  const below = cpuMsOfTrees(roots);
+  const below = getProcessTreeCpuMs(roots);
   return below === undefined ? undefined : below + (user + system) / 1000;
 }
 

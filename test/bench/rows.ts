@@ -1,5 +1,5 @@
 /** Benchmark results and their formatting: one row per case and metric, holding the median of all runs. */
-export interface Row {
+export interface BenchResultRow {
   case: string;
   metric: string;
   value: number;
@@ -7,10 +7,10 @@ export interface Row {
 }
 
 /** Collects the measurements of all runs of a benchmark. */
-export class Figures {
-  private readonly found = new Map<string, Omit<Row, 'value'> & { values: number[] }>();
+export class BenchResults {
+  private readonly found = new Map<string, Omit<BenchResultRow, 'value'> & { values: number[] }>();
 
-  add(row: Row): void {
+  add(row: BenchResultRow): void {
     const key = `${row.case} ${row.metric}`;
     const figure = this.found.get(key) ?? { case: row.case, metric: row.metric, unit: row.unit, values: [] };
     figure.values.push(row.value);
@@ -18,7 +18,7 @@ export class Figures {
   }
 
   /** Returns the median for each case and metric, in insertion order. */
-  medians(): Row[] {
+  medians(): BenchResultRow[] {
     return [...this.found.values()].map(({ values, unit, ...row }) => ({
       ...row,
       value: rounded(percentile(values, 0.5)),
@@ -37,17 +37,17 @@ function rounded(value: number): number {
 }
 
 /** Formats results as a table with one row per case and one column per metric. */
-export function table(rows: readonly Row[]): string[] {
+export function formatResultTable(rows: readonly BenchResultRow[]): string[] {
   const metrics = [...new Map(rows.map(({ metric, unit }) => [metric, unit]))];
   const cases = [...new Set(rows.map((row) => row.case))];
-  return aligned([
+  return alignTableCells([
     ['', ...metrics.map(([metric, unit]) => `${metric} (${unit})`)],
     ...cases.map((name) => [name, ...metrics.map(([metric]) => cell(rows, name, metric))]),
   ]);
 }
 
 /** Pads cells into columns. The first column is left-aligned, the others right-aligned. */
-export function aligned(lines: readonly (readonly string[])[]): string[] {
+export function alignTableCells(lines: readonly (readonly string[])[]): string[] {
   const widths = lines[0]?.map((_, column) => Math.max(...lines.map((line) => (line[column] as string).length))) ?? [];
   return lines.map((line) =>
     line
@@ -56,7 +56,7 @@ export function aligned(lines: readonly (readonly string[])[]): string[] {
   );
 }
 
-function cell(rows: readonly Row[], name: string, metric: string): string {
+function cell(rows: readonly BenchResultRow[], name: string, metric: string): string {
   const row = rows.find((one) => one.case === name && one.metric === metric);
   return row === undefined ? '–' : String(row.value);
 }

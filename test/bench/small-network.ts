@@ -3,18 +3,18 @@ import { createHash, randomFillSync } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
+import { DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { killAllPrograms } from '../../bin/demo/processes.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { until } from './transfer/programs.js';
+import { pollUntilTrue } from './transfer/programs.js';
 
 export const MiB = 2 ** 20;
 /** Timeout for one benchmark step, reached only if something is broken. */
-export const STEP_MS = 600_000;
+export const BENCH_STEP_TIMEOUT_MS = 600_000;
 const POLL_MS = 250;
 
 export class SmallNetwork {
-  readonly user = new SimulatedUser('', { timeoutMs: STEP_MS });
+  readonly user = new SimulatedUser('', { timeoutMs: BENCH_STEP_TIMEOUT_MS });
   history = '';
   readonly network: DemoNetwork;
 
@@ -32,7 +32,7 @@ export class SmallNetwork {
       homeArguments = [],
       coordinatorArguments = [],
     }: { signal: AbortSignal; homeArguments?: string[]; coordinatorArguments?: string[] },
-    work: (network: SmallNetwork, home: RunningNode) => Promise<T>,
+    work: (network: SmallNetwork, home: RunningDemoNode) => Promise<T>,
   ): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-network-'));
@@ -55,7 +55,7 @@ export class SmallNetwork {
     }
   }
 
-  async addNode(name: string, more: string[] = []): Promise<RunningNode> {
+  async addNode(name: string, more: string[] = []): Promise<RunningDemoNode> {
     this.signal.throwIfAborted();
     const address = `127.0.4.${this.network.nodes.size + 11}`;
     const node = await this.network.startNode(name, { name, at: '0,0', address }, more);
@@ -77,16 +77,16 @@ export class SmallNetwork {
     await writeFile(file, blocks(), { signal: this.signal });
     const { id } = await this.user.uploadFile(this.history, file, 'random.bin', { ext: 'binary' });
     await rm(file);
-    const { state, misc_info } = await this.user.waitForDataset(id, STEP_MS);
+    const { state, misc_info } = await this.user.waitForDataset(id, BENCH_STEP_TIMEOUT_MS);
     if (state !== 'ok') throw new Error(`the upload finished in state ${state}: ${misc_info}`);
     return { id, sha256: hash.digest('hex') };
   }
 
-  untilSafe(node: RunningNode): Promise<void> {
+  untilSafe(node: RunningDemoNode): Promise<void> {
     const isSafe = async () => {
       const { atRisk, logEntriesAtRisk } = (await node.status()).copies;
       return atRisk.objects + logEntriesAtRisk === 0;
     };
-    return until('replication of all data', isSafe, STEP_MS, POLL_MS);
+    return pollUntilTrue('replication of all data', isSafe, BENCH_STEP_TIMEOUT_MS, POLL_MS);
   }
 }

@@ -11,17 +11,17 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import {
-  compareVerdicts,
+  type ConformanceBaseline,
+  compareWithBaseline,
   countByModule,
-  type KnownVerdicts,
-  parseReport,
-  renderKnown,
-  type Verdicts,
-} from './verdicts.js';
+  type PytestResults,
+  parsePytestReport,
+  serializeBaseline,
+} from './baseline.js';
 
 const PYTHON = '/usr/bin/python3';
 const KNOWN_FILE = join(packageRoot(), 'test/conformance/bioblend.json');
@@ -66,7 +66,7 @@ async function main(flags: Flags): Promise<number> {
       return runTests(bioblend, await startNode(folder), folder, { modules, secondsMax: TEST_SECONDS_MAX });
     };
     const parts = await Promise.all(splitModules(listModules(bioblend, flags.only)).map(runPart));
-    const results: Verdicts = Object.assign({}, ...parts);
+    const results: PytestResults = Object.assign({}, ...parts);
     if (Object.keys(results).length === 0) {
       print('pytest reported no test at all.');
       writeCount(flags, 0, 1, []);
@@ -79,7 +79,7 @@ async function main(flags: Flags): Promise<number> {
       const kept = Object.entries(known.tests).filter(([id]) => flags.only !== undefined || known.unsteady[id]);
       const tests = { ...Object.fromEntries(kept), ...steady };
       const all = flags.only === undefined ? vacuous : [...new Set([...known.vacuous, ...vacuous])];
-      writeFileSync(KNOWN_FILE, renderKnown({ ...known, bioblend: bioblend.version, tests, vacuous: all }));
+      writeFileSync(KNOWN_FILE, serializeBaseline({ ...known, bioblend: bioblend.version, tests, vacuous: all }));
       print(`${KNOWN_FILE} was written.`);
       return 0;
     }
@@ -92,15 +92,15 @@ async function main(flags: Flags): Promise<number> {
 
 function checkForRegressions(
   flags: Flags,
-  known: KnownVerdicts,
-  results: Verdicts,
+  known: ConformanceBaseline,
+  results: PytestResults,
   vacuous: readonly string[],
 ): number {
   const expected =
     flags.only === undefined
       ? known.tests
       : Object.fromEntries(Object.entries(known.tests).filter(([id]) => id.startsWith(flags.only ?? '')));
-  const { lost, gained, kept } = compareVerdicts(expected, results, Object.keys(known.unsteady));
+  const { lost, gained, kept } = compareWithBaseline(expected, results, Object.keys(known.unsteady));
   for (const id of gained) print(`new: ${id} passes now (run with --update to record it)`);
   for (const id of lost) print(`REGRESSION: ${id} passed before; now: ${results[id] ?? 'missing'}`);
   writeCount(flags, kept.length, lost.length, []);
@@ -150,7 +150,7 @@ async function startNode(scratch: string): Promise<Target> {
   const { url } = await node.ready;
   const keyOf = async (username: string, admin: boolean): Promise<string> => {
     const user = { email: `${username}@example.org`, username, admin, password: 'conformance' };
-    const { id } = (await callControl(folder, 'user-create', user)) as { id: string };
+    const { id } = (await sendControlCommand(folder, 'user-create', user)) as { id: string };
     const response = await fetch(`${url}/api/users/${id}/api_key`, {
       method: 'POST',
       headers: { 'x-api-key': masterKey },
@@ -197,7 +197,7 @@ async function runTests(
   target: Target,
   scratch: string,
   options: { secondsMax: number; modules: readonly string[] },
-): Promise<Verdicts> {
+): Promise<PytestResults> {
   const report = join(scratch, 'report.xml');
   const args = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-o', 'python_files=Test*.py', '-o', 'addopts='];
   args.push(`--timeout=${options.secondsMax}`, '--tb=no', '--no-header', `--junitxml=${report}`);
@@ -219,7 +219,7 @@ async function runTests(
   } catch {
     throw new Error(`pytest wrote no report:\n${stderr.slice(-2000)}`);
   }
-  return parseReport(xml);
+  return parsePytestReport(xml);
 }
 
 /** Returns the tests that pass even against a stub server that responds with `{}` to every request. */
@@ -244,7 +244,7 @@ async function vacuousTests(bioblend: BioBlend, scratch: string, only: string | 
   }
 }
 
-function report(results: Verdicts, vacuous: readonly string[]): void {
+function report(results: PytestResults, vacuous: readonly string[]): void {
   const rows = countByModule(results, vacuous);
   const cell = (value: string | number) => String(value).padStart(8);
   print(`\n${'module'.padEnd(32)}${['passed', 'vacuous', 'failed', 'skipped'].map(cell).join('')}`);
@@ -255,8 +255,8 @@ function report(results: Verdicts, vacuous: readonly string[]): void {
   print('all'.padEnd(32) + [sum('passed'), sum('vacuous'), sum('failed'), sum('skipped')].map(cell).join(''));
 }
 
-function readKnown(): KnownVerdicts {
-  return JSON.parse(readFileSync(KNOWN_FILE, 'utf8')) as KnownVerdicts;
+function readKnown(): ConformanceBaseline {
+  return JSON.parse(readFileSync(KNOWN_FILE, 'utf8')) as ConformanceBaseline;
 }
 
 function writeCount(flags: Flags, passed: number, failed: number, skipped: string[]): void {

@@ -8,14 +8,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { DoctorFinding } from '../../bin/doctor/findings.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-administer-');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
 const data = network.folderOf('uppsala');
 const command = (...args: string[]) => runProgramToExit('galaxy-node', [...args, '--data', data]);
@@ -69,11 +69,11 @@ describe('messages', () => {
 
   it('do not report an unknown login as a directory failure, and a short username can sign in', async () => {
     for (const login of ['', 'x', 'y'.repeat(300)]) {
-      await expect(callControl(data, 'user-link', { login })).rejects.toMatchObject({ code: 'command/no-user' });
+      await expect(sendControlCommand(data, 'user-link', { login })).rejects.toMatchObject({ code: 'command/no-user' });
       await expect(new SimulatedUser(url).signIn(login || 'ada', login)).rejects.toThrow(/invalid password|400/);
     }
-    await newVisitor(url, 'al');
-    await new SimulatedUser(url).signIn('al', passwordOf('al'));
+    await signUpTestUser(url, 'al');
+    await new SimulatedUser(url).signIn('al', getTestPassword('al'));
   });
 
   it('name the right program when given the data folder of the other one', async () => {
@@ -94,7 +94,7 @@ describe('messages', () => {
 
 describe('users', () => {
   it('can be listed, given a quota, disabled, enabled and deleted', async () => {
-    const { visitor, history } = await newVisitor(url, 'ada');
+    const { visitor, history } = await signUpTestUser(url, 'ada');
     await visitor.waitForDataset((await visitor.paste(history, 'ACGT\n'.repeat(1000))).id);
     const ada = 'ada@example.org';
     expect((await command('user', 'list')).stdout).toMatch(
@@ -103,15 +103,17 @@ describe('users', () => {
     expect(await json('user', 'default-quota', '1GB')).toEqual({ quotaBytes: 2 ** 30 });
     expect(await json('user', 'quota', ada, '1KB')).toMatchObject({ bytes: 5000, quotaBytes: 1024 });
     await expect(visitor.paste(history, 'more')).rejects.toThrow(/quota/);
-    await expect(callControl(data, 'user-quota', { login: ada, amount: 'lots' })).rejects.toThrow('not an amount');
-    await callControl(data, 'user-quota', { login: ada, amount: 'default' });
+    await expect(sendControlCommand(data, 'user-quota', { login: ada, amount: 'lots' })).rejects.toThrow(
+      'not an amount',
+    );
+    await sendControlCommand(data, 'user-quota', { login: ada, amount: 'default' });
     expect(await json('user', 'show', 'ada')).toMatchObject({ email: ada, quotaBytes: 2 ** 30, histories: 1, jobs: 1 });
 
     expect(await json('user', 'disable', ada)).toMatchObject({ state: 'disabled', bytes: 5000 });
     await expect(visitor.contents(history)).rejects.toThrow();
-    await expect(new SimulatedUser(url).signIn(ada, passwordOf('ada'))).rejects.toThrow();
+    await expect(new SimulatedUser(url).signIn(ada, getTestPassword('ada'))).rejects.toThrow();
     await command('user', 'enable', ada);
-    await visitor.signIn(ada, passwordOf('ada'));
+    await visitor.signIn(ada, getTestPassword('ada'));
     expect(await visitor.contents(history)).toHaveLength(1);
 
     expect(await command('user', 'delete', ada)).toMatchObject({
@@ -119,7 +121,7 @@ describe('users', () => {
       stderr: expect.stringContaining('with 1 history and 4.9 KB; nothing was changed'),
     });
     expect(await json('user', 'delete', ada, '--yes')).toMatchObject({ state: 'deleted', bytes: 0, histories: 0 });
-    expect(await callControl(data, 'user-list', { search: 'ada', all: false })).toEqual({ users: [], total: 0 });
+    expect(await sendControlCommand(data, 'user-list', { search: 'ada', all: false })).toEqual({ users: [], total: 0 });
   });
 });
 

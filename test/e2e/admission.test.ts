@@ -6,14 +6,14 @@ import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { activationLink } from '../support/activation-link.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { waitForActivationLink } from '../support/activation-link.js';
 import { TestBrowser } from '../support/chromium.js';
-import { CLIENT, openIdProvider } from '../support/openid-provider.js';
+import { OPENID_TEST_CLIENT, startOpenIdProvider } from '../support/openid-provider.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
+import { itWithPrograms } from '../support/programs.js';
 import { openSmtpServer } from '../support/smtp-server.js';
-import { eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+import { eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder();
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false });
@@ -22,7 +22,7 @@ type NodeId = (typeof NODES)[number];
 
 const urlOf = (id: NodeId) => network.node(id).ready.url;
 const setOption = (id: NodeId, name: string, value: unknown) =>
-  callControl(network.node(id).folder, 'option', { name, value });
+  sendControlCommand(network.node(id).folder, 'option', { name, value });
 
 /** Visits the network's address and returns the name of the user who is signed in afterwards. */
 async function getSignedInName(user: SimulatedUser): Promise<string | undefined> {
@@ -32,7 +32,7 @@ async function getSignedInName(user: SimulatedUser): Promise<string | undefined>
 
 async function signIn(id: NodeId, name: string): Promise<SimulatedUser> {
   const user = new SimulatedUser(urlOf(id));
-  await user.signIn(name, passwordOf(name));
+  await user.signIn(name, getTestPassword(name));
   return user;
 }
 
@@ -46,8 +46,8 @@ beforeAll(async () => {
     'both nodes serve',
     async () => (await network.peers()).filter(({ state }) => state === 'serving').length === 2,
   );
-  await newVisitor(urlOf('uppsala'), 'ulla');
-  await newVisitor(urlOf('freiburg'), 'fritz');
+  await signUpTestUser(urlOf('uppsala'), 'ulla');
+  await signUpTestUser(urlOf('freiburg'), 'fritz');
 });
 
 afterAll(async () => {
@@ -58,21 +58,23 @@ afterAll(async () => {
 it('revokes the session at the network’s address too', async () => {
   const ulla = await signIn('freiburg', 'ulla');
   expect(await getSignedInName(ulla)).toBe('ulla');
-  const revoked = await callControl(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
+  const revoked = await sendControlCommand(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
   expect(revoked).toMatchObject({ networkSessionsEnded: true });
   expect(await getSignedInName(ulla)).toBeUndefined();
 });
 
 it('with providerOnly, rejects its own user’s password via another node but signs in other institutions’ users', async () => {
-  const provider = await openIdProvider();
+  const provider = await startOpenIdProvider();
   onTestFinished(() => provider.close());
-  await setOption('uppsala', 'openid.providers', [{ id: 'uni', issuer: provider.issuer, clientId: CLIENT.id }]);
+  await setOption('uppsala', 'openid.providers', [
+    { id: 'uni', issuer: provider.issuer, clientId: OPENID_TEST_CLIENT.id },
+  ]);
   await setOption('uppsala', 'accounts.providerOnly', true);
   expect(await getSignedInName(await signIn('freiburg', 'ulla'))).toBeUndefined();
   expect(await getSignedInName(await signIn('uppsala', 'fritz'))).toBe('fritz');
 });
 
-itWith('chromium')('leads a new user through address verification and the terms of use', async () => {
+itWithPrograms('chromium')('leads a new user through address verification and the terms of use', async () => {
   const [smtp, browser] = await Promise.all([openSmtpServer(), TestBrowser.open('admission')]);
   onTestFinished(async () => void (await Promise.all([smtp.close(), browser.close()])));
   await setOption('freiburg', 'mail.from', 'galaxy@example.org');
@@ -85,7 +87,7 @@ itWith('chromium')('leads a new user through address verification and the terms 
   const { page } = browser;
   await page.goto(`${urlOf('freiburg')}/register/start`);
   await page.frameLocator('.terms-iframe').getByText('For research only.').waitFor();
-  const password = passwordOf('nora');
+  const password = getTestPassword('nora');
   const form = { email: 'nora@example.org', username: 'nora', password, confirm: password };
   for (const [name, value] of Object.entries(form)) await page.locator(`input[name=${name}]`).fill(value);
   await page.getByRole('button', { name: 'Create', exact: true }).click();
@@ -95,7 +97,7 @@ itWith('chromium')('leads a new user through address verification and the terms 
   await page.getByRole('link', { name: 'Sign out' }).click();
   await page.locator('#login-form-name').waitFor();
 
-  await page.goto(await activationLink(smtp, form.email));
+  await page.goto(await waitForActivationLink(smtp, form.email));
   await page.locator('#login-form-name').fill('nora');
   await page.locator('#login-form-password').fill(password);
   await page.keyboard.press('Enter');

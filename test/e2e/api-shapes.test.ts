@@ -1,11 +1,20 @@
 /** Type-checks a node's responses against Galaxy's API types, for every served endpoint that those types describe. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Difference, differences, type RecordedAnswer } from '../support/answer-shapes.js';
-import { type ApiWorld, fill, openApiWorld, type Person } from '../support/api-world.js';
-import { type Endpoint, galaxyEndpoints } from '../support/galaxy-endpoints.js';
+import {
+  type AllRoutesFixture,
+  type ApiFixtureUser,
+  fillPathParameters,
+  startAllRoutesFixture,
+} from '../support/all-routes-fixture.js';
+import { type Endpoint, listGalaxyEndpoints } from '../support/galaxy-endpoints.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { passwordOf } from '../support/stand-alone.js';
+import {
+  findResponseTypeMismatches,
+  type RecordedApiResponse,
+  type ResponseTypeMismatch,
+} from '../support/response-types.js';
+import { getTestPassword } from '../support/stand-alone.js';
 
 /**
  * Accepted differences from Galaxy's types, each with the compiler's message and the reason. An obsolete entry fails
@@ -83,7 +92,7 @@ const USER_TOOL = {
  * Returns the queries, headers and body to send to each endpoint. Unlisted endpoints get an empty body; a write request
  * that is rejected is not type-checked.
  */
-function buildRequestOptions({ things }: Person): Record<string, RequestOptions> {
+function buildRequestOptions({ things }: ApiFixtureUser): Record<string, RequestOptions> {
   const [history, dataset] = [things.get('histories'), things.get('datasets')];
   const items = [{ id: dataset, history_content_type: 'dataset' }];
   const identifiers = [{ name: 'one', src: 'hda', id: dataset }];
@@ -93,7 +102,7 @@ function buildRequestOptions({ things }: Person): Record<string, RequestOptions>
   const sheet = { collection_type: 'sample_sheet', column_definitions };
   const uploads = inBase64('URI,List Identifier\nhttps://example.org/1,one\n');
   const samples = inBase64('URI,Element identifier,dose,Genome\nhttps://example.org/1,one,5,hg38\n');
-  const basic = Buffer.from(`ada@example.org:${passwordOf('ada')}`).toString('base64');
+  const basic = Buffer.from(`ada@example.org:${getTestPassword('ada')}`).toString('base64');
   return {
     'GET /api/authenticate/baseauth': { headers: { authorization: `Basic ${basic}` } },
     'GET /api/histories': { queries: ['', '?view=summary', '?view=detailed'] },
@@ -142,11 +151,11 @@ const CALLED_LAST = /\/archive$|^DELETE .*(\/api_key|users\/\{user_id\})$/;
 
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
 const scratch = scratchFolder('answers-');
-let fixture: ApiWorld;
-let ada: Person;
+let fixture: AllRoutesFixture;
+let ada: ApiFixtureUser;
 
 beforeAll(async () => {
-  fixture = await openApiWorld({
+  fixture = await startAllRoutesFixture({
     folder: join(scratch.path, 'node'),
     listen: '127.0.3.21',
     more: ['--set', 'tools.userTools=everyone'],
@@ -175,18 +184,18 @@ function sortEndpoints(endpoints: readonly Endpoint[]): Endpoint[] {
 }
 
 it('every response matches Galaxy’s API types', async () => {
-  const typed = new Set(galaxyEndpoints().map(nameOf));
-  const responses: RecordedAnswer[] = [];
+  const typed = new Set(listGalaxyEndpoints().map(nameOf));
+  const responses: RecordedApiResponse[] = [];
   const rejected = new Map<string, string>();
   const requestOptions = buildRequestOptions(ada);
   for (const endpoint of sortEndpoints(fixture.served)) {
     const name = nameOf(endpoint);
     if (!typed.has(name) || !METHODS.includes(endpoint.method)) continue;
-    const filled = await fill(ada, endpoint);
+    const filled = await fillPathParameters(ada, endpoint);
     const { queries = [''], headers = {}, body = {} } = requestOptions[name] ?? {};
     for (const query of queries) {
       if (filled === undefined) {
-        rejected.set(name, 'no id for this path; add one in test/support/api-world.ts');
+        rejected.set(name, 'no id for this path; add one in test/support/all-routes-fixture.ts');
         continue;
       }
       const asked = filled.path + query;
@@ -204,8 +213,8 @@ it('every response matches Galaxy’s API types', async () => {
   // Guard against a vacuous pass: without recorded responses, the type check would find no differences.
   expect(responses.length).toBeGreaterThan(120);
 
-  const found = differences(responses, join(scratch.path, 'answers.ts'));
-  const matches = (one: Difference) => (known: (typeof ACCEPTED_DIFFERENCES)[number]) =>
+  const found = findResponseTypeMismatches(responses, join(scratch.path, 'answers.ts'));
+  const matches = (one: ResponseTypeMismatch) => (known: (typeof ACCEPTED_DIFFERENCES)[number]) =>
     known.endpoint === one.endpoint && one.message.includes(known.message);
   expect(found.filter((one) => !ACCEPTED_DIFFERENCES.some(matches(one)))).toEqual([]);
   expect(ACCEPTED_DIFFERENCES.filter((known) => !found.some((one) => matches(one)(known)))).toEqual([]);

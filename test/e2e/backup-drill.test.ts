@@ -9,9 +9,15 @@ import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/n
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { BackupStatus } from '../../protocol/ops/backup/record.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import {
+  CHEAP_HASHING_SETTING,
+  eventually,
+  getTestPassword,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-drill-');
 const at = (name: string) => join(scratch.path, name);
@@ -43,11 +49,11 @@ class User {
     private visitor: SimulatedUser,
     private readonly history: string,
   ) {
-    this.password = passwordOf(name);
+    this.password = getTestPassword(name);
   }
 
   static async at(url: string, name: string): Promise<User> {
-    const { visitor, history } = await newVisitor(url, name);
+    const { visitor, history } = await signUpTestUser(url, name);
     return new User(name, visitor, history);
   }
 
@@ -91,7 +97,7 @@ class User {
     const { id } = await this.visitor.whoAmI();
     const key = await this.visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' });
     this.password = `another ${this.password}`;
-    await callControl(folder, 'user-passwd', { login: this.name, password: this.password });
+    await sendControlCommand(folder, 'user-passwd', { login: this.name, password: this.password });
     return key;
   }
 
@@ -157,12 +163,12 @@ async function loseAndRestore(program: Program, data: string): Promise<void> {
   expect(stderr).toMatch(/^restoring user files: /m);
 }
 
-const getStatus = async <T>(folder: string) => (await callControl(folder, 'status', {})) as BackupStatus & T;
+const getStatus = async <T>(folder: string) => (await sendControlCommand(folder, 'status', {})) as BackupStatus & T;
 
 describe('a standalone node', () => {
   const folder = at('alone');
   const target = `${folder}.backups`;
-  const start = () => startStandAlone({ folder, listen: '127.0.1.81' });
+  const start = () => startStandaloneTestNode({ folder, listen: '127.0.1.81' });
 
   it('restores everything that it accepted before the backup, including jobs and uploads in progress', async () => {
     const node = await start();
@@ -184,7 +190,12 @@ describe('a standalone node', () => {
 
     // The job lock guarantees unfinished jobs at the time of the snapshot. Uploads continue throughout.
     const admin = await User.at(node.url, 'cleo');
-    await callControl(folder, 'user-create', { email: 'cleo@example.org', username: null, admin: true, password: '' });
+    await sendControlCommand(folder, 'user-create', {
+      email: 'cleo@example.org',
+      username: null,
+      admin: true,
+      password: '',
+    });
     await admin.lockJobs(true);
     const before = users.map(({ promised }) => promised.length);
     const second = await underLoad([...workloads(users), () => admin.pasteSome()], async () => {
@@ -224,7 +235,7 @@ describe('a network', () => {
   const IDS = ['uppsala', 'freiburg'] as const;
   const network = new DemoNetwork({
     ...{ folder: at('network'), logLevel: 'warn', port: 0 },
-    nodeArguments: ['--set', CHEAP_PASSWORDS],
+    nodeArguments: ['--set', CHEAP_HASHING_SETTING],
     coordinatorArguments: ['--set', 'liveness.startGraceMs=3000'],
   });
   const [coordinator, uppsala] = [network.folderOf('coordinator'), network.folderOf('uppsala')];
@@ -240,7 +251,7 @@ describe('a network', () => {
     const users = await Promise.all(IDS.map((id) => User.at(network.node(id).ready.url, id)));
     await users[0]?.work(LARGE_BYTES);
     await waitUntilSafe();
-    await callControl(coordinator, 'invite', { name: 'Oslo', at: null, days: null });
+    await sendControlCommand(coordinator, 'invite', { name: 'Oslo', at: null, days: null });
 
     const both = () => Promise.all([backUp('galaxy-node', uppsala), backUp('galaxy-coordinator', coordinator)]);
     const [first, second] = await underLoad(workloads(users), async () => [await both(), await both()] as const);

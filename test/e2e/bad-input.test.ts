@@ -4,9 +4,14 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { folderHash } from '../support/folder-hash.js';
+import { hashFilesInFolder } from '../support/folder-hash.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { newVisitor, passwordOf, startArguments, startStandAlone } from '../support/stand-alone.js';
+import {
+  buildNodeStartArguments,
+  getTestPassword,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const ADDRESS = '127.0.3.3';
 
@@ -17,8 +22,8 @@ let dataset: string;
 let copies = 0;
 
 beforeAll(async () => {
-  const { program, url } = await startStandAlone({ folder: good, listen: ADDRESS });
-  const { visitor, history } = await newVisitor(url, 'ada');
+  const { program, url } = await startStandaloneTestNode({ folder: good, listen: ADDRESS });
+  const { visitor, history } = await signUpTestUser(url, 'ada');
   for (let index = 0; index < 5; index++) {
     dataset = (await visitor.paste(history, `dataset ${index}\n`)).id;
     await visitor.waitForDataset(dataset);
@@ -50,22 +55,22 @@ function expectRejection({ code, stdout, stderr }: ExitResult, line: RegExp): vo
 }
 
 async function expectStartFailure(folder: string, line: RegExp): Promise<void> {
-  const before = folderHash(folder);
+  const before = hashFilesInFolder(folder);
   expectRejection(await node(plainStart(folder)), line);
-  expect(folderHash(folder)).toEqual(before);
+  expect(hashFilesInFolder(folder)).toEqual(before);
 }
 
 /** Returns the `start` arguments without `--json` and `--init`, as an operator would type them. */
 function plainStart(folder: string): string[] {
-  return startArguments({ folder, listen: ADDRESS }).filter(
+  return buildNodeStartArguments({ folder, listen: ADDRESS }).filter(
     (argument) => argument !== '--json' && argument !== '--init',
   );
 }
 
 async function expectGoodStart(folder: string): Promise<void> {
-  const { url } = await startStandAlone({ folder, listen: ADDRESS });
+  const { url } = await startStandaloneTestNode({ folder, listen: ADDRESS });
   const visitor = new SimulatedUser(url);
-  await visitor.signIn('ada', passwordOf('ada'));
+  await visitor.signIn('ada', getTestPassword('ada'));
   expect((await visitor.dataset(dataset)).state).toBe('ok');
 }
 
@@ -105,9 +110,9 @@ describe('invalid command-line input', () => {
     [['start', '--data', 'good'], /good belongs to a node, not to a coordinator/],
     [['invite', '--name', 'X', '--data', 'nothing-here'], /No process is running on .*nothing-here/],
   ])('galaxy-coordinator %j', async (args, line) => {
-    const before = folderHash(good);
+    const before = hashFilesInFolder(good);
     expectRejection(await coordinator(args), line);
-    expect(folderHash(good)).toEqual(before);
+    expect(hashFilesInFolder(good)).toEqual(before);
   });
 
   it('names an unknown or invalid option and the file or environment variable that sets it', async () => {
@@ -157,7 +162,9 @@ describe('starting a node', () => {
     portBlocker = server;
     await new Promise<void>((resolve) => server.listen(0, ADDRESS, resolve));
     const { port } = server.address() as { port: number };
-    const args = startArguments({ folder, listen: `${ADDRESS}:${port}` }).filter((argument) => argument !== '--json');
+    const args = buildNodeStartArguments({ folder, listen: `${ADDRESS}:${port}` }).filter(
+      (argument) => argument !== '--json',
+    );
     expectRejection(await node(args), new RegExp(`${ADDRESS}:${port} is already in use by another program`));
     expect(readdirSync(folder)).not.toContain('process.lock');
     await expectGoodStart(folder);
@@ -165,13 +172,13 @@ describe('starting a node', () => {
 
   it('fails on a data folder in use and names the other process, which keeps running', async () => {
     const folder = copyOfGood();
-    const { ready, url } = await startStandAlone({ folder, listen: ADDRESS });
+    const { ready, url } = await startStandaloneTestNode({ folder, listen: ADDRESS });
     expectRejection(await node(plainStart(folder)), new RegExp(`in use by process ${ready.pid}\\b.*galaxy-node stop`));
     expect((await fetch(`${url}/api/version`)).status).toBe(200);
     // The store has its own lock, in case the lock file is deleted by mistake.
     rmSync(join(folder, 'process.lock'));
     expectRejection(await node(plainStart(folder)), /is open in another process/);
-    expect((await new SimulatedUser(url).signIn('ada', passwordOf('ada'))).status).toBe(200);
+    expect((await new SimulatedUser(url).signIn('ada', getTestPassword('ada'))).status).toBe(200);
   });
 
   it('fails if the key belongs to another node, is missing, or is readable by other users', async () => {
@@ -209,7 +216,7 @@ describe('starting a node', () => {
     const file = join(scratch.path, 'a-file');
     writeFileSync(file, 'not a folder');
     for (const folder of [join(file, 'below'), '/proc/galaxy-data']) {
-      for (const args of [['init', '--data', folder], [...startArguments({ folder, listen: ADDRESS })]]) {
+      for (const args of [['init', '--data', folder], [...buildNodeStartArguments({ folder, listen: ADDRESS })]]) {
         expectRejection(
           await node(args.filter((argument) => argument !== '--json')),
           new RegExp(`Cannot write to ${folder}\\S*: |${folder}\\S* is damaged`),
@@ -266,21 +273,21 @@ describe('a damaged store', () => {
   it('is also rejected by commands that work on a stopped node', async () => {
     const folder = copyOfGood();
     flip(store(folder, LOG));
-    const before = folderHash(folder);
+    const before = hashFilesInFolder(folder);
     const args = ['user', 'passwd', 'ada', '--password-stdin', '--data', folder];
     expectRejection(
       await runProgramToExit('galaxy-node', args, { input: 'a new password\n' }),
       /the file \d+\.log has changed/,
     );
-    expect(folderHash(folder)).toEqual(before);
+    expect(hashFilesInFolder(folder)).toEqual(before);
   });
 
   it('is rejected after a crash if its log is corrupt in the middle, but accepted if only the last write is torn', async () => {
     const folder = copyOfGood();
-    const { program } = await startStandAlone({ folder, listen: ADDRESS });
+    const { program } = await startStandaloneTestNode({ folder, listen: ADDRESS });
     const url = (await program.ready).url;
-    await newVisitor(url, 'grace');
-    await newVisitor(url, 'linus');
+    await signUpTestUser(url, 'grace');
+    await signUpTestUser(url, 'linus');
     await program.killGroup();
     for (const left of ['process.lock', 'control.sock']) rmSync(join(folder, left), { force: true });
     const torn = join(scratch.path, 'torn');
@@ -314,7 +321,7 @@ describe('a malformed invitation', () => {
 
   it('is rejected on a running node, which keeps running standalone', async () => {
     const folder = copyOfGood();
-    const { url } = await startStandAlone({ folder, listen: ADDRESS });
+    const { url } = await startStandaloneTestNode({ folder, listen: ADDRESS });
     for (const [, line, message] of lines) expectRejection(await node(['join', line, '--data', folder]), message);
     const { stdout } = await node(['status', '--json', '--data', folder]);
     expect(JSON.parse(stdout).network).toBeNull();
@@ -324,8 +331,8 @@ describe('a malformed invitation', () => {
 
 describe('an invalid HTTP request', () => {
   it('gets a response in Galaxy’s error format and changes nothing', async () => {
-    const { url } = await startStandAlone({ folder: copyOfGood(), listen: ADDRESS });
-    const { visitor, history } = await newVisitor(url, 'grace');
+    const { url } = await startStandaloneTestNode({ folder: copyOfGood(), listen: ADDRESS });
+    const { visitor, history } = await signUpTestUser(url, 'grace');
     const before = await visitor.contents(history);
     const none = '0123456789abcdef';
     const typed = { 'content-type': 'application/json', origin: url };

@@ -8,7 +8,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { CommandFailed, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
@@ -19,8 +19,13 @@ import { PROTOCOL_LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { callPeer } from '../../protocol/wire/rpc.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
-import { eventually, newVisitor, startArguments, startStandAlone } from '../support/stand-alone.js';
-import { fetchUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
+import {
+  buildNodeStartArguments,
+  eventually,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
+import { createDatasetFromUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
 const ADDRESS = '127.0.3.4';
 const MiB = 2 ** 20;
@@ -60,12 +65,12 @@ describe('a full disk', () => {
   itWithDisk('rejects uploads that do not fit, serves no partial data, and recovers when space is freed', async () => {
     const folder = join(scratch.path, 'disk');
     expect(mountSmallDisk(folder, 96)).toBe(true);
-    const { program, url } = await startStandAlone({
+    const { program, url } = await startStandaloneTestNode({
       folder,
       listen: ADDRESS,
       more: ['--set', `storage.minFreeBytes=${MiB}`],
     });
-    const { visitor, history } = await newVisitor(url, 'ada');
+    const { visitor, history } = await signUpTestUser(url, 'ada');
     const earlier = await visitor.paste(history, 'from before\n');
     await visitor.waitForDataset(earlier.id);
     const bytes = randomBytes(4 * MiB);
@@ -94,7 +99,7 @@ describe('a full disk', () => {
       (error: Error) => error.message,
     );
     expect(pasted).toMatch(/507 \{"err_msg":"[^"]*(full|space)/i);
-    const early = await fetchUpload(visitor, history, begun).then(
+    const early = await createDatasetFromUpload(visitor, history, begun).then(
       () => 'accepted',
       (error: Error) => error.message,
     );
@@ -106,7 +111,7 @@ describe('a full disk', () => {
     const offset = await tusOffset(visitor, begun);
     expect(offset).toBeGreaterThanOrEqual(MiB);
     expect(await tusSend(visitor, begun, offset, bytes.subarray(offset))).toMatchObject({ status: 204 });
-    const id = await fetchUpload(visitor, history, begun);
+    const id = await createDatasetFromUpload(visitor, history, begun);
     expect((await visitor.waitForDataset(id)).state).toBe('ok');
     expect((await visitor.download(id)).sha256).toBe(sha256(bytes));
     const later = await visitor.paste(history, 'fits again\n');
@@ -120,14 +125,14 @@ describe('a full disk', () => {
 describe('an oversized message', () => {
   it('on the control socket, in an HTTP header or on a peer stream closes only that connection or stream', async () => {
     const folder = join(scratch.path, 'limits');
-    const { url, program } = await startStandAlone({ folder, listen: ADDRESS });
+    const { url, program } = await startStandaloneTestNode({ folder, listen: ADDRESS });
     const socket = connect(join(folder, 'control.sock'));
     socket.on('error', () => {});
     const closed = new Promise((resolve) => socket.once('close', resolve));
     socket.resume();
     socket.write('x'.repeat(200_000));
     await closed;
-    expect(await callControl(folder, 'status', {})).toMatchObject({ network: null });
+    expect(await sendControlCommand(folder, 'status', {})).toMatchObject({ network: null });
 
     const { hostname, port } = new URL(url);
     const http = connect(Number(port), hostname);
@@ -187,7 +192,7 @@ describe('a clock that is off by more than 60 s', () => {
     const folder = network.folderOf('late');
     const start = async (seconds: number) => {
       const more = ['--set', 'network.listen=["/ip4/127.0.3.4/tcp/0"]', '--name', 'Late Institute'];
-      const args = startArguments({ folder, listen: ADDRESS, more });
+      const args = buildNodeStartArguments({ folder, listen: ADDRESS, more });
       const program = runProgram('galaxy-node', args, { nodeFlags: seconds === 0 ? [] : clockOffsetFlags(seconds) });
       await program.ready;
       return program;
@@ -195,7 +200,7 @@ describe('a clock that is off by more than 60 s', () => {
     const line = await network.invite('Late Institute', undefined);
     const joinNetwork = () => runJsonCommand('galaxy-node', ['join', line, '--data', folder]);
     const state = async () =>
-      ((await callControl(folder, 'status', {})) as { network: { registered: boolean; problem: string } | null })
+      ((await sendControlCommand(folder, 'status', {})) as { network: { registered: boolean; problem: string } | null })
         .network;
 
     const wrong = await start(120);

@@ -10,10 +10,10 @@ import { eventually } from '../../bin/demo/waits.js';
 import type { BundleListing } from '../../node/network/bundles/bundles.js';
 import { addDataTableRow } from '../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../node/toolbox/data-tables/data-tables.js';
-import { type ControlProgressCallback, callControl } from '../../protocol/runtime/control.js';
+import { type ControlProgressCallback, sendControlCommand } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { ToolShed, wrapperOf } from '../support/tool-shed.js';
+import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
 
 type Id = keyof typeof DEMO_INSTITUTIONS;
 
@@ -33,7 +33,7 @@ const TABLES =
 const scratch = scratchFolder('bundles-');
 const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0 });
 const at = (...parts: string[]) => join(scratch.path, ...parts);
-let shed: ToolShed;
+let shed: FakeToolShed;
 let user: SimulatedUser;
 
 function write(path: string, content: string | Buffer, mode = 0o644): string {
@@ -43,7 +43,7 @@ function write(path: string, content: string | Buffer, mode = 0o644): string {
 }
 
 const bundle = (id: Id, verb: string, args = {}, onProgress?: ControlProgressCallback) =>
-  callControl(at(id), `bundle-${verb}`, args, onProgress) as Promise<BundleListing>;
+  sendControlCommand(at(id), `bundle-${verb}`, args, onProgress) as Promise<BundleListing>;
 const publish = async (id: Id, ...names: string[]) => (await bundle(id, 'publish', { names })).bundles;
 const install = async (id: Id, name: string, more = {}) =>
   (await bundle(id, 'install', { names: [name], ...more })).bundles[0];
@@ -65,7 +65,7 @@ function pathOf(id: Id, table: string, key: string): string {
 
 function addTool(id: Id, file: string, wrapper: string) {
   write(`${id}/tools/${file}`, wrapper);
-  return callControl(at(id), 'reload-tools', {});
+  return sendControlCommand(at(id), 'reload-tools', {});
 }
 
 async function output(tool: string, inputs = {}): Promise<string> {
@@ -85,7 +85,7 @@ const connected = (id: Id) =>
   });
 
 beforeAll(async () => {
-  shed = await ToolShed.start();
+  shed = await FakeToolShed.start();
   const ids = Object.keys(DEMO_INSTITUTIONS) as Id[];
   await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, DEMO_INSTITUTIONS[id]))]);
   await expect(bundle('uppsala', 'list')).rejects.toMatchObject({ code: 'bundle/alone' });
@@ -103,7 +103,7 @@ afterAll(async () => {
 it('installs a tool only with consent, and runs it on a fetched index without a restart', async () => {
   write('uppsala/tools/lab/macros.xml', MACROS);
   write('uppsala/tools/lab/mapper/map.sh', '#!/bin/sh\ncat "$1.1" "$1.2" "$1.empty"\n', 0o755);
-  write('uppsala/tools/lab/mapper/unrelated.xml', wrapperOf('unrelated', '1'));
+  write('uppsala/tools/lab/mapper/unrelated.xml', buildEchoToolWrapper('unrelated', '1'));
   await addTool('uppsala', 'lab/mapper/mapper.xml', MAPPER);
   write('uppsala/tool-data/tool_data_table_conf.xml', TABLES);
   write('index/g1.1', 'one\n');
@@ -126,8 +126,8 @@ it('installs a tool only with consent, and runs it on a fetched index without a 
 });
 
 it('keeps the tool ids of a Tool Shed repository, and publishes its dependencies too', async () => {
-  shed.publish('iuc/base', { files: { 'base.xml': wrapperOf('base', '1') } });
-  shed.publish('iuc/trim', { files: { 'trim.xml': wrapperOf('trim', '2.1') }, needs: ['iuc/base'] });
+  shed.publish('iuc/base', { files: { 'base.xml': buildEchoToolWrapper('base', '1') } });
+  shed.publish('iuc/trim', { files: { 'trim.xml': buildEchoToolWrapper('trim', '2.1') }, needs: ['iuc/base'] });
   await network.node('uppsala').command('tool', 'install', 'iuc/trim', '--shed', shed.url);
   expect(await publish('uppsala', 'tool:trim')).toMatchObject([{ state: 'published' }, { state: 'published' }]);
   const installed = await install('freiburg', 'repository:iuc/trim', { allowCode: true });
@@ -139,9 +139,9 @@ it('never replaces or silently shadows a local genome or tool', async () => {
   for (const id of ['uppsala', 'freiburg'] as const) {
     await addGenome(id, 'hg38', `>${id}\n`);
     await addGenome(id, 'same', '>same\n');
-    await addTool(id, 'caller/one.xml', wrapperOf('caller', '1', `<description>${id}</description>`));
+    await addTool(id, 'caller/one.xml', buildEchoToolWrapper('caller', '1', `<description>${id}</description>`));
   }
-  await addTool('uppsala', 'caller/two.xml', wrapperOf('caller', '2'));
+  await addTool('uppsala', 'caller/two.xml', buildEchoToolWrapper('caller', '2'));
   await publish('uppsala', 'data:all_fasta/hg38', 'data:all_fasta/same', 'tool:caller');
   expect(await install('freiburg', 'data:all_fasta/hg38')).toMatchObject({ code: 'bundle/conflict' });
   expect(await install('freiburg', 'data:all_fasta/same')).toMatchObject({ state: 'present' });
@@ -156,7 +156,11 @@ it('never replaces or silently shadows a local genome or tool', async () => {
 });
 
 it('does not publish a file that a wrapper names outside its tool folder', async () => {
-  await addTool('uppsala', 'nosy/nosy.xml', wrapperOf('nosy', '1', '<help>../../../index/private.txt</help>'));
+  await addTool(
+    'uppsala',
+    'nosy/nosy.xml',
+    buildEchoToolWrapper('nosy', '1', '<help>../../../index/private.txt</help>'),
+  );
   expect(await publish('uppsala', 'tool:nosy')).toMatchObject([{ code: 'bundle/unpublishable' }]);
 });
 
@@ -186,7 +190,7 @@ it('installs nothing of a changed file, and resumes after a crash while the coor
 
 it("respects the sender's bandwidth cap, and speeds up when it is lifted", async () => {
   const setCap = (value: number | null) =>
-    callControl(at('uppsala'), 'option', { name: 'replication.maxBytesPerSecond', value });
+    sendControlCommand(at('uppsala'), 'option', { name: 'replication.maxBytesPerSecond', value });
   const name = 'data:all_fasta/capped';
   await addGenome('uppsala', 'capped', Buffer.alloc(16 * MiB, 'CAT'));
   await addGenome('freiburg', 'free', Buffer.alloc(48 * MiB, 'TAG'));

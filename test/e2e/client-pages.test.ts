@@ -4,8 +4,8 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const PAGES = `
   histories/list histories/list_published histories/list_shared histories/archived histories/view_multiple histories/import
@@ -28,19 +28,19 @@ const EXPECTED_ALERTS: readonly RegExp[] = [
 ];
 
 const scratch = scratchFolder();
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 let url: string;
 let browser: TestBrowser;
 
 beforeAll(async () => {
   const folder = join(scratch.path, 'node');
-  ({ url } = await startStandAlone({ folder, listen: '127.0.3.9' }));
+  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.9' }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
-  await newVisitor(url, 'ada');
+  await signUpTestUser(url, 'ada');
   const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runProgramToExit('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
+  expect((await runProgramToExit('galaxy-node', admin, { input: `${getTestPassword('ada')}\n` })).code).toBe(0);
   browser = await TestBrowser.open('client-pages');
-  await browser.signIn(url, 'ada', passwordOf('ada'));
+  await browser.signIn(url, 'ada', getTestPassword('ada'));
 });
 afterAll(async () => {
   await browser?.close();

@@ -7,18 +7,18 @@ import { gunzipSync } from 'node:zlib';
 import type { Locator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { type Expected, TestBrowser } from '../support/chromium.js';
+import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const USER = { email: 'ada@example.org', username: 'ada', password: 'difference engine' };
 const TABLE = 'gene\tstart\tend\nnu1\t191\t736\nA\t711\t2636\n';
 const GENOME = gunzipSync(readFileSync(join(packageRoot(), 'test/data/lambda_virus.fa.gz')));
 /** Tolerated browser errors. The list is empty, because every request in this scenario must succeed. */
-const EXPECTED: Expected[] = [];
+const EXPECTED: ExpectedPageProblem[] = [];
 
-const withBrowser = itWith('chromium');
+const withBrowser = itWithPrograms('chromium');
 const scratch = scratchFolder();
 let url: string;
 let browser: TestBrowser;
@@ -64,7 +64,7 @@ function it(name: string, work: () => unknown): void {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.1' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.1' }));
   // In a fresh checkout, the node first has to download the web client.
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   browser = await TestBrowser.open('client');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
+import { itWithPrograms } from '../support/programs.js';
 
 const scratch = scratchFolder();
 const cwd = join(scratch.path, 'here');
@@ -54,17 +54,17 @@ function typeInto(shell: string, first: string): string[] {
   return lines.map((line) => line.replace(/\/$/, ''));
 }
 
-itWith('bash', 'script')('bash completes commands, flags, values, files and the names of options', () => {
+itWithPrograms('bash', 'script')('bash completes commands, flags, values, files and the names of options', () => {
   expect(typeInto('bash --norc -i', 'source ~/bash')).toEqual(completed);
 });
 
-itWith('zsh', 'script')('zsh completes the same, both from fpath and when the script is sourced', () => {
+itWithPrograms('zsh', 'script')('zsh completes the same, both from fpath and when the script is sourced', () => {
   const init = 'autoload compinit; compinit -u';
   expect(typeInto('zsh -f -i', `fpath=(~/functions $fpath); ${init}`)).toEqual(completed);
   expect(typeInto('zsh -f -i', `${init} -D; source ~/functions/_galaxy-node`)).toEqual(completed);
 });
 
-itWith('fish')('fish completes the same', () => {
+itWithPrograms('fish')('fish completes the same', () => {
   const script = LINES.map(([typed]) => `complete -C 'galaxy-node ${typed}'; echo END`).join('\n');
   const answers = execFileSync('fish', ['--no-config', '-c', `source ~/fish\n${script}`], options).split('END\n');
   const lines = LINES.map(([typed], index) => {
@@ -77,7 +77,7 @@ itWith('fish')('fish completes the same', () => {
   expect(lines).toEqual(completed);
 });
 
-itWith('groff')(
+itWithPrograms('groff')(
   'the manual pages have commands, flags, examples and options, and render without groff warnings',
   async () => {
     for (const [program, ...wanted] of [

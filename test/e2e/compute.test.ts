@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
+import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const scratch = scratchFolder();
 const at = (name: string) => join(scratch.path, name);
@@ -37,7 +37,10 @@ beforeAll(async () => {
   writeFileSync(at('tpv.yml'), JSON.stringify(rules));
   const options = { 'tools.folders': [at('tools')], 'jobs.tpv': [at('tpv.yml')], 'storage.minFreeBytes': 2 ** 20 };
   const more = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${JSON.stringify(value)}`]);
-  ({ visitor, history } = await newVisitor((await startStandAlone({ folder, listen: '127.0.3.61', more })).url, 'ada'));
+  ({ visitor, history } = await signUpTestUser(
+    (await startStandaloneTestNode({ folder, listen: '127.0.3.61', more })).url,
+    'ada',
+  ));
 });
 
 afterAll(async () => {

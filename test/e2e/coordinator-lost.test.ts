@@ -8,16 +8,16 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-lost-');
 const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
 const FILE_BYTES = 3_000_000;
 const IDS = ['uppsala', 'freiburg', 'melbourne'] as const;
@@ -35,7 +35,7 @@ const users: User[] = [];
 
 async function newUser(name: string, url: string): Promise<User> {
   const visitor = new SimulatedUser(url);
-  await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
+  await visitor.signUp(`${name}@example.org`, name, getTestPassword(name));
   const { id: account } = await visitor.whoAmI();
   const { id: history } = await visitor.currentHistory();
   const { id: dataset } = await visitor.paste(history, `${name}\t${'x'.repeat(FILE_BYTES)}\n`, { name });
@@ -66,7 +66,7 @@ afterAll(async () => {
 });
 
 const folder = () => network.folderOf('coordinator');
-const status = async () => (await callControl(folder(), 'status', {})) as CoordinatorStatus;
+const status = async () => (await sendControlCommand(folder(), 'status', {})) as CoordinatorStatus;
 
 /** Whether the repository has finished rebuilding and is large enough to contain every user's file. */
 const isRepositoryComplete = async () => {
@@ -116,7 +116,7 @@ describe('a coordinator rebuilt from its key alone, in a network that also lost 
         return ((await response.json()) as { id?: string }).id === account;
       });
       await visitor.open('/');
-      await visitor.signIn(`${name}@example.org`, passwordOf(name));
+      await visitor.signIn(`${name}@example.org`, getTestPassword(name));
       expect((await visitor.whoAmI()).id).toBe(account);
       expect((await visitor.download(dataset)).sha256).toBe(sha256);
     }

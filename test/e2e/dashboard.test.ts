@@ -12,13 +12,13 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand, STOCKHOLM_CLIENT_NETWORK } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
-import { faultsOfView, goTo } from '../support/operator-page.js';
+import { findDashboardViewProblems, openDashboardView } from '../support/operator-page.js';
 import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
-import { itWith, programPath } from '../support/programs.js';
+import { itWithPrograms, programPath } from '../support/programs.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
-import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 import { startStandby } from '../support/standby-process.js';
 
 const MARKUP = '<img src=x onerror=alert(1)> & Co';
@@ -41,11 +41,11 @@ beforeAll(async () => {
 afterAll(() => browser?.close());
 
 describe('the operator of a real network', () => {
-  const it = itWith('chromium');
+  const it = itWithPrograms('chromium');
   const scratch = scratchFolder('galaxy-dashboard-');
   const network = new DemoNetwork({
     ...{ folder: scratch.path, logLevel: 'debug', port: 0, publicUrls: false },
-    nodeArguments: set(CHEAP_PASSWORDS, 'replication.graceMinutes=0'),
+    nodeArguments: set(CHEAP_HASHING_SETTING, 'replication.graceMinutes=0'),
     // A high `liveness.silentMs` gives a busy machine time to detect the injected fault.
     coordinatorArguments: set(
       'dashboard.gameDay=true',
@@ -93,7 +93,7 @@ describe('the operator of a real network', () => {
     await shows('galaxy-coordinator dashboard');
     await page.goto(`${network.networkUrl}/operator/`);
     await shows('Sign in as the operator');
-    expect(await faultsOfView(browser, 'sign-in')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'sign-in')).toEqual([]);
     link = String((await command('dashboard')).url);
     await page.goto(link);
     await shows('All is well');
@@ -121,7 +121,7 @@ describe('the operator of a real network', () => {
   });
 
   it('gets an explanation of routing decisions', async () => {
-    await goTo(page, 'Routing');
+    await openDashboardView(page, 'Routing');
     await page.getByLabel('IP address').fill('nowhere');
     await press('Explain');
     await shows('"nowhere" is neither an IP address nor a LAT,LON pair');
@@ -131,19 +131,19 @@ describe('the operator of a real network', () => {
     await page.getByLabel('IP address').fill(STOCKHOLM_CLIENT_NETWORK.address);
     await press('Explain');
     await shows(`the locations table has ${STOCKHOLM_CLIENT_NETWORK.network}`);
-    expect(await faultsOfView(browser, 'routing')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'routing')).toEqual([]);
   });
 
   it('creates and withdraws an invitation, whose name is HTML-escaped', async () => {
-    await goTo(page, 'Invitations');
+    await openDashboardView(page, 'Invitations');
     await page.getByLabel('Institution').fill(MARKUP);
     await page.keyboard.press('Enter');
     await shows(/galaxy-node join '\S{100,}'/);
     await row(MARKUP).waitFor();
-    expect(await faultsOfView(browser, 'invitations')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'invitations')).toEqual([]);
     await press(`Withdraw the invitation for ${MARKUP}`);
     await row(MARKUP).waitFor({ state: 'detached' });
-    await goTo(page, 'Events');
+    await openDashboardView(page, 'Events');
     await shows(`An invitation for ${MARKUP} was withdrawn`);
     expect(await page.locator('main img').count()).toBe(0);
   });
@@ -153,18 +153,18 @@ describe('the operator of a real network', () => {
       const { accepted, atRisk, logEntriesAtRisk } = (await network.node('uppsala').status()).copies;
       return accepted.objects > 0 && atRisk.objects + logEntriesAtRisk === 0;
     });
-    await goTo(page, 'Game day');
+    await openDashboardView(page, 'Game day');
     await beginGame(melbourne.name, 'Kill the node');
     await shows(`${melbourne.name} does not take part in game days`);
     await page.keyboard.press('Escape');
     await beginGame(uppsala.name, 'Disconnect the node');
     await shows('This game day is over');
     expect(await grades(), String(await page.locator('.grades').textContent())).toEqual(Array(5).fill('Kept'));
-    expect(await faultsOfView(browser, 'game-day')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'game-day')).toEqual([]);
   });
 
   it('reads on the timeline what happened and why', async () => {
-    await goTo(page, 'Overview');
+    await openDashboardView(page, 'Overview');
     await row(uppsala.name).getByRole('link').press('Enter');
     await page.locator('.events li', { hasText: 'is considered dead' }).getByText('Its connection closed').waitFor();
     await shows(`1 account moved from ${uppsala.name} to`);
@@ -173,12 +173,12 @@ describe('the operator of a real network', () => {
 
   it('downloads and verifies the receipt of a drained node', async () => {
     await runProgram('galaxy-node', ['drain', '--data', network.folderOf('uppsala'), '--json']).exited;
-    await goTo(page, 'Receipts');
+    await openDashboardView(page, 'Receipts');
     const [download] = await Promise.all([page.waitForEvent('download'), press('Download receipt 1')]);
     const file = await download.path();
     await page.getByLabel('Choose its file').setInputFiles(file);
     await shows(/Valid\. .* Uppsala University was drained/);
-    expect(await faultsOfView(browser, 'receipts')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'receipts')).toEqual([]);
     await page.getByLabel('Or paste its text').fill(readFileSync(file, 'utf8').slice(0, -20));
     await press('Verify');
     await page.getByRole('alert').waitFor();
@@ -186,12 +186,12 @@ describe('the operator of a real network', () => {
   });
 
   it('kills a node, and revokes it after typing its name', async () => {
-    await goTo(page, 'Game day');
+    await openDashboardView(page, 'Game day');
     await beginGame(freiburg.name, 'Kill the node');
     expect((await network.node('freiburg').program.exited).signal).toBe('SIGKILL');
     await shows('The node is down. Start it again.');
     await press('Stop watching');
-    await goTo(page, 'Overview');
+    await openDashboardView(page, 'Overview');
     await shows('1 node is not responding');
     await row(freiburg.name).getByRole('link').click();
     await press('Revoke…');
@@ -206,23 +206,23 @@ describe('the operator of a real network', () => {
 
   it('sees the standby and its lag, and is warned when it is gone', async () => {
     const standby = await startStandby(network);
-    await goTo(page, 'Overview');
+    await openDashboardView(page, 'Overview');
     await shows('The standby at Basel: directory up to date, repository up to date.');
-    expect(await faultsOfView(browser, 'standby')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'standby')).toEqual([]);
     await standby.stop();
     await shows('The standby is not responding.');
   });
 
   it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {
     const { errors } = network.coordinator ?? { errors: [] };
-    await goTo(page, 'Overview');
+    await openDashboardView(page, 'Overview');
     await network.coordinator?.stop();
     await shows('The state of the network is not known');
     await network.startCoordinator();
-    await goTo(page, 'Events');
+    await openDashboardView(page, 'Events');
     await shows('The coordinator stopped');
     await shows(`${freiburg.name} was revoked`);
-    expect(await faultsOfView(browser, 'events')).toEqual([]);
+    expect(await findDashboardViewProblems(browser, 'events')).toEqual([]);
     await page.getByLabel('Search events').fill('drained');
     await page.getByText('The coordinator stopped').waitFor({ state: 'detached' });
     await press('Sign out');
@@ -262,7 +262,7 @@ const COVERED_LABELS = `[...document.querySelectorAll('.marker .label')].filter(
     return other !== label && shared('left', 'right') > 2 && shared('top', 'bottom') > 2;
   })).map((label) => label.textContent)`;
 
-const REPORTS: Reports = {
+const REPORTS: UsageReportRunner = {
   list: () => [
     {
       name: 'tools',
@@ -295,73 +295,79 @@ const REPORTS: Reports = {
 };
 
 describe('the operator of a large network, on a separate listener behind nginx', () => {
-  itWith('chromium', 'nginx')('sees changes live, searches, sorts, follows a drain and reads reports', async () => {
-    browser.problems.length = 0;
-    const network = await SimulatedNetwork.start({ options: { 'dashboard.listen': '127.0.0.1:0' }, reports: REPORTS });
-    onTestFinished(network.stop);
-    const peers = await network.add(CITIES);
-    const [, , , , , , , , , , portland = '', , , , capeTown = ''] = peers;
-    for (const [at, peer] of peers.entries()) {
-      network.digest(peer, { running: (at * 23) % 65, queued: at % 4 === 0 ? at : 0, freeBytes: 1e12 + at * 3e11 });
-      const { lat = 0, lon = 0 } = CITIES[at] ?? {};
-      for (let visitor = 0; visitor < at; visitor++)
-        network.doors.page.ways.add(`192.0.2.${visitor}`, { lat: lat + 9, lon: lon - Math.sign(lon) * 9 }, peer);
-    }
-    const link = new URL(network.doors.page.link().url);
-    const proxy = await startNginx(link.origin);
-    await page.goto(`${proxy}${link.pathname}${link.hash}`);
-    await shows('All is well');
-    network.lose(portland);
-    network.digest(capeTown, { state: 'draining', atRiskBytes: 9e9 });
-    await row('Portland').getByText('Dead').waitFor();
-    await shows('is considered dead');
-    expect(await page.title()).toBe('(1) Overview · galaxy-test');
-    expect(await faultsOfView(browser, 'overview')).toEqual([]);
-    const labels = await page.locator('.marker .label').allTextContents();
-    for (const city of ['Portland', 'Cape Town', 'Nairobi']) expect(labels.join()).toContain(city);
-    expect(await page.evaluate(COVERED_LABELS)).toEqual([]);
-    await page.getByLabel('Colours').selectOption('dark');
-    await browser.screenshot('overview-dark');
-    await page.getByLabel('Colours').selectOption('system');
+  itWithPrograms('chromium', 'nginx')(
+    'sees changes live, searches, sorts, follows a drain and reads reports',
+    async () => {
+      browser.problems.length = 0;
+      const network = await SimulatedNetwork.start({
+        options: { 'dashboard.listen': '127.0.0.1:0' },
+        reports: REPORTS,
+      });
+      onTestFinished(network.stop);
+      const peers = await network.add(CITIES);
+      const [, , , , , , , , , , portland = '', , , , capeTown = ''] = peers;
+      for (const [at, peer] of peers.entries()) {
+        network.digest(peer, { running: (at * 23) % 65, queued: at % 4 === 0 ? at : 0, freeBytes: 1e12 + at * 3e11 });
+        const { lat = 0, lon = 0 } = CITIES[at] ?? {};
+        for (let visitor = 0; visitor < at; visitor++)
+          network.doors.page.ways.add(`192.0.2.${visitor}`, { lat: lat + 9, lon: lon - Math.sign(lon) * 9 }, peer);
+      }
+      const link = new URL(network.doors.page.link().url);
+      const proxy = await startNginx(link.origin);
+      await page.goto(`${proxy}${link.pathname}${link.hash}`);
+      await shows('All is well');
+      network.lose(portland);
+      network.digest(capeTown, { state: 'draining', atRiskBytes: 9e9 });
+      await row('Portland').getByText('Dead').waitFor();
+      await shows('is considered dead');
+      expect(await page.title()).toBe('(1) Overview · galaxy-test');
+      expect(await findDashboardViewProblems(browser, 'overview')).toEqual([]);
+      const labels = await page.locator('.marker .label').allTextContents();
+      for (const city of ['Portland', 'Cape Town', 'Nairobi']) expect(labels.join()).toContain(city);
+      expect(await page.evaluate(COVERED_LABELS)).toEqual([]);
+      await page.getByLabel('Colours').selectOption('dark');
+      await browser.screenshot('overview-dark');
+      await page.getByLabel('Colours').selectOption('system');
 
-    const names = () => page.locator('.nodes tbody th a').allInnerTexts();
-    expect((await names()).slice(0, 2)).toEqual(['University of Portland', 'University of Cape Town']);
-    await press('Name');
-    expect((await names())[0]).toBe('University of Accra');
-    await press('Next');
-    expect(await names()).toEqual(['University of Tartu', 'University of Uppsala']);
-    await page.getByLabel('Search nodes').fill('draining');
-    expect(await names()).toEqual(['University of Cape Town']);
-    await page.locator('.marker', { hasText: 'Cape Town: Draining' }).click();
-    await shows('9.0 GB left');
-    network.digest(capeTown, { state: 'draining', atRiskBytes: 8e9 });
-    await shows(/About \d+ (s|min) remaining/);
-    expect(await faultsOfView(browser, 'node')).toEqual([]);
+      const names = () => page.locator('.nodes tbody th a').allInnerTexts();
+      expect((await names()).slice(0, 2)).toEqual(['University of Portland', 'University of Cape Town']);
+      await press('Name');
+      expect((await names())[0]).toBe('University of Accra');
+      await press('Next');
+      expect(await names()).toEqual(['University of Tartu', 'University of Uppsala']);
+      await page.getByLabel('Search nodes').fill('draining');
+      expect(await names()).toEqual(['University of Cape Town']);
+      await page.locator('.marker', { hasText: 'Cape Town: Draining' }).click();
+      await shows('9.0 GB left');
+      network.digest(capeTown, { state: 'draining', atRiskBytes: 8e9 });
+      await shows(/About \d+ (s|min) remaining/);
+      expect(await findDashboardViewProblems(browser, 'node')).toEqual([]);
 
-    await goTo(page, 'Reports');
-    await row(MARKUP).waitFor();
-    expect(await page.locator('[role=img] rect').count()).toBe(8);
-    expect(await faultsOfView(browser, 'bars')).toEqual([]);
-    await press('Wait');
-    await page.getByLabel('Period').selectOption('7');
-    await eventually('a week is shown', async () => (await row('2026-03').count()) === 7);
-    expect((await page.locator('[role=img] .line').first().getAttribute('d'))?.match(/[ML]/g)).toHaveLength(7);
-    expect(await faultsOfView(browser, 'lines')).toEqual([]);
-    await page.getByLabel('Period').selectOption('1');
-    await page.locator('[role=img] .bar').first().waitFor();
-    expect((await page.locator('.plot [role=img] text').allTextContents()).join()).toMatch(
-      /^Median,4\S* s,Longest,20\S* s$/,
-    );
-    expect(await faultsOfView(browser, 'one-day')).toEqual([]);
-    await goTo(page, 'Game day');
-    await shows('Game days are disabled');
+      await openDashboardView(page, 'Reports');
+      await row(MARKUP).waitFor();
+      expect(await page.locator('[role=img] rect').count()).toBe(8);
+      expect(await findDashboardViewProblems(browser, 'bars')).toEqual([]);
+      await press('Wait');
+      await page.getByLabel('Period').selectOption('7');
+      await eventually('a week is shown', async () => (await row('2026-03').count()) === 7);
+      expect((await page.locator('[role=img] .line').first().getAttribute('d'))?.match(/[ML]/g)).toHaveLength(7);
+      expect(await findDashboardViewProblems(browser, 'lines')).toEqual([]);
+      await page.getByLabel('Period').selectOption('1');
+      await page.locator('[role=img] .bar').first().waitFor();
+      expect((await page.locator('.plot [role=img] text').allTextContents()).join()).toMatch(
+        /^Median,4\S* s,Longest,20\S* s$/,
+      );
+      expect(await findDashboardViewProblems(browser, 'one-day')).toEqual([]);
+      await openDashboardView(page, 'Game day');
+      await shows('Game days are disabled');
 
-    const tab = await browser.context.newPage();
-    await tab.goto(`${proxy}/operator/`);
-    await tab.getByText('1 node is not responding').waitFor();
-    expect(origins()).toEqual([proxy]);
-    expect(browser.unexpected()).toEqual([]);
-  });
+      const tab = await browser.context.newPage();
+      await tab.goto(`${proxy}/operator/`);
+      await tab.getByText('1 node is not responding').waitFor();
+      expect(origins()).toEqual([proxy]);
+      expect(browser.unexpected()).toEqual([]);
+    },
+  );
 });
 
 /**

@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const SITE = '127.0.3.21';
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 let site: Server;
 let url: string;
@@ -65,13 +65,13 @@ beforeAll(async () => {
   );
   const sources = JSON.stringify([{ id: 'runs', label: 'Sequencer runs', folder: runs }]);
   const more = [`uploads.fileSources=${sources}`, `uploads.privateHosts=["${SITE}"]`, `tools.folders=["${tools}"]`];
-  ({ url } = await startStandAlone({
+  ({ url } = await startStandaloneTestNode({
     folder: join(scratch.path, 'node'),
     listen: '127.0.3.20',
     more: more.flatMap((one) => ['--set', one]),
   }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
-  await newVisitor(url, 'ada');
+  await signUpTestUser(url, 'ada');
   browser = await TestBrowser.open('data-in');
 });
 
@@ -86,7 +86,7 @@ describe('the web client', () => {
   it('imports a file from a server folder, and data selected at an external site', async () => {
     const { page } = browser;
     const done = (hid: number) => page.locator(`.content-item[data-hid="${hid}"][data-state="ok"]`);
-    await browser.signIn(url, 'ada', passwordOf('ada'));
+    await browser.signIn(url, 'ada', getTestPassword('ada'));
 
     await page.click('#activity-upload');
     await page.locator('#btn-remote-files:visible').first().click();

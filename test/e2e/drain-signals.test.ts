@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
+import { DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
 const FILES = 8;
 const FILE_BYTES = 2 ** 20;
@@ -23,7 +23,7 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: [...['--set', CHEAP_PASSWORDS], ...['--set', 'network.onTerminate=drain']],
+  nodeArguments: [...['--set', CHEAP_HASHING_SETTING], ...['--set', 'network.onTerminate=drain']],
 });
 const datasets = new Map<string, string>();
 
@@ -35,15 +35,15 @@ interface Outcome {
   text: string[];
 }
 
-const report = async () => (await callControl(network.folderOf('leaver'), 'status', {})) as DrainReport;
+const report = async () => (await sendControlCommand(network.folderOf('leaver'), 'status', {})) as DrainReport;
 
 /** Starts a drain as `galaxy-node drain` does. `midway` resolves once some but not all files are replicated. */
-function beginDrain(node: RunningNode): { midway: Promise<void>; outcome: Promise<Outcome> } {
+function beginDrain(node: RunningDemoNode): { midway: Promise<void>; outcome: Promise<Outcome> } {
   let signalMidway: () => void = () => {};
   const midway = new Promise<void>((resolve) => {
     signalMidway = resolve;
   });
-  const outcome = callControl(node.folder, 'drain', {}, (progress) => {
+  const outcome = sendControlCommand(node.folder, 'drain', {}, (progress) => {
     const left = Number(progress.objectsLeft ?? 0);
     if (String(progress.step).startsWith('data') && left > 0 && left < FILES) signalMidway();
   }) as Promise<unknown> as Promise<Outcome>;
@@ -54,7 +54,7 @@ function beginDrain(node: RunningNode): { midway: Promise<void>; outcome: Promis
 const startLeaver = () => network.startNode('leaver', LEAVER);
 
 /** Restarts the draining node and waits until its drain has resumed in the data step. */
-async function startMidway(): Promise<RunningNode> {
+async function startMidway(): Promise<RunningDemoNode> {
   const node = await startLeaver();
   await eventually('the drain resumes', async () => {
     const { drain } = await report();
@@ -72,7 +72,7 @@ beforeAll(async () => {
     await network.startNode(id, place, [...more]);
     await network.join(id);
   }
-  const { visitor, history } = await newVisitor(network.node('leaver').ready.url, 'ada');
+  const { visitor, history } = await signUpTestUser(network.node('leaver').ready.url, 'ada');
   const file = join(scratch.path, 'upload.bin');
   for (let n = 0; n < FILES; n++) {
     writeFileSync(file, randomBytes(FILE_BYTES));
@@ -111,7 +111,7 @@ describe('a drain that is replicating data', () => {
     const interrupted = await startMidway();
     expect((await interrupted.program.stop('SIGINT')).code).toBe(1);
     const stopped = await startMidway();
-    await callControl(stopped.folder, 'stop', {});
+    await sendControlCommand(stopped.folder, 'stop', {});
     expect((await stopped.program.exited).code).toBe(1);
     expect(stopped.program.output.at(-1)).toContain('"drain/interrupted"');
     const twice = await startMidway();
@@ -136,7 +136,7 @@ describe('a drain that is replicating data', () => {
     expect([verified.code, readFileSync(file, 'utf8').length > 100]).toEqual([0, true]);
 
     const visitor = new SimulatedUser(network.node('heir').ready.url);
-    await visitor.signIn('ada@example.org', passwordOf('ada'));
+    await visitor.signIn('ada@example.org', getTestPassword('ada'));
     for (const [id, sha256] of datasets) expect((await visitor.download(id)).sha256).toBe(sha256);
     const [row] = (await network.peers()).filter(({ name }) => name === LEAVER.name);
     expect(row).toMatchObject({ state: 'drained', presence: 'left' });

@@ -13,9 +13,9 @@ import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/n
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { RoundRobin } from '../support/round-robin.js';
-import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { RoundRobinProxy } from '../support/round-robin.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
 
 const READS = 'GATTACA\n'.repeat(250_000);
 const TOOLS_URL = 'http://tools.localhost';
@@ -49,9 +49,9 @@ const network = new DemoNetwork({
   logLevel: 'warn',
   port: 0,
   publicUrls: false,
-  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'network.directBytesMin=1000000'],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', 'network.directBytesMin=1000000'],
 });
-const name = new RoundRobin();
+const name = new RoundRobinProxy();
 const run = promisify(execFile);
 const urlOf = (id: string) => network.node(id).ready.url;
 const operator = (...args: string[]) =>
@@ -77,7 +77,7 @@ async function atEachMachine(check: () => Promise<void>): Promise<void> {
 
 async function transferWithBioBlend(): Promise<void> {
   name.bytes = 0;
-  await run('/usr/bin/python3', ['-c', BIOBLEND, name.url, passwordOf('ada'), history, file]);
+  await run('/usr/bin/python3', ['-c', BIOBLEND, name.url, getTestPassword('ada'), history, file]);
   expect(name.bytes).toBeLessThan(READS.length / 4);
 }
 
@@ -85,7 +85,7 @@ async function signIn({ page }: TestBrowser): Promise<void> {
   await page.context().clearCookies();
   await page.goto(name.url);
   await page.fill('input[name=login]', 'ada');
-  await page.fill('input[name=password]', passwordOf('ada'));
+  await page.fill('input[name=password]', getTestPassword('ada'));
   await page.click('button[name=login]');
   await page.locator('.content-item', { hasText: 'first reads' }).waitFor();
 }
@@ -110,7 +110,7 @@ beforeAll(async () => {
     await operator('entrance', 'approve', place.name);
   name.machines = [url, urlOf('freiburg'), urlOf('melbourne')];
   ada = new SimulatedUser(urlOf('uppsala'));
-  await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
+  await ada.signUp('ada@example.org', 'ada', getTestPassword('ada'));
   history = (await ada.currentHistory()).id;
   key = await ada.api<string>(`/api/users/${(await ada.whoAmI()).id}/api_key`, { method: 'POST' });
   download = `/api/datasets/${(await ada.paste(history, READS, { name: 'first reads' })).id}/display`;
@@ -131,9 +131,9 @@ it('accepts sign-ups, sign-ins, sharing links and anonymous requests at each mac
   let users = 0;
   const visit = async () => {
     const user = `user${users++}`;
-    await new SimulatedUser(name.url).signUp(`${user}@example.org`, user, passwordOf(user));
+    await new SimulatedUser(name.url).signUp(`${user}@example.org`, user, getTestPassword(user));
     const visitor = new SimulatedUser(name.url);
-    await visitor.signIn(user, passwordOf(user));
+    await visitor.signIn(user, getTestPassword(user));
     expect(await visitor.whoAmI()).toMatchObject({ username: user });
     await visitor.open(`${name.url}/${shared.username_and_slug}`);
     expect(await visitor.contents(history)).toMatchObject([{ name: 'first reads' }]);
@@ -145,13 +145,15 @@ it('accepts sign-ups, sign-ins, sharing links and anonymous requests at each mac
   await visit();
 });
 
-itWith('python3')('lets BioBlend upload and download directly at the home', () => atEachMachine(transferWithBioBlend));
+itWithPrograms('python3')('lets BioBlend upload and download directly at the home', () =>
+  atEachMachine(transferWithBioBlend),
+);
 
-itWith('python3')(
+itWithPrograms('python3')(
   'lets BioBlend finish a direct upload after the account leaves a node that is not an entrance',
   async () => {
     const bea = new SimulatedUser(urlOf('freiburg'));
-    await bea.signUp('bea@example.org', 'bea', passwordOf('bea'));
+    await bea.signUp('bea@example.org', 'bea', getTestPassword('bea'));
     const { id } = await bea.currentHistory();
     const beaKey = await bea.api<string>(`/api/users/${(await bea.whoAmI()).id}/api_key`, { method: 'POST' });
     const statusAtUppsala = async () =>
@@ -171,7 +173,7 @@ itWith('python3')(
   },
 );
 
-itWith('curl')('redirects curl only on request, and never with a key in the URL', () =>
+itWithPrograms('curl')('redirects curl only on request, and never with a key in the URL', () =>
   atEachMachine(async () => {
     const saved = join(scratch.path, 'saved');
     const lastUrl = async (...args: string[]) => {
@@ -216,7 +218,7 @@ it("serves no interactive tool under the network's name or an entrance's own", a
   expect(atToolsName.headers.get('location')).toBe(`/login/start?redirect=${encodeURIComponent(path)}`);
 });
 
-itWith('chromium')(
+itWithPrograms('chromium')(
   'routes a browser to its home node, even one without a URL, and streams dashboard events',
   async () => {
     browser = await TestBrowser.open('entrances');
@@ -249,7 +251,7 @@ it("responds with 410 and the home node's URL once an entrance's approval is wit
   await eventually('Freiburg proxies again', async () => (await listHistories()).ok);
 });
 
-itWith('chromium', 'python3')(
+itWithPrograms('chromium', 'python3')(
   'works while the coordinator is down, and sessions from the outage stay valid',
   async () => {
     await network.coordinator?.killGroup();
@@ -258,7 +260,7 @@ itWith('chromium', 'python3')(
     await signIn(browser as TestBrowser);
     await browser?.screenshot('3-without-the-coordinator');
     const visitor = new SimulatedUser(name.url);
-    await visitor.signIn('ada', passwordOf('ada'));
+    await visitor.signIn('ada', getTestPassword('ada'));
     name.machines.push((await network.startCoordinator(['--set', `publicUrl=${name.url}`])).url);
     await eventually(
       'the home node is registered',

@@ -4,22 +4,30 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { ADDRESS, erase, leaveTraces, MARKS, newUser, type User, upload } from '../support/erased-user.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import {
+  createErasureTestUser,
+  createMarkedUserData,
+  ERASED_USER_EMAIL,
+  ERASURE_MARKERS,
+  type ErasureTestUser,
+  runUserEraseCommand,
+  uploadTextAndWait,
+} from '../support/erased-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
-import { tracesIn } from '../support/traces.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
+import { findTextsInDataFolder } from '../support/traces.js';
 
 const scratch = scratchFolder('galaxy-erase-');
-const TEXTS = Object.values(MARKS);
+const TEXTS = Object.values(ERASURE_MARKERS);
 
 function networkIn(name: string): DemoNetwork {
-  const nodeArguments = ['--set', CHEAP_PASSWORDS, '--set', 'replication.copies=3'];
+  const nodeArguments = ['--set', CHEAP_HASHING_SETTING, '--set', 'replication.copies=3'];
   return new DemoNetwork({ folder: join(scratch.path, name), logLevel: 'info', port: 0, nodeArguments });
 }
 
 const makeAdmin = (folder: string, email: string) =>
-  callControl(folder, 'user-create', { email, username: null, admin: true, password: '' });
+  sendControlCommand(folder, 'user-create', { email, username: null, admin: true, password: '' });
 
 afterAll(async () => {
   await killAllPrograms();
@@ -32,30 +40,37 @@ describe('on a standalone node', () => {
 
   it('erases an already deleted user, including data created anonymously before sign-in', async () => {
     const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
-    const vera = await newUser(node.ready.url, MARKS.user);
+    const vera = await createErasureTestUser(node.ready.url, ERASURE_MARKERS.user);
     const anonymous = new SimulatedUser(node.ready.url);
     await anonymous.open('/');
-    await upload(
+    await uploadTextAndWait(
       { visitor: anonymous, history: (await anonymous.currentHistory()).id },
-      MARKS.name,
-      `${MARKS.content}!\n`,
+      ERASURE_MARKERS.name,
+      `${ERASURE_MARKERS.content}!\n`,
     );
-    await anonymous.signIn(ADDRESS, passwordOf(MARKS.user));
-    await leaveTraces(vera);
-    await callControl(folder, 'user-quota', { login: ADDRESS, amount: '1GB' });
-    await callControl(folder, 'usage-refresh', {});
-    await callControl(folder, 'user-delete', { login: ADDRESS, yes: true });
+    await anonymous.signIn(ERASED_USER_EMAIL, getTestPassword(ERASURE_MARKERS.user));
+    await createMarkedUserData(vera);
+    await sendControlCommand(folder, 'user-quota', { login: ERASED_USER_EMAIL, amount: '1GB' });
+    await sendControlCommand(folder, 'usage-refresh', {});
+    await sendControlCommand(folder, 'user-delete', { login: ERASED_USER_EMAIL, yes: true });
 
-    const { stdout } = await runProgramToExit('galaxy-node', ['user', 'erase', ADDRESS, '--yes', '--data', folder]);
+    const { stdout } = await runProgramToExit('galaxy-node', [
+      'user',
+      'erase',
+      ERASED_USER_EMAIL,
+      '--yes',
+      '--data',
+      folder,
+    ]);
     expect(stdout).toContain(`The account ${vera.id} is erased.`);
     expect(await node.command('query', 'SELECT count(*) FROM jobs')).toMatchObject({ rows: [[0]] });
     await node.program.killGroup();
-    expect(await tracesIn(folder, TEXTS)).toEqual([]);
+    expect(await findTextsInDataFolder(folder, TEXTS)).toEqual([]);
   });
 
   it('lets the erased user sign up again, with an empty account', async () => {
     const node = await network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala);
-    const { visitor, history } = await newUser(node.ready.url, MARKS.user);
+    const { visitor, history } = await createErasureTestUser(node.ready.url, ERASURE_MARKERS.user);
     expect(await visitor.contents(history)).toEqual([]);
     await node.program.stop();
   });
@@ -70,9 +85,9 @@ describe('in a network of four nodes, one of which is offline', () => {
   const ids = Object.keys(places) as (keyof typeof places)[];
   const uppsala = network.folderOf('uppsala');
   const programOf = (id: string) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
-  let vera: User;
-  let heir: User;
-  let colleague: User;
+  let vera: ErasureTestUser;
+  let heir: ErasureTestUser;
+  let colleague: ErasureTestUser;
   let dataset: string;
   let imported: string;
   let inLibrary: string;
@@ -87,25 +102,28 @@ describe('in a network of four nodes, one of which is offline', () => {
   };
   const untilComplete = () =>
     expect
-      .poll(() => erase(uppsala, { login: vera.id }), { timeout: 90_000, interval: 500 })
+      .poll(() => runUserEraseCommand(uppsala, { login: vera.id }), { timeout: 90_000, interval: 500 })
       .toMatchObject({ complete: true });
   const killAndSearch = async () => {
     await Promise.all([network.coordinator?.killGroup(), ...ids.map((id) => network.node(id).program.killGroup())]);
-    for (const id of ['coordinator', ...ids]) expect(await tracesIn(network.folderOf(id), TEXTS), id).toEqual([]);
+    for (const id of ['coordinator', ...ids])
+      expect(await findTextsInDataFolder(network.folderOf(id), TEXTS), id).toEqual([]);
   };
 
   beforeAll(async () => {
     await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, places[id]))]);
     // The user signs up before the node joins, so the account id does not identify the institution.
-    vera = await newUser(network.node('uppsala').ready.url, MARKS.user);
+    vera = await createErasureTestUser(network.node('uppsala').ready.url, ERASURE_MARKERS.user);
     for (const id of ids) await network.join(id);
-    heir = await newUser(network.node('uppsala').ready.url, 'heir');
-    colleague = await newUser(network.node('melbourne').ready.url, 'colleague');
-    await colleague.send('PUT', `/api/histories/${colleague.history}/share_with_users`, { user_ids: [ADDRESS] });
+    heir = await createErasureTestUser(network.node('uppsala').ready.url, 'heir');
+    colleague = await createErasureTestUser(network.node('melbourne').ready.url, 'colleague');
+    await colleague.send('PUT', `/api/histories/${colleague.history}/share_with_users`, {
+      user_ids: [ERASED_USER_EMAIL],
+    });
 
-    await upload(vera, 'published', 'for a colleague\n');
+    await uploadTextAndWait(vera, 'published', 'for a colleague\n');
     await vera.send('PUT', `/api/histories/${vera.history}/publish`);
-    await makeAdmin(uppsala, ADDRESS);
+    await makeAdmin(uppsala, ERASED_USER_EMAIL);
     await untilSafe();
     // Pause replication, so that only the node that will go offline knows of the following import.
     await network.node('melbourne').command('config', 'set', 'replication.paused', 'true');
@@ -113,9 +131,9 @@ describe('in a network of four nodes, one of which is offline', () => {
     imported = String((await colleague.visitor.contents(copy.id))[0]?.id);
 
     const library = await vera.send<{ root_folder_id: string }>('POST', '/api/libraries', { name: 'Genomes' });
-    const from_hda_id = await upload(vera, 'reference', 'in a library\n');
+    const from_hda_id = await uploadTextAndWait(vera, 'reference', 'in a library\n');
     inLibrary = (await vera.send('POST', `/api/folders/${library.root_folder_id}/contents`, { from_hda_id })).id;
-    dataset = await leaveTraces(vera);
+    dataset = await createMarkedUserData(vera);
     await eventually('the colleague has read her dataset', () => colleague.visitor.download(dataset));
     for (const id of ['coordinator', 'uppsala']) {
       await runJsonCommand(programOf(id), [
@@ -127,33 +145,35 @@ describe('in a network of four nodes, one of which is offline', () => {
     }
     await runJsonCommand('galaxy-coordinator', [
       'rehome',
-      ADDRESS,
+      ERASED_USER_EMAIL,
       '--to',
       places.freiburg.name,
       '--data',
       network.folderOf('coordinator'),
     ]);
     await eventually('the account has moved to Freiburg', () =>
-      callControl(network.folderOf('freiburg'), 'user-show', { login: ADDRESS }),
+      sendControlCommand(network.folderOf('freiburg'), 'user-show', { login: ERASED_USER_EMAIL }),
     );
     await network.node('melbourne').program.killGroup();
   });
 
   it('refuses another institution, libraries without a new owner, and a missing confirmation', async () => {
-    const atHomeNode = erase(network.folderOf('freiburg'), { login: ADDRESS, yes: true });
+    const atHomeNode = runUserEraseCommand(network.folderOf('freiburg'), { login: ERASED_USER_EMAIL, yes: true });
     await expect(atHomeNode).rejects.toMatchObject({ code: 'erasure/other-institution' });
-    await expect(erase(uppsala, { login: ADDRESS, yes: true })).rejects.toMatchObject({ code: 'erase/has-libraries' });
-    const unconfirmed = erase(uppsala, { login: ADDRESS, librariesTo: 'heir' });
+    await expect(runUserEraseCommand(uppsala, { login: ERASED_USER_EMAIL, yes: true })).rejects.toMatchObject({
+      code: 'erase/has-libraries',
+    });
+    const unconfirmed = runUserEraseCommand(uppsala, { login: ERASED_USER_EMAIL, librariesTo: 'heir' });
     await expect(unconfirmed).rejects.toMatchObject({ code: 'erase/not-confirmed' });
   });
 
   it('erases the records immediately, and lists the offline node and the backups', async () => {
-    const args = ['user', 'erase', ADDRESS, '--yes', '--libraries-to', 'heir', '--data', uppsala];
+    const args = ['user', 'erase', ERASED_USER_EMAIL, '--yes', '--libraries-to', 'heir', '--data', uppsala];
     const { stdout } = await runProgramToExit('galaxy-node', args);
     expect(stdout).toMatch(/Melbourne +not erased/);
     expect(stdout.match(/records erased/g)).toHaveLength(4);
     expect(stdout).toContain('earlier backups of Uppsala University');
-    const left = (await tracesIn(network.folderOf('melbourne'), TEXTS)).join();
+    const left = (await findTextsInDataFolder(network.folderOf('melbourne'), TEXTS)).join();
     for (const text of TEXTS) expect(left).toContain(text);
   });
 

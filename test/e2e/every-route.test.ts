@@ -4,10 +4,17 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Seeded } from '../bench/tools/seeded.js';
-import { type Answered, type ApiWorld, type Asked, fill, openApiWorld, type Person } from '../support/api-world.js';
+import { BenchRandom } from '../bench/tools/seeded.js';
+import {
+  type AllRoutesFixture,
+  type ApiFixtureUser,
+  fillPathParameters,
+  type RawApiRequest,
+  type RawApiResponse,
+  startAllRoutesFixture,
+} from '../support/all-routes-fixture.js';
 import type { Endpoint } from '../support/galaxy-endpoints.js';
-import { readRequestForms } from '../support/galaxy-requests.js';
+import { createGalaxyRequestGenerator } from '../support/galaxy-requests.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 
 const SEED = Number(process.env.GALAXY_TEST_SEED ?? 1);
@@ -17,12 +24,12 @@ const CONCURRENCY = 8;
 const REQUESTS_PER_USER = 1000;
 
 const scratch = scratchFolder('routes-');
-const forms = readRequestForms();
+const forms = createGalaxyRequestGenerator();
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
-let fixture: ApiWorld;
+let fixture: AllRoutesFixture;
 
 beforeAll(async () => {
-  fixture = await openApiWorld({ folder: join(scratch.path, 'node'), listen: '127.0.3.22' });
+  fixture = await startAllRoutesFixture({ folder: join(scratch.path, 'node'), listen: '127.0.3.22' });
 });
 afterAll(async () => {
   await killAllPrograms();
@@ -30,7 +37,10 @@ afterAll(async () => {
 });
 
 /** Returns what is wrong with a response (server error, wrong error format, stack trace), or undefined. */
-function findResponseFlaw({ status, headers, text, json }: Answered, { method, path }: Endpoint): string | undefined {
+function findResponseFlaw(
+  { status, headers, text, json }: RawApiResponse,
+  { method, path }: Endpoint,
+): string | undefined {
   if (status >= 500 && !(status === 503 && headers['retry-after'] !== undefined)) return 'server error';
   if (status < 400 || method === 'HEAD') return undefined;
   // Routes outside the API may respond with an HTML error page.
@@ -42,7 +52,7 @@ function findResponseFlaw({ status, headers, text, json }: Answered, { method, p
 }
 
 /** Returns the id of one of the user's objects that suits the field name, or undefined if it is not an id field. */
-function idFor({ things, account }: Person, field: string): string | undefined {
+function idFor({ things, account }: ApiFixtureUser, field: string): string | undefined {
   if (/user_?id/.test(field)) return account;
   if (/history_?id/.test(field)) return things.get('histories');
   if (/job/.test(field)) return things.get('jobs');
@@ -69,13 +79,13 @@ const ALLOWED: Record<string, string> = {};
 
 it('another user’s ids give 403 or 404, leak nothing and change nothing', async () => {
   const [ada, bob] = [await fixture.newPerson('ada'), await fixture.newPerson('bob')];
-  const random = new Seeded(SEED);
+  const random = new BenchRandom(SEED);
   // Skip workbooks, which contain their creation time and so differ between requests.
   const isOwn = ({ method, path }: Endpoint) => method === 'GET' && /^\/api\/(?!node\/)(?!.*workbook$)/.test(path);
   const readAll = async () => {
     const seen = new Map<string, string>();
     for (const endpoint of fixture.served.filter(isOwn)) {
-      const filled = await fill(ada, endpoint);
+      const filled = await fillPathParameters(ada, endpoint);
       if (filled) seen.set(filled.path, (await ada.ask({ method: 'GET', path: filled.path })).text);
     }
     return seen;
@@ -88,7 +98,7 @@ it('another user’s ids give 403 or 404, leak nothing and change nothing', asyn
   let tried = 0;
   for (const endpoint of fixture.served) {
     const name = nameOf(endpoint);
-    const filled = await fill(ada, endpoint);
+    const filled = await fillPathParameters(ada, endpoint);
     if (!filled) continue;
     const given = forms.bodyOf(endpoint, random, (field) => idFor(ada, field) ?? 'text');
     const isReading = endpoint.method === 'GET' || endpoint.method === 'HEAD';
@@ -167,7 +177,7 @@ const FATAL = /^(DELETE|POST|PUT) \/api\/users\/[^/]+(\/api_key.*|\/password.*)?
 /** URL-encodes text, replacing lone surrogates as a browser would. */
 const encoded = (text: string) => encodeURIComponent(Buffer.from(text).toString());
 
-function mutate(value: unknown, random: Seeded): unknown {
+function mutate(value: unknown, random: BenchRandom): unknown {
   if (typeof value !== 'object' || value === null || random.between(1, 4) === 1) return random.pick(VALUES);
   const names = Object.keys(value);
   if (names.length === 0) return random.pick(VALUES);
@@ -181,9 +191,13 @@ function buildNestedBody(levels: number, open: string, close: string): Buffer {
   return Buffer.from(open.repeat(levels) + close.repeat(levels));
 }
 
-async function buildMalformedRequest(endpoint: Endpoint, person: Person, random: Seeded): Promise<Asked> {
+async function buildMalformedRequest(
+  endpoint: Endpoint,
+  person: ApiFixtureUser,
+  random: BenchRandom,
+): Promise<RawApiRequest> {
   const { method } = endpoint;
-  const filled = (await fill(person, endpoint))?.path;
+  const filled = (await fillPathParameters(person, endpoint))?.path;
   const isFatal = FATAL.test(nameOf(endpoint).replace(/\{[^}]*\}|:[a-z]+/g, 'x'));
   const literal = endpoint.path.split('/').map((part) => (/[{:*]/.test(part) ? encoded(random.pick(NONSENSE)) : part));
   let path = filled === undefined || isFatal || random.between(1, 3) === 1 ? literal.join('/') : filled;
@@ -247,7 +261,7 @@ it('malformed requests are rejected in Galaxy’s error format, and the node kee
       const batch = Array.from({ length: CONCURRENCY }, async (_, index) => {
         const endpoint = fixture.served[(at + index) % fixture.served.length] as Endpoint;
         // Seed each request separately, so that it does not depend on the order of concurrent requests.
-        const fuzzed = await buildMalformedRequest(endpoint, person, new Seeded(SEED * 1e6 + at + index));
+        const fuzzed = await buildMalformedRequest(endpoint, person, new BenchRandom(SEED * 1e6 + at + index));
         const response = await person.ask(fuzzed);
         statusCounts.set(response.status, (statusCounts.get(response.status) ?? 0) + 1);
         const flaw = findResponseFlaw(response, endpoint);

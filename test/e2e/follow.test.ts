@@ -6,11 +6,11 @@
  */
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
-import { DEMO_INSTITUTIONS, DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
-import { type Expected, TestBrowser } from '../support/chromium.js';
+import { DEMO_INSTITUTIONS, DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
+import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgram, type SpawnedProgram, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 
 const USER = { email: 'ada@example.org', username: 'ada', password: 'difference engine' };
 /** Guaranteed time for a page to reach the new home node. Tests multiply it by `TIMEOUT_FACTOR` for busy machines. */
@@ -50,12 +50,12 @@ const WATCH_PAGE = `
   }
 `;
 
-const withBrowser = itWith('chromium');
+const withBrowser = itWithPrograms('chromium');
 
 interface NetworkSetup {
   name: string;
   publicUrls: boolean;
-  expected: Expected[];
+  expected: ExpectedPageProblem[];
 }
 
 /** The two network set-ups, each with the failed requests that are expected while a node drains or is down. */
@@ -121,15 +121,15 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
     return (header ?? '').replace(/ \(.*/, '');
   }
 
-  const nodeNamed = (title: string): RunningNode => {
+  const nodeNamed = (title: string): RunningDemoNode => {
     const found = [...network.nodes.values()].find(({ place }) => place.name === title);
     if (found === undefined) throw new Error(`no node is called "${title}"`);
     return found;
   };
 
-  const idOf = (node: RunningNode) => [...network.nodes].find(([, one]) => one === node)?.[0];
+  const idOf = (node: RunningDemoNode) => [...network.nodes].find(([, one]) => one === node)?.[0];
 
-  const addressOf = (node: RunningNode) => (publicUrls ? node.ready.url : network.networkUrl);
+  const addressOf = (node: RunningDemoNode) => (publicUrls ? node.ready.url : network.networkUrl);
 
   async function upload(what: DataName): Promise<void> {
     const { page } = browser;
@@ -143,7 +143,7 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
     await page.locator('#btn-close:visible').waitFor({ state: 'detached' });
   }
 
-  async function untilSafe(node: RunningNode): Promise<void> {
+  async function untilSafe(node: RunningDemoNode): Promise<void> {
     await eventually(
       'everything is safe',
       async () => {
@@ -157,7 +157,7 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
   }
 
   /** Waits, without interacting with the page, until another node serves it, and returns that node. */
-  async function waitForMove(from: RunningNode, ...datasets: DataName[]): Promise<RunningNode> {
+  async function waitForMove(from: RunningDemoNode, ...datasets: DataName[]): Promise<RunningDemoNode> {
     const { page } = browser;
     const timeout = FOLLOWS_WITHIN_MS * TIMEOUT_FACTOR;
     let isMoving = true;
@@ -228,7 +228,7 @@ describe.each(Object.entries(SETUPS))('an open page, with nodes %s', (_title, { 
       logLevel: 'warn',
       port: 0,
       publicUrls,
-      nodeArguments: ['--set', CHEAP_PASSWORDS],
+      nodeArguments: ['--set', CHEAP_HASHING_SETTING],
     });
     await network.startCoordinator(['--set', `locations=${JSON.stringify(BROWSER_LOCATION)}`]);
     await Promise.all(Object.entries(DEMO_INSTITUTIONS).map(([id, place]) => network.startNode(id, place)));

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getServiceDefaults, renderSystemdUnit } from '../../bin/install/service-files.js';
-import { canMakeMachines, TestMachine } from '../support/install/machine.js';
+import { canCreateTestMachines, TestMachine } from '../support/install/machine.js';
 import { programPath } from '../support/programs.js';
 import { eventually } from '../support/stand-alone.js';
 
@@ -35,7 +35,8 @@ async function startMachine(address: string, neighbour?: TestMachine): Promise<T
   return machine;
 }
 
-const canRun = canMakeMachines() && ['caddy', 'systemd-sysusers', 'curl', 'jq', 'openssl', 'ip'].every(programPath);
+const canRun =
+  canCreateTestMachines() && ['caddy', 'systemd-sysusers', 'curl', 'jq', 'openssl', 'ip'].every(programPath);
 
 describe.skipIf(!canRun && process.env.CI !== 'true')('service install --domain', () => {
   let main: TestMachine;

@@ -6,18 +6,18 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {
-  doublingRules,
-  emptyObjects,
-  FORMAT2,
-  NAME_COLUMN,
-  nestedAliases,
-  nestedGraph,
-  times,
-  xlsx,
+  buildColumnDoublingRules,
+  buildEmptyObjectsJson,
+  buildNestedAliasYaml,
+  buildNestedWorkflowGraph,
+  buildXlsxFile,
+  EMPTY_FORMAT2_WORKFLOW,
+  generateArray,
+  IDENTIFIER_COLUMN_RULE,
 } from '../fixtures/node/oversized.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
-import { type TarEntry, tar } from '../support/tar.js';
+import { getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import { buildTarArchive, type TarEntry } from '../support/tar.js';
 
 const scratch = scratchFolder();
 let url: string;
@@ -28,9 +28,9 @@ let list: string;
 
 beforeAll(async () => {
   const environment = { NODE_OPTIONS: '--max-old-space-size=1024' };
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.60', environment }));
-  const ada = await newVisitor(url, 'ada');
-  await newVisitor(url, 'ben');
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.60', environment }));
+  const ada = await signUpTestUser(url, 'ada');
+  await signUpTestUser(url, 'ben');
   [sender, bystander] = await Promise.all([keyOf('ada'), keyOf('ben')]);
   history = ada.history;
   const { id } = await ada.visitor.paste(history, 'text\n');
@@ -43,7 +43,7 @@ afterAll(async () => {
 });
 
 async function keyOf(name: string): Promise<string> {
-  const authorization = `Basic ${btoa(`${name}:${passwordOf(name)}`)}`;
+  const authorization = `Basic ${btoa(`${name}:${getTestPassword(name)}`)}`;
   const response = await fetch(`${url}/api/authenticate/baseauth`, { headers: { authorization } });
   return ((await response.json()) as { api_key: string }).api_key;
 }
@@ -65,32 +65,39 @@ function form(path: string, parts: [head: string, text: string][]) {
 const workflow = (content: object) => post('/api/workflows', { workflow: content });
 const yaml = (text: string) => workflow({ yaml_content: text });
 const workflowFile = (text: string) => form('/api/workflows', [['name="archive_file"; filename="w"', text]]);
-const manyKeys = FORMAT2 + times(40_000, (index) => `k${index}: 1\n`).join('');
+const manyKeys = EMPTY_FORMAT2_WORKFLOW + generateArray(40_000, (index) => `k${index}: 1\n`).join('');
 const landing = (count: number, key: string) =>
-  post('/api/data_landings', `{"request_state":{"targets":${emptyObjects(count)}}}`, key);
+  post('/api/data_landings', `{"request_state":{"targets":${buildEmptyObjectsJson(count)}}}`, key);
 const filter = (expression: string) => ({ type: 'add_filter_regex', target_column: 0, invert: false, expression });
 const sheet = (bytes: Buffer) => post('/api/tools/fetch/workbook/parse', { content: bytes.toString('base64') });
 
 function rules(more: object[]) {
-  const ruleSet = { rules: [NAME_COLUMN, ...more], mapping: [{ type: 'list_identifiers', columns: [0] }] };
+  const ruleSet = { rules: [IDENTIFIER_COLUMN_RULE, ...more], mapping: [{ type: 'list_identifiers', columns: [0] }] };
   const inputs = { input: { src: 'hdca', id: list }, rules: ruleSet };
   return post('/api/tools', { tool_id: '__APPLY_RULES__', history_id: history, inputs });
 }
 
 function archive(datasets: string, ...more: TarEntry[]) {
   const entries = [{ path: 'history_attrs.txt', text: '{}' }, { path: 'datasets_attrs.txt', text: datasets }, ...more];
-  return post('/api/histories', { archive_source: `base64://${gzipSync(tar(entries)).toString('base64')}` });
+  return post('/api/histories', {
+    archive_source: `base64://${gzipSync(buildTarArchive(entries)).toString('base64')}`,
+  });
 }
 
 async function storedSubworkflows() {
-  const { id } = await workflow({ steps: times(1000, () => ({ type: 'data_input' })) });
-  return workflow({ steps: times(3000, () => ({ type: 'subworkflow', content_id: id })) });
+  const { id } = await workflow({ steps: generateArray(1000, () => ({ type: 'data_input' })) });
+  return workflow({ steps: generateArray(3000, () => ({ type: 'subworkflow', content_id: id })) });
 }
 
 function columnPatterns() {
   const validators = (column: number) =>
-    times(20, (n) => ({ type: 'regex', expression: `(?:ab){9000}${column}-${n}` }));
-  const columns = times(100, (n) => ({ name: `c${n}`, type: 'string', optional: true, validators: validators(n) }));
+    generateArray(20, (n) => ({ type: 'regex', expression: `(?:ab){9000}${column}-${n}` }));
+  const columns = generateArray(100, (n) => ({
+    name: `c${n}`,
+    type: 'string',
+    optional: true,
+    validators: validators(n),
+  }));
   return post('/api/sample_sheet_workbook', { collection_type: 'sample_sheet', column_definitions: columns });
 }
 
@@ -99,9 +106,9 @@ async function bystanderWrites(): Promise<void> {
 }
 
 it.each<[string, number, string, () => ReturnType<typeof post>]>([
-  ['aliases of empty lists', 413, 'yaml.values', () => yaml(nestedAliases(11, 9))],
-  ['aliases of a long text', 413, 'workflow.characters', () => yaml(nestedAliases(4, 9, 'x'.repeat(100_000)))],
-  ['a $graph that multiplies', 413, 'workflow.steps', () => workflow(nestedGraph(8, 10))],
+  ['aliases of empty lists', 413, 'yaml.values', () => yaml(buildNestedAliasYaml(11, 9))],
+  ['aliases of a long text', 413, 'workflow.characters', () => yaml(buildNestedAliasYaml(4, 9, 'x'.repeat(100_000)))],
+  ['a $graph that multiplies', 413, 'workflow.steps', () => workflow(buildNestedWorkflowGraph(8, 10))],
   ['stored subworkflows that multiply', 400, 'exceeds the limit of 3000 steps', storedSubworkflows],
   ['40,000 YAML keys', 413, 'yaml.tokens', () => yaml(manyKeys)],
   ['YAML with 100,000 errors', 400, 'neither JSON nor YAML', () => yaml(`a: [${','.repeat(100_000)}]`)],
@@ -110,9 +117,14 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
   ['a pattern that backtracks', 400, 'too many steps (the limit is', () => rules([filter('^(a+)+$')])],
   ['a pattern that repeats nothing', 400, 'too large', () => rules([filter('(?:(?:(?:){9999}){9999}){9999}')])],
   ['many large patterns', 413, 'patterns.instructions', columnPatterns],
-  ['rules that double a column', 413, 'rules.cellLength', () => rules(doublingRules(30))],
-  ['an archive of 20 million datasets', 413, 'import.items', () => archive(emptyObjects(20e6))],
-  ['an archive with one huge dataset', 413, 'importItem.containers', () => archive(`[{"x":${emptyObjects(1e6)}}]`)],
+  ['rules that double a column', 413, 'rules.cellLength', () => rules(buildColumnDoublingRules(30))],
+  ['an archive of 20 million datasets', 413, 'import.items', () => archive(buildEmptyObjectsJson(20e6))],
+  [
+    'an archive with one huge dataset',
+    413,
+    'importItem.containers',
+    () => archive(`[{"x":${buildEmptyObjectsJson(1e6)}}]`),
+  ],
   [
     'an archive with ..',
     400,
@@ -123,12 +135,17 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
   ['an anonymous landing of 100 kB', 413, 'anonymous.values', () => landing(33_000, '')],
   ['a landing of a user', 413, 'request.containers', () => landing(5e6, sender)],
   ['a list in a text', 413, 'request.separators', () => post('/api/tools', { inputs: { input1: ','.repeat(1e7) } })],
-  ['JSON in a string', 413, 'request.containers', () => post('/api/tools/fetch', { targets: emptyObjects(1e6) })],
+  [
+    'JSON in a string',
+    413,
+    'request.containers',
+    () => post('/api/tools/fetch', { targets: buildEmptyObjectsJson(1e6) }),
+  ],
   [
     'JSON in a form',
     413,
     'request.containers',
-    () => post('/api/tools', `inputs=${emptyObjects(3e5)}`, sender, 'application/x-www-form-urlencoded'),
+    () => post('/api/tools', `inputs=${buildEmptyObjectsJson(3e5)}`, sender, 'application/x-www-form-urlencoded'),
   ],
   [
     'JSON spread over parts',
@@ -137,14 +154,14 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
     () =>
       form(
         '/api/tools',
-        times(9, (n) => [`name="f${n}"`, emptyObjects(5e4)]),
+        generateArray(9, (n) => [`name="f${n}"`, buildEmptyObjectsJson(5e4)]),
       ),
   ],
   [
     'a part of type JSON',
     413,
     'request.containers',
-    () => form('/api/tools', [['name="f"\r\nContent-Type: application/json', emptyObjects(1e6)]]),
+    () => form('/api/tools', [['name="f"\r\nContent-Type: application/json', buildEmptyObjectsJson(1e6)]]),
   ],
   [
     'many long parts',
@@ -153,15 +170,15 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
     () =>
       form(
         '/api/tools',
-        times(20, (n) => [`name="f${n}"`, 'x'.repeat(1e6)]),
+        generateArray(20, (n) => [`name="f${n}"`, 'x'.repeat(1e6)]),
       ),
   ],
-  ['deep XML in a workbook', 413, 'workbook.depth', async () => sheet(await xlsx('<a>'.repeat(1e6)))],
+  ['deep XML in a workbook', 413, 'workbook.depth', async () => sheet(await buildXlsxFile('<a>'.repeat(1e6)))],
   [
     'a shared string in every row',
     413,
     'workbook.characters',
-    async () => sheet(await xlsx('<row><c t="s"><v>0</v></c></row>'.repeat(9000), 'x'.repeat(30_000))),
+    async () => sheet(await buildXlsxFile('<row><c t="s"><v>0</v></c></row>'.repeat(9000), 'x'.repeat(30_000))),
   ],
 ])('rejects %s', async (_name, status, limit, send) => {
   const [rejection] = await Promise.all([send(), bystanderWrites()]);
@@ -174,7 +191,7 @@ it.each([
   ['rules', () => rules([filter('^(a+)+$')])],
 ])('serves another user while one user sends expensive %s', async (_name, send) => {
   let pending = 12;
-  const flood = times(pending, () => send().finally(() => pending--));
+  const flood = generateArray(pending, () => send().finally(() => pending--));
   await Promise.race(flood);
   for (let count = 0; count < 3; count++) {
     expect((await fetch(`${url}/api/whoami`, { headers: { 'x-api-key': bystander } })).status).toBe(200);
@@ -190,6 +207,6 @@ it('shows a deeply nested HTML page as its source', async () => {
 });
 
 it('reads a sheet of 10,000 samples', async () => {
-  const rows = times(10_000, (n) => `https://example.org/sample_${n}.fastq.gz\tsample_${n}\n`);
+  const rows = generateArray(10_000, (n) => `https://example.org/sample_${n}.fastq.gz\tsample_${n}\n`);
   expect(await sheet(Buffer.from(`URI\tName\n${rows.join('')}`))).toHaveProperty('rows.length', 10_000);
 });

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
 
 const INSTITUTION_NODES = ['one', 'two', 'three'];
 const TEXT = 'GATTACA\n'.repeat(50_000);
@@ -17,7 +17,7 @@ const scratch = scratchFolder('galaxy-institution-');
 const share = join(scratch.path, 'share');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
   // Locate all clients next to the other institution.
   coordinatorArguments: ['--set', `locations=${JSON.stringify({ '127.0.0.0/8': DEMO_INSTITUTIONS.freiburg.at })}`],
 });
@@ -60,7 +60,7 @@ it('when a node is killed, another node of its institution transparently serves 
   expect(routingCookies.size).toBe(INSTITUTION_NODES.length);
 
   const ada = new SimulatedUser(network.networkUrl);
-  await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
+  await ada.signUp('ada@example.org', 'ada', getTestPassword('ada'));
   await network.join('other');
   const history = await ada.currentHistory();
   const untilOk = (count: number) =>
@@ -93,7 +93,9 @@ it('when a node is killed, another node of its institution transparently serves 
 
   const [next = ''] = await listHomeNodes();
   expect(INSTITUTION_NODES.filter((one) => one !== home)).toContain(next);
-  expect(await callControl(network.folderOf(next), 'status', {})).toMatchObject({ fetched: { asked: 0, dht: 0 } });
+  expect(await sendControlCommand(network.folderOf(next), 'status', {})).toMatchObject({
+    fetched: { asked: 0, dht: 0 },
+  });
   expect(getLinkCounts(share)).toEqual([2, 2]);
   for (const holder of ['coordinator', 'other'])
     expect(getLinkCounts(join(network.folderOf(holder), 'blobs'))).toEqual([]);

@@ -4,8 +4,8 @@ import { afterAll, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { openPodman, type TestPodman } from '../support/podman.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 interface EntryPoint {
   id: string;
@@ -23,7 +23,7 @@ afterAll(async () => {
   scratch.remove();
 });
 
-itWith(
+itWithPrograms(
   'podman',
   'busybox',
   'nsenter',
@@ -42,9 +42,9 @@ itWith(
       more: settings.flatMap((setting) => ['--set', setting]),
       environment: podman.environment,
     };
-    const { url, program } = await startStandAlone({ ...node, listen: '127.0.3.61' });
-    const { visitor: ada, history } = await newVisitor(url, 'ada');
-    const { visitor: bob } = await newVisitor(url, 'bob');
+    const { url, program } = await startStandaloneTestNode({ ...node, listen: '127.0.3.61' });
+    const { visitor: ada, history } = await signUpTestUser(url, 'ada');
+    const { visitor: bob } = await signUpTestUser(url, 'bob');
     const headersOf = async (user: typeof ada) => {
       const { id } = await user.whoAmI();
       return { 'x-api-key': await user.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }) };
@@ -78,7 +78,7 @@ itWith(
     await program.killGroup();
     // The job that is already running keeps its original time limit.
     const more = [...node.more, '--set', 'interactive.walltimeMinutes=0.025'];
-    await startStandAlone({ ...node, more, listen: new URL(url).host });
+    await startStandaloneTestNode({ ...node, more, listen: new URL(url).host });
     const late = (await ada.runTool(history, 'interactive_guest_book', {})).outputs[0]?.id;
     expect(await active()).toEqual(entry);
     expect(await sign('after')).toContain('<pre>before\nafter\n</pre>');

@@ -10,9 +10,15 @@ import { findDataFoldersOfPeer } from '../../node/jobs/isolation/machine-paths.j
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, type StandAlone, startArguments, startStandAlone } from '../support/stand-alone.js';
-import { tar } from '../support/tar.js';
+import { itWithPrograms } from '../support/programs.js';
+import {
+  buildNodeStartArguments,
+  eventually,
+  type StandaloneTestNode,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
+import { buildTarArchive } from '../support/tar.js';
 
 const HOST = '127.0.0.161';
 const SECRET = 'private-marker';
@@ -36,8 +42,8 @@ const WRAPPER = `<tool id="script" name="script" version="1" profile="23.0">
 
 const scratch = scratchFolder();
 const at = (path: string) => join(scratch.path, path);
-const test = itWith('bwrap');
-let node: StandAlone;
+const test = itWithPrograms('bwrap');
+let node: StandaloneTestNode;
 let visitor: SimulatedUser;
 let history: string;
 
@@ -98,7 +104,7 @@ describe('an isolated job', () => {
   // Use a symlink to the data folder with a path so long that the control socket must be created outside the folder.
   const data = at(`site/${'link'.repeat(20)}`);
   const start = (listen: string) =>
-    startStandAlone({
+    startStandaloneTestNode({
       folder: data,
       listen,
       environment: {
@@ -126,7 +132,7 @@ describe('an isolated job', () => {
     node = await start(HOST);
     put('data/marker');
     symlinkSync(at('disk'), at('data/moved'));
-    ({ visitor, history } = await newVisitor(node.url, 'ada'));
+    ({ visitor, history } = await signUpTestUser(node.url, 'ada'));
     await visitor.waitForDataset((await visitor.paste(history, SECRET)).id);
   });
 
@@ -176,11 +182,14 @@ describe('an isolated job', () => {
     expect(job).toMatchObject({ state: 'ok', command_version: 'process 2' });
   });
 
-  itWith('bwrap', 'java')('gets no Java warning in its output when another job uses the same process id', async () => {
-    const lockAsOtherJob = 'command exec 9>/tmp/hsperfdata_$(id -un)/$$ && flock 9';
-    const job = await run(`java -version; sh -c '${lockAsOtherJob}; exec java -version'`);
-    expect(job).toMatchObject({ state: 'ok', stdout: '' });
-  });
+  itWithPrograms('bwrap', 'java')(
+    'gets no Java warning in its output when another job uses the same process id',
+    async () => {
+      const lockAsOtherJob = 'command exec 9>/tmp/hsperfdata_$(id -un)/$$ && flock 9';
+      const job = await run(`java -version; sh -c '${lockAsOtherJob}; exec java -version'`);
+      expect(job).toMatchObject({ state: 'ok', stdout: '' });
+    },
+  );
 
   test('cannot make the node read, list or write a hidden file by leaving links', async () => {
     const names = '$out galaxy.json ../stdout ../stderr ../version.sh ../version.txt ../entry.sh';
@@ -246,23 +255,26 @@ describe('a node on which bubblewrap does not work', () => {
 
   beforeAll(async () => {
     put('broken/bwrap', '#!/bin/sh\necho no namespaces >&2; exit 1\n');
-    const args = startArguments({ folder, listen: HOST, more: flags() }).filter((word) => word !== '--json');
+    const args = buildNodeStartArguments({ folder, listen: HOST, more: flags() }).filter((word) => word !== '--json');
     ({ output } = runProgram('galaxy-node', args, { environment }));
     const url = await eventually('the node starts', () => /Galaxy is at (\S+)/.exec(output.join('\n'))?.[1]);
-    ({ visitor, history } = await newVisitor(url, 'ada'));
+    ({ visitor, history } = await signUpTestUser(url, 'ada'));
   });
 
-  itWith()('runs jobs, and warns in its start message, in doctor and on its page', async () => {
+  itWithPrograms()('runs jobs, and warns in its start message, in doctor and on its page', async () => {
     expect(await run('echo ran')).toMatchObject({ state: 'ok', stdout: 'ran\n' });
     expect(output.join('\n')).toMatch(WARNING);
     expect(await doctorFinding(folder)).toMatch(WARNING);
     expect(JSON.stringify(await visitor.api('/api/node/admin', AS_ADMIN))).toMatch(WARNING);
   });
 
-  itWith('bwa', 'samtools')('follows no link in an index for bwa_mem', async () => {
+  itWithPrograms('bwa', 'samtools')('follows no link in an index for bwa_mem', async () => {
     const target = put('index.ann');
     const members = ['amb', 'bwt', 'pac', 'sa'].map((part) => ({ path: `reference.fa.${part}`, text: 'x' }));
-    const archive = put('index.tar', tar([...members, { path: 'reference.fa.ann', type: '2', link: target }]));
+    const archive = put(
+      'index.tar',
+      buildTarArchive([...members, { path: 'reference.fa.ann', type: '2', link: target }]),
+    );
     const index = await visitor.uploadFile(history, archive, 'index.tar', { ext: 'tar' });
     const reads = await visitor.paste(history, '@r\nACGT\n+\nIIII\n', { ext: 'fastqsanger' });
     const { jobs } = await visitor.runTool(history, 'bwa_mem', {
@@ -274,10 +286,10 @@ describe('a node on which bubblewrap does not work', () => {
     expect((await waitForJob(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is not an index');
   });
 
-  itWith()('fails jobs if isolation is required', async () => {
+  itWithPrograms()('fails jobs if isolation is required', async () => {
     const more = flags({ 'jobs.isolation': 'required' });
-    const { url } = await startStandAlone({ folder: at('strict'), listen: HOST, more, environment });
-    ({ visitor, history } = await newVisitor(url, 'ada'));
+    const { url } = await startStandaloneTestNode({ folder: at('strict'), listen: HOST, more, environment });
+    ({ visitor, history } = await signUpTestUser(url, 'ada'));
     const stderr = expect.stringContaining('This node runs only isolated jobs');
     expect(await run('echo ran')).toMatchObject({ state: 'error', stdout: '', stderr });
   });

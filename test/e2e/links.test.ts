@@ -6,16 +6,21 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { zipOf } from '../fixtures/node/commands/tool-test/archives.js';
-import { registry, TRS_ID, WORKFLOW_FILE } from '../fixtures/node/remote/registry.js';
-import { ftpServer, itWithFtp, servingFile, webServer } from '../fixtures/node/remote/servers.js';
+import { buildSimpleZip } from '../fixtures/node/commands/tool-test/archives.js';
+import { fakeTrsRegistry, TRS_ID, WORKFLOW_FILE } from '../fixtures/node/remote/registry.js';
+import {
+  createFileListener,
+  itWithFtp,
+  startTestFtpServer,
+  startTestWebServer,
+} from '../fixtures/node/remote/servers.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const scratch = scratchFolder();
-const registryServer = createServer(registry);
+const registryServer = createServer(fakeTrsRegistry);
 const POLL = { timeout: 30_000, interval: 100 };
 let url: string;
 let trs: string;
@@ -49,9 +54,9 @@ beforeAll(async () => {
   trs = `http://127.0.0.1:${(registryServer.address() as AddressInfo).port}/api`;
   const registries = JSON.stringify([{ id: 'shelf', label: 'Shelf', api: trs, link: trs }]);
   const more = ['--set', 'uploads.privateHosts=["127.0.0.1"]', '--set', `workflows.registries=${registries}`];
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.170', more }));
-  await newVisitor(url, 'ada');
-  const authorization = `Basic ${btoa(`ada:${passwordOf('ada')}`)}`;
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.170', more }));
+  await signUpTestUser(url, 'ada');
+  const authorization = `Basic ${btoa(`ada:${getTestPassword('ada')}`)}`;
   key = JSON.parse(
     await (await fetch(`${url}/api/authenticate/baseauth`, { headers: { authorization } })).text(),
   ).api_key;
@@ -66,14 +71,14 @@ afterAll(async () => {
 itWithFtp()('fetches datasets and workflows from an FTP server', async () => {
   writeFileSync(join(scratch.path, 'a.fasta'), '>a\nACGT\n');
   writeFileSync(join(scratch.path, 'qc.ga'), WORKFLOW_FILE);
-  const ftp = await ftpServer(scratch.path);
+  const ftp = await startTestFtpServer(scratch.path);
   await expectDataset(await upload(`${ftp.url}/a.fasta`), 'a.fasta', '>a\nACGT\n');
   expect(await api('/api/workflows', { archive_source: `${ftp.url}/qc.ga` })).toMatchObject({ status: 'success' });
 });
 
 it('shows that a download waits for a rate limit', async () => {
   let status = 429;
-  const site = await webServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
+  const site = await startTestWebServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
   const dataset = await upload(`${site.url}/api/records/1/files/reads.txt/content`);
   await expect.poll(async () => (await api(dataset)).misc_info, POLL).toContain('is limiting requests');
   status = 200;
@@ -82,7 +87,7 @@ it('shows that a download waits for a rate limit', async () => {
 
 it('explains on "Resume Paused Jobs" why a job stays paused, until its input is undeleted', async () => {
   let status = 429;
-  const site = await webServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
+  const site = await startTestWebServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
   const late = await api(await upload(`${site.url}/a.txt`, { ext: 'txt' }));
   const earlyPath = await upload(`base64://${btoa('b\n')}`, { ext: 'txt', name: 'b' });
   await expectDataset(earlyPath, 'b', 'b\n');
@@ -107,8 +112,8 @@ it('explains on "Resume Paused Jobs" why a job stays paused, until its input is 
 });
 
 it('uses the server’s file name only if neither the user nor the URL gives one', async () => {
-  const site = await webServer(
-    servingFile(Buffer.from('a\n'), { 'content-disposition': 'attachment; filename=b.txt' }),
+  const site = await startTestWebServer(
+    createFileListener(Buffer.from('a\n'), { 'content-disposition': 'attachment; filename=b.txt' }),
   );
   await expectDataset(await upload(`${site.url}/download`), 'b.txt', 'a\n');
   await expectDataset(await upload(`${site.url}/download`, { name: 'download' }), 'download', 'a\n');
@@ -118,7 +123,7 @@ it('uses the server’s file name only if neither the user nor the URL gives one
 it('keeps a name that the user gave while the file was downloading', async () => {
   let status = 429;
   const headers = { 'retry-after': '1', 'content-disposition': 'attachment; filename=b.txt' };
-  const site = await webServer((_, response) => response.writeHead(status, headers).end('a\n'));
+  const site = await startTestWebServer((_, response) => response.writeHead(status, headers).end('a\n'));
   const dataset = await upload(`${site.url}/download`);
   await send((await api(dataset)).url, {
     method: 'PUT',
@@ -167,8 +172,8 @@ it('searches a registry by description, name and organization', async () => {
 
 it('proxies ranges as opaque bytes, for signed-in users and under the address rules', async () => {
   const proxied = (link: string) => `/api/proxy?url=${encodeURIComponent(link)}`;
-  const site = await webServer(
-    servingFile(Buffer.from('<p>text</p>'), { 'content-type': 'text/html', 'set-cookie': 'a=b' }),
+  const site = await startTestWebServer(
+    createFileListener(Buffer.from('<p>text</p>'), { 'content-type': 'text/html', 'set-cookie': 'a=b' }),
   );
   const part = await send(proxied(site.url), { headers: { range: 'bytes=3-6' } });
   expect([part.status, await part.text()]).toEqual([206, 'text']);
@@ -185,47 +190,50 @@ it('proxies ranges as opaque bytes, for signed-in users and under the address ru
   expect((await fetch(url + proxied(site.url))).status).toBe(403);
   expect((await send(proxied(site.url), { headers: { 'sec-fetch-site': 'cross-site' } })).ok).toBe(false);
 
-  const inner = await webServer((_, response) => response.end(), '127.0.0.2');
-  const outer = await webServer((_, response) => response.writeHead(302, { location: inner.url }).end());
+  const inner = await startTestWebServer((_, response) => response.end(), '127.0.0.2');
+  const outer = await startTestWebServer((_, response) => response.writeHead(302, { location: inner.url }).end());
   for (const link of [inner.url, outer.url]) expect((await api(proxied(link))).err_msg).toContain('private network');
   expect(inner.requests).toEqual([]);
 });
 
-itWith('chromium')('lets the web client search a registry and import a file from a remote archive', async () => {
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
-  const browser = await TestBrowser.open('links');
-  onTestFinished(() => browser.close());
-  const { page } = browser;
-  await browser.signIn(url, 'ada', passwordOf('ada'));
+itWithPrograms('chromium')(
+  'lets the web client search a registry and import a file from a remote archive',
+  async () => {
+    await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
+    const browser = await TestBrowser.open('links');
+    onTestFinished(() => browser.close());
+    const { page } = browser;
+    await browser.signIn(url, 'ada', getTestPassword('ada'));
 
-  await page.goto(`${url}/workflows/trs_search`);
-  await page.getByText('Shelf').first().waitFor();
-  await page.fill('#trs-search-query', 'short');
-  await page.getByText('read-qc/main').click();
-  await browser.screenshot('1-search');
-  const imported = page.waitForResponse(
-    (one) => one.url().endsWith('/api/workflows') && one.request().method() === 'POST',
-  );
-  await page.locator('.workflow-import').click();
-  expect(await (await imported).json()).toMatchObject({ status: 'success' });
+    await page.goto(`${url}/workflows/trs_search`);
+    await page.getByText('Shelf').first().waitFor();
+    await page.fill('#trs-search-query', 'short');
+    await page.getByText('read-qc/main').click();
+    await browser.screenshot('1-search');
+    const imported = page.waitForResponse(
+      (one) => one.url().endsWith('/api/workflows') && one.request().method() === 'POST',
+    );
+    await page.locator('.workflow-import').click();
+    expect(await (await imported).json()).toMatchObject({ status: 'success' });
 
-  const site = await webServer(
-    servingFile(
-      zipOf([
-        ['first.txt', 'one\n'],
-        ['second.txt', 'two\n'],
-      ]),
-    ),
-  );
-  await page.goto(`${url}/import/zip`);
-  await page.locator('#zip-url').fill(`${site.url}/a.zip`);
-  const next = page.locator('.go-next-btn');
-  await next.click();
-  await next.click();
-  await browser.screenshot('2-archive');
-  await page.locator('.g-card', { hasText: 'second.txt' }).getByRole('checkbox').check({ force: true });
-  await next.click();
-  const fetched = page.waitForResponse('**/api/tools/fetch');
-  await next.click();
-  await expectDataset(`/api/datasets/${(await (await fetched).json()).outputs[0].id}`, 'second.txt', 'two\n');
-});
+    const site = await startTestWebServer(
+      createFileListener(
+        buildSimpleZip([
+          ['first.txt', 'one\n'],
+          ['second.txt', 'two\n'],
+        ]),
+      ),
+    );
+    await page.goto(`${url}/import/zip`);
+    await page.locator('#zip-url').fill(`${site.url}/a.zip`);
+    const next = page.locator('.go-next-btn');
+    await next.click();
+    await next.click();
+    await browser.screenshot('2-archive');
+    await page.locator('.g-card', { hasText: 'second.txt' }).getByRole('checkbox').check({ force: true });
+    await next.click();
+    const fetched = page.waitForResponse('**/api/tools/fetch');
+    await next.click();
+    await expectDataset(`/api/datasets/${(await (await fetched).json()).outputs[0].id}`, 'second.txt', 'two\n');
+  },
+);

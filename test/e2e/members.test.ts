@@ -6,12 +6,12 @@ import {
   CommandFailed,
   DEMO_INSTITUTIONS,
   DemoNetwork,
-  type RunningNode,
+  type RunningDemoNode,
   runJsonCommand,
 } from '../../bin/demo/network.js';
 import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, createTimeoutSignal } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { allowAllPeersGate } from '../../protocol/trust/gater.js';
@@ -37,7 +37,7 @@ let addresses: { network: string[]; lobby: string[] };
 
 /** Lists the peers through the control socket, which avoids starting a CLI process for each poll. */
 async function listing(): Promise<ListedPeer[]> {
-  const { peers } = (await callControl(network.folderOf('coordinator'), 'peers', {})) as { peers: ListedPeer[] };
+  const { peers } = (await sendControlCommand(network.folderOf('coordinator'), 'peers', {})) as { peers: ListedPeer[] };
   return peers;
 }
 
@@ -61,7 +61,7 @@ interface NodeReport {
   peers: { name: string; connected: boolean }[];
 }
 
-const report = async (id: string) => (await callControl(network.folderOf(id), 'status', {})) as NodeReport;
+const report = async (id: string) => (await sendControlCommand(network.folderOf(id), 'status', {})) as NodeReport;
 
 async function expectCommandFailure(work: Promise<unknown>): Promise<CommandFailed> {
   const error = await work.then(
@@ -144,7 +144,7 @@ describe('a network of one, two and three nodes', () => {
 });
 
 describe('the network rejects', () => {
-  let stranger: RunningNode;
+  let stranger: RunningDemoNode;
 
   beforeAll(async () => {
     stranger = await network.startNode('stranger', { name: 'Nobody', at: '0,0', address: '127.0.1.21' });

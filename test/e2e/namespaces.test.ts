@@ -4,19 +4,19 @@
  */
 import type { Agent } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
+import { DemoNetwork, type RunningDemoNode } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { Machines } from '../support/machines/machines.js';
+import { NamespaceNetwork } from '../support/machines/machines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword } from '../support/stand-alone.js';
 
-const skipReason = Machines.whyNot();
+const skipReason = NamespaceNetwork.whyNot();
 
 describe.skipIf(skipReason !== undefined)(
   `nodes in separate network namespaces${skipReason === undefined ? '' : ` (${skipReason})`}`,
   () => {
     const scratch = scratchFolder('galaxy-machines-');
-    let machines: Machines;
+    let machines: NamespaceNetwork;
     let network: DemoNetwork;
     /** HTTP agents that connect from the client's namespace and from each node's, by name. */
     const agents = new Map<string, Agent>();
@@ -48,7 +48,7 @@ describe.skipIf(skipReason !== undefined)(
         this.texts.set(id, text);
       }
 
-      async home(): Promise<[id: string, node: RunningNode]> {
+      async home(): Promise<[id: string, node: RunningDemoNode]> {
         const { status, headers } = await this.api.fetch('/api/users/current');
         expect(status).toBe(200);
         const found = [...network.nodes].find(([, { ready }]) =>
@@ -75,18 +75,18 @@ describe.skipIf(skipReason !== undefined)(
     }
 
     /** Signs up a user through the network's address, with a cookie that routes to the given node. */
-    async function newUser(name: string, node: RunningNode): Promise<User> {
+    async function newUser(name: string, node: RunningDemoNode): Promise<User> {
       const agent = agents.get('visitor') as Agent;
       const browser = new SimulatedUser(network.networkUrl, { agent });
       browser.useCookie('galaxy_network_node', node.ready.peerId);
-      await browser.signUp(`${name}@example.org`, name, passwordOf(name));
+      await browser.signUp(`${name}@example.org`, name, getTestPassword(name));
       const { id } = await browser.whoAmI();
       const user = new User(new SimulatedUser(network.networkUrl, { agent }));
       user.api.apiKey = await browser.api<string>(`/api/users/${id}/api_key`, { method: 'POST', json: {} });
       return user;
     }
 
-    const isSafe = async (node: RunningNode) => {
+    const isSafe = async (node: RunningDemoNode) => {
       const { copies } = await node.status();
       return copies.atRisk.objects === 0 && copies.logEntriesAtRisk === 0;
     };
@@ -100,12 +100,12 @@ describe.skipIf(skipReason !== undefined)(
       });
 
     beforeAll(async () => {
-      machines = new Machines(scratch.path);
+      machines = new NamespaceNetwork(scratch.path);
       network = new DemoNetwork({
         folder: scratch.path,
         logLevel: 'warn',
         port: 0,
-        nodeArguments: ['--set', CHEAP_PASSWORDS],
+        nodeArguments: ['--set', CHEAP_HASHING_SETTING],
         machines: { address: machines.add('coordinator'), launcher: (id) => machines.launcher(id) },
       });
       const places = {

@@ -9,15 +9,15 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
-import type { PeerRow } from '../../coordinator/members/peer.js';
+import type { PeerListEntry } from '../../coordinator/members/peer.js';
 import { getLatencyCookieKey } from '../../protocol/runtime/http/timing-page.js';
 import { PAGE_WAIT_MS, TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
-import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
+import { itWithPrograms } from '../support/programs.js';
+import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
+import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
 
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 const DEEP_LINK = '/login/start?redirect=%2Fa%3Fb&c=d+e&c=%22#part';
 
 /**
@@ -68,9 +68,9 @@ const network = new DemoNetwork({
   logLevel: 'warn',
   port: 0,
   publicUrls: false,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
   coordinatorArguments: ['--set', 'locations={}'],
-  packageOf: (id) => (id === 'middle' && hasRelease('0.2.0') ? builtRelease('0.2.0') : undefined),
+  packageOf: (id) => (id === 'middle' && hasRelease('0.2.0') ? ensureReleaseBuilt('0.2.0') : undefined),
 });
 let browser: TestBrowser;
 let near: Id;
@@ -78,7 +78,7 @@ let far: Id;
 
 const startNode = (id: Id, more: string[]) =>
   network.startNode(id, { name: id, at: '', address: relays[id].address }, more);
-const listed = (id: Id, expected: Partial<PeerRow & { accounts: number }>) =>
+const listed = (id: Id, expected: Partial<PeerListEntry & { accounts: number }>) =>
   expect.poll(async () => (await network.peers()).find(({ name }) => name === id)).toMatchObject(expected);
 const coordinator = (...command: string[]) =>
   runProgramToExit('galaxy-coordinator', [...command, '--data', network.folderOf('coordinator')]);

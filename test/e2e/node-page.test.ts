@@ -5,18 +5,18 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const scratch = scratchFolder('galaxy-node-page-');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
-  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'replication.copies=1', '--set', 'jobs.slots=2'],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', 'replication.copies=1', '--set', 'jobs.slots=2'],
 });
 const data = network.folderOf('uppsala');
 
@@ -35,9 +35,9 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     ]);
     url = node.ready.url;
     await network.join('uppsala');
-    const ada = { email: 'ada@example.org', username: 'ada', password: passwordOf('ada'), admin: true };
-    await callControl(data, 'user-create', ada);
-    bob = await newVisitor(url, 'bob');
+    const ada = { email: 'ada@example.org', username: 'ada', password: getTestPassword('ada'), admin: true };
+    await sendControlCommand(data, 'user-create', ada);
+    bob = await signUpTestUser(url, 'bob');
     const reads = await bob.visitor.paste(bob.history, 'ACGT\n'.repeat(20_000));
     // Wait for the upload, because the page computes disk usage per user only once, when it opens.
     await bob.visitor.waitForDataset(reads.id, PROCESS_HANG_MS);
@@ -107,7 +107,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await page.getByLabel('Job slots').fill('3');
     await page.keyboard.press('Enter');
     await shows('#switches-say', 'A flag of the start command will override jobs.slots');
-    expect(await callControl(data, 'overview', {})).toMatchObject({
+    expect(await sendControlCommand(data, 'overview', {})).toMatchObject({
       health: { concerns: [] },
       switches: { 'storage.capacityBytes': 0, 'jobs.slots': 3 },
     });
@@ -146,7 +146,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const { output } = runProgram('galaxy-node', ['status', '--watch', '--data', data]);
     const waitForOutput = (text: string) => eventually(text, async () => output.some((line) => line.includes(text)));
     await waitForOutput('The node is healthy.');
-    await callControl(network.folderOf('coordinator'), 'stop', {});
+    await sendControlCommand(network.folderOf('coordinator'), 'stop', {});
     await waitForOutput('problem: The coordinator is not responding.');
     await shows('#health-say', '1 problem needs attention.');
     await network.node('uppsala').program.killGroup();

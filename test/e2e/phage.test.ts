@@ -10,13 +10,13 @@ import type { Locator } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { byHand } from '../support/by-hand.js';
-import { type Expected, TestBrowser } from '../support/chromium.js';
+import { type ExpectedPageProblem, TestBrowser } from '../support/chromium.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
-import { type FormField, offered } from '../support/tool-form.js';
+import { itWithPrograms } from '../support/programs.js';
+import { runShellPipeline } from '../support/shell-pipeline.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import { type FormField, listOfferedDatasetIds } from '../support/tool-form.js';
 
 const PAIR = [1, 2].map((mate) => join(packageRoot(), `node/toolbox/tools/test-data/reads_${mate}.fastq.gz`));
 const SINGLE = join(packageRoot(), 'test/data/reads_1.fq.gz');
@@ -24,7 +24,7 @@ const GENOME = gunzipSync(readFileSync(join(packageRoot(), 'test/data/lambda_vir
 const CHROMOSOME = 'gi|9626243|ref|NC_001416.1|';
 const GROUP = { ID: 'run1', SM: 'phage', PL: 'ILLUMINA' };
 /** Tolerated browser errors: an HTML report is untrusted content, so its scripts are blocked. */
-const EXPECTED: Expected[] = [
+const EXPECTED: ExpectedPageProblem[] = [
   { matches: /Blocked script execution in '[^']*\/display\/\?preview=True'/, because: 'datasets run no scripts' },
 ];
 const PROGRAMS = ['fastp', 'bwa', 'samtools', 'bcftools'];
@@ -49,8 +49,8 @@ let history: string;
 let browser: TestBrowser | undefined;
 
 beforeAll(async () => {
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.9' }));
-  ({ visitor, history } = await newVisitor(url, 'ada'));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.9' }));
+  ({ visitor, history } = await signUpTestUser(url, 'ada'));
   writeFileSync(join(scratch.path, 'lambda.fa'), GENOME);
 });
 
@@ -63,7 +63,7 @@ afterAll(async () => {
 let failed: string | undefined;
 /** Defines one step of the scenario. Once a step has failed, the later steps fail immediately. */
 function step(programs: string[], name: string, work: () => unknown): void {
-  itWith(...programs)(name, async () => {
+  itWithPrograms(...programs)(name, async () => {
     if (failed !== undefined) throw new Error(`skipped, because the step "${failed}" failed`);
     failed = name;
     try {
@@ -96,7 +96,9 @@ describe('the phage pipeline through the API', () => {
 
   it('fastp trims the paired reads and writes a report', async () => {
     const form = await formOf('fastp');
-    expect(offered(form, 'single_paired', 'paired', 'in1')).toEqual(ids(results.forward, results.reverse));
+    expect(listOfferedDatasetIds(form, 'single_paired', 'paired', 'in1')).toEqual(
+      ids(results.forward, results.reverse),
+    );
     const outputs = await run('fastp', {
       single_paired: { single_paired_selector: 'paired', in1: hda(results.forward), in2: hda(results.reverse) },
     });
@@ -117,10 +119,10 @@ describe('the phage pipeline through the API', () => {
 
   it('bwa mem maps the trimmed reads', async () => {
     const form = await formOf('bwa_mem');
-    expect(offered(form, 'fastq_input', 'paired', 'fastq_input1')).toEqual(
+    expect(listOfferedDatasetIds(form, 'fastq_input', 'paired', 'fastq_input1')).toEqual(
       ids(results.forward, results.reverse, results.genome, results.out1, results.out2),
     );
-    expect(offered(form, 'reference_source', 'history', 'ref_file')).toEqual(ids(results.genome));
+    expect(listOfferedDatasetIds(form, 'reference_source', 'history', 'ref_file')).toEqual(ids(results.genome));
     const { bam_output } = await run('bwa_mem', {
       reference_source: { reference_source_selector: 'history', ref_file: hda(results.genome) },
       fastq_input: {
@@ -136,7 +138,7 @@ describe('the phage pipeline through the API', () => {
   });
 
   it('samtools sorts the alignments, and the sorted ones have an index', async () => {
-    expect(offered(await formOf('samtools_sort'), 'input1')).toEqual(ids(results.mapped));
+    expect(listOfferedDatasetIds(await formOf('samtools_sort'), 'input1')).toEqual(ids(results.mapped));
     const { output1 } = await run('samtools_sort', { input1: hda(results.mapped) });
     expect(output1).toMatchObject({ extension: 'bam' });
     expect(output1?.meta_files.map(({ file_type }) => file_type)).toEqual(['bam_index']);
@@ -147,14 +149,16 @@ describe('the phage pipeline through the API', () => {
 
   it("bcftools calls variants, and the VCF's metadata names the sample and contig", async () => {
     // The form also offers the unsorted BAM, which would be converted implicitly.
-    expect(offered(await formOf('bcftools_mpileup'), 'input_bam')).toEqual(ids(results.sorted, results.mapped));
+    expect(listOfferedDatasetIds(await formOf('bcftools_mpileup'), 'input_bam')).toEqual(
+      ids(results.sorted, results.mapped),
+    );
     const likelihoods = await run('bcftools_mpileup', {
       input_bam: hda(results.sorted),
       reference_source: { reference_source_selector: 'history', ref_file: hda(results.genome) },
       output_type: 'b',
     });
     expect(formats(likelihoods)).toEqual({ output_file: 'bcf' });
-    expect(offered(await formOf('bcftools_call'), 'input_file')).toEqual(ids(likelihoods.output_file));
+    expect(listOfferedDatasetIds(await formOf('bcftools_call'), 'input_file')).toEqual(ids(likelihoods.output_file));
     const called = await run('bcftools_call', {
       input_file: hda(likelihoods.output_file),
       ploidy: { selector: 'number', number: '1' },
@@ -169,18 +173,24 @@ describe('the phage pipeline through the API', () => {
   });
 
   it('gives the records that the programs give when they are run by hand', async () => {
-    byHand(scratch.path, 'mkdir hand && cp lambda.fa hand/genome.fa');
+    runShellPipeline(scratch.path, 'mkdir hand && cp lambda.fa hand/genome.fa');
     PAIR.forEach((file, index) => {
       copyFileSync(file, join(manualRunFolder, `raw_${index + 1}.fastq.gz`));
     });
-    byHand(manualRunFolder, 'fastp -i raw_1.fastq.gz -I raw_2.fastq.gz -o 1.fastq.gz -O 2.fastq.gz');
-    byHand(manualRunFolder, 'bwa index genome.fa');
+    runShellPipeline(manualRunFolder, 'fastp -i raw_1.fastq.gz -I raw_2.fastq.gz -o 1.fastq.gz -O 2.fastq.gz');
+    runShellPipeline(manualRunFolder, 'bwa index genome.fa');
     const group = ['@RG', ...Object.entries(GROUP).map((field) => field.join(':'))].join('\\t');
-    byHand(manualRunFolder, `bwa mem -R '${group}' genome.fa 1.fastq.gz 2.fastq.gz | samtools sort -o sorted.bam -`);
-    const vcf = byHand(manualRunFolder, 'bcftools mpileup -f genome.fa sorted.bam | bcftools call -mv --ploidy 1');
+    runShellPipeline(
+      manualRunFolder,
+      `bwa mem -R '${group}' genome.fa 1.fastq.gz 2.fastq.gz | samtools sort -o sorted.bam -`,
+    );
+    const vcf = runShellPipeline(
+      manualRunFolder,
+      'bcftools mpileup -f genome.fa sorted.bam | bcftools call -mv --ploidy 1',
+    );
     writeFileSync(join(manualRunFolder, 'node.bam'), await bytesOf(results.sorted));
-    expect(byHand(manualRunFolder, 'samtools view node.bam').split('\n')).toEqual(
-      byHand(manualRunFolder, 'samtools view sorted.bam').split('\n'),
+    expect(runShellPipeline(manualRunFolder, 'samtools view node.bam').split('\n')).toEqual(
+      runShellPipeline(manualRunFolder, 'samtools view sorted.bam').split('\n'),
     );
     const records = recordsOf(vcf);
     expect(records.length).toBeGreaterThan(10);
@@ -214,10 +224,10 @@ describe("the phage pipeline in Galaxy's own client", () => {
     page().locator(`.content-item[data-hid="${hid}"]${state ? `[data-state="${state}"]` : ''}`);
 
   it('signs in and uploads reads and genome in the upload dialog', async () => {
-    await newVisitor(url, 'ben');
+    await signUpTestUser(url, 'ben');
     await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
     browser = await TestBrowser.open('phage');
-    await browser.signIn(url, 'ben', passwordOf('ben'));
+    await browser.signIn(url, 'ben', getTestPassword('ben'));
     await page().click('#activity-upload');
     const [chooser] = await Promise.all([
       page().waitForEvent('filechooser'),

@@ -5,13 +5,19 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { Seeded } from '../bench/tools/seeded.js';
-import { type Asked, ask, fill, type Person, personAt } from '../support/api-world.js';
-import { type Endpoint, galaxyEndpoints, routesFor } from '../support/galaxy-endpoints.js';
-import { readRequestForms } from '../support/galaxy-requests.js';
+import { BenchRandom } from '../bench/tools/seeded.js';
+import {
+  type ApiFixtureUser,
+  createApiFixtureUser,
+  fillPathParameters,
+  type RawApiRequest,
+  sendRawApiRequest,
+} from '../support/all-routes-fixture.js';
+import { type Endpoint, findRoutesForEndpoint, listGalaxyEndpoints } from '../support/galaxy-endpoints.js';
+import { createGalaxyRequestGenerator } from '../support/galaxy-requests.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
 import { describeRoutes } from '../support/releases/interface.js';
-import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually } from '../support/stand-alone.js';
 
 /** Path prefixes whose parameters identify nothing that belongs to a user. */
 const NO_USER_IDS: Record<string, string[]> = {
@@ -32,7 +38,7 @@ const OUTSIDE = /^\/api\/(trs_|tool_shed$)/;
  */
 const PRIVATE_TEXT = /(?<!news|role) of ada|for ada|ada@example|(\t|\\t|>)ada\b/;
 
-type Client = Pick<Person, 'name' | 'ask'>;
+type Client = Pick<ApiFixtureUser, 'name' | 'ask'>;
 type Created = { id: string };
 
 const scratch = scratchFolder('private-routes-');
@@ -40,16 +46,16 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
-const forms = readRequestForms();
+const forms = createGalaxyRequestGenerator();
 const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
 const nodeOf = (id: string) => ({ url: network.node(id).ready.url, folder: network.node(id).folder });
-const anonymous: Client = { name: 'a visitor', ask: (request) => ask(nodeOf('north').url, request) };
+const anonymous: Client = { name: 'a visitor', ask: (request) => sendRawApiRequest(nodeOf('north').url, request) };
 const routes: (Endpoint & { filled: string; ids: string[]; documented: Endpoint | undefined })[] = [];
-let ada: Person;
-let sameNode: Person;
-let otherNode: Person;
+let ada: ApiFixtureUser;
+let sameNode: ApiFixtureUser;
+let otherNode: ApiFixtureUser;
 const ownerId = (thing: string) => ada.things.get(thing) as string;
 
 beforeAll(async () => {
@@ -59,19 +65,19 @@ beforeAll(async () => {
     await network.join(name);
   }
   // Make Ada an administrator, so that the account can own every kind of record.
-  ada = await personAt(nodeOf('north'), 'ada', { admin: true });
+  ada = await createApiFixtureUser(nodeOf('north'), 'ada', { admin: true });
   await createUncommonObjects();
-  sameNode = await personAt(nodeOf('north'), 'bob');
-  otherNode = await personAt(nodeOf('south'), 'cleo');
+  sameNode = await createApiFixtureUser(nodeOf('north'), 'bob');
+  otherNode = await createApiFixtureUser(nodeOf('south'), 'cleo');
   for (const [subject, methods] of Object.entries(await describeRoutes(packageRoot()))) {
     const [program, path = ''] = subject.split(' ');
     if (program !== 'galaxy-node' || OUTSIDE.test(path)) continue;
     for (const method of methods.filter((one) => one !== 'OPTIONS')) {
       const route = { method, path };
-      const { path: filled = path.replace(/:id|\*/g, 'x'), ids = [] } = (await fill(ada, route)) ?? {};
+      const { path: filled = path.replace(/:id|\*/g, 'x'), ids = [] } = (await fillPathParameters(ada, route)) ?? {};
       const like = { method: method === 'HEAD' ? 'GET' : method, path };
-      const documented = galaxyEndpoints().find(
-        (one) => one.method === like.method && routesFor(one, [like]).length > 0,
+      const documented = listGalaxyEndpoints().find(
+        (one) => one.method === like.method && findRoutesForEndpoint(one, [like]).length > 0,
       );
       routes.push({ ...route, filled, ids, documented });
     }
@@ -148,11 +154,11 @@ function idFor(field: string, thing: string): string {
   return ownerId(/history_id/.test(field) ? 'histories' : /dataset|hda/.test(field) ? 'datasets' : thing);
 }
 
-function requestFor({ method, filled, documented }: (typeof routes)[number]): Asked {
+function requestFor({ method, filled, documented }: (typeof routes)[number]): RawApiRequest {
   const query = (documented ? forms.queryOf(documented, 'needed') : []).map(
     (one) => `${one}=${idFor(one, 'datasets')}`,
   );
-  const body = documented && forms.bodyOf(documented, new Seeded(1), (field) => idFor(field, 'datasets'));
+  const body = documented && forms.bodyOf(documented, new BenchRandom(1), (field) => idFor(field, 'datasets'));
   const isUpload = filled.includes('resumable_upload/');
   const tus = { 'tus-resumable': '1.0.0', 'upload-offset': '0', 'content-type': 'application/offset+octet-stream' };
   return {
@@ -169,7 +175,7 @@ function requestFor({ method, filled, documented }: (typeof routes)[number]): As
 }
 
 /** Returns requests for every GET route, with Ada's ids in the path or, if the path takes none, in the query. */
-function buildReadRequests(): Asked[] {
+function buildReadRequests(): RawApiRequest[] {
   const fields = ['history_id', 'dataset_id', 'job_id', 'user_id', 'workflow_id', 'invocation_id', 'folder_ids'];
   const things = ['histories', 'datasets', 'jobs', 'workflows', 'pages', 'visualizations', 'users'];
   const queries = [
@@ -191,7 +197,7 @@ function buildReadRequests(): Asked[] {
   );
 }
 
-async function findLeaks(client: Client, requests: readonly Asked[], secret = PRIVATE_TEXT): Promise<string[]> {
+async function findLeaks(client: Client, requests: readonly RawApiRequest[], secret = PRIVATE_TEXT): Promise<string[]> {
   const found: string[] = [];
   const queue = requests.values();
   const work = async () => {
@@ -272,10 +278,10 @@ it("the owner's ids in a body copy nothing into another account, and in a query 
           ['input1', '0'].map((name) => ({ ...body, inputs: { [name]: body.element_identifiers[0] } })),
         ),
     ];
-    const requests: Asked[] = [];
+    const requests: RawApiRequest[] = [];
     // Skip the POST routes that would replace the caller's API key or archive the history.
     for (const route of routes.filter(({ method, path }) => method === 'POST' && !/\/users\/|archive$/.test(path))) {
-      const path = (await fill(person, route))?.path ?? route.filled;
+      const path = (await fillPathParameters(person, route))?.path ?? route.filled;
       for (const body of [requestFor(route).body, ...bodies]) requests.push({ method: 'POST', path, body });
     }
     expect(await findLeaks(person, requests)).toEqual([]);
@@ -330,7 +336,7 @@ it('a restriction reaches a library copy at another node', async () => {
 });
 
 it('nothing of a purged user is served, not even to an administrator', async () => {
-  const root = await personAt(nodeOf('north'), 'root', { admin: true });
+  const root = await createApiFixtureUser(nodeOf('north'), 'root', { admin: true });
   for (const kind of ['histories', 'pages', 'workflows', 'visualizations']) {
     await ada.send('PUT', `/api/${kind}/${ownerId(kind)}/publish`, {});
   }

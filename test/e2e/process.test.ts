@@ -11,14 +11,14 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
 import { killAllPrograms, runProgramToExit, type SpawnedProgram, scratchFolder } from '../support/processes.js';
 import {
-  CHEAP_PASSWORDS,
+  CHEAP_HASHING_SETTING,
   eventually,
+  getTestPassword,
   isAlive,
-  newVisitor,
-  passwordOf,
-  startStandAlone,
+  signUpTestUser,
+  startStandaloneTestNode,
 } from '../support/stand-alone.js';
-import { fetchUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
+import { createDatasetFromUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
 const ADDRESS = '127.0.3.2';
 const MiB = 2 ** 20;
@@ -35,7 +35,7 @@ const command = (folder: string, args: string[], input?: string) =>
 
 /** Starts a node on `folder`. Pass the previous `url` to restart on the same port. */
 function start(folder: string, more: string[] = [], url?: string) {
-  return startStandAlone({ folder, listen: url === undefined ? ADDRESS : new URL(url).host, more });
+  return startStandaloneTestNode({ folder, listen: url === undefined ? ADDRESS : new URL(url).host, more });
 }
 
 const KILLS: [string, (program: SpawnedProgram) => Promise<unknown>][] = [
@@ -47,7 +47,7 @@ describe('a node that is killed', () => {
   it.each(KILLS)('%s in the middle of an upload keeps every byte that it acknowledged', async (_how, kill) => {
     const folder = newFolder();
     const first = await start(folder);
-    const { visitor, history } = await newVisitor(first.url, 'ada');
+    const { visitor, history } = await signUpTestUser(first.url, 'ada');
     const pasted = await visitor.paste(history, 'kept\n');
     expect((await visitor.waitForDataset(pasted.id)).state).toBe('ok');
     const bytes = randomBytes(3 * MiB);
@@ -67,7 +67,7 @@ describe('a node that is killed', () => {
     const offset = await tusOffset(visitor, upload);
     expect(offset).toBeGreaterThanOrEqual(MiB);
     expect(await tusSend(visitor, upload, offset, bytes.subarray(offset))).toMatchObject({ status: 204 });
-    const id = await fetchUpload(visitor, history, upload);
+    const id = await createDatasetFromUpload(visitor, history, upload);
     expect((await visitor.waitForDataset(id)).state).toBe('ok');
     expect((await visitor.download(id)).sha256).toBe(sha256(bytes));
     expect((await second.program.stop()).code).toBe(0);
@@ -80,7 +80,7 @@ describe('a node that is killed', () => {
     const tools = witnessTool(witness, gate);
     const options = ['--set', `tools.folders=["${tools}"]`];
     const first = await start(folder, options);
-    const { visitor, history } = await newVisitor(first.url, 'ada');
+    const { visitor, history } = await signUpTestUser(first.url, 'ada');
     const input = await visitor.paste(history, 'through the tool\n');
     await visitor.waitForDataset(input.id);
     const run = await visitor.runTool(history, 'witness', { input1: { src: 'hda', id: input.id } });
@@ -115,7 +115,7 @@ describe('a node that is killed', () => {
   it('keeps sessions, API keys and histories across a clean restart and a crash', async () => {
     const folder = newFolder();
     const first = await start(folder);
-    const { visitor, history } = await newVisitor(first.url, 'ada');
+    const { visitor, history } = await signUpTestUser(first.url, 'ada');
     const me = await visitor.whoAmI();
     const key = await visitor.api<string>(`/api/users/${me.id}/api_key`, { method: 'POST' });
     const dataset = await visitor.paste(history, 'over restarts\n', { name: 'kept' });
@@ -165,7 +165,7 @@ describe('a node that is being stopped', () => {
   it('stops immediately on a second SIGINT while it still waits for an open request', async () => {
     const folder = newFolder();
     const { program, url } = await start(folder);
-    const { visitor } = await newVisitor(url, 'ada');
+    const { visitor } = await signUpTestUser(url, 'ada');
     const upload = await tusCreate(visitor, MiB);
     const hanging = tusSend(visitor, upload, 0, hangingAfter(randomBytes(1000)), MiB);
     const broken = expect(hanging).rejects.toThrow();
@@ -186,12 +186,12 @@ describe('a node that is being stopped', () => {
 describe('CLI commands', () => {
   it('create users on a stopped and on a running node, with the password from standard input', async () => {
     const folder = newFolder();
-    await command(folder, ['init', '--set', CHEAP_PASSWORDS]);
+    await command(folder, ['init', '--set', CHEAP_HASHING_SETTING]);
     const create = (name: string, ...more: string[]) =>
       command(
         folder,
         ['user', 'create', '--email', `${name}@example.org`, '--password-stdin', ...more],
-        `${passwordOf(name)}\n`,
+        `${getTestPassword(name)}\n`,
       );
     expect(await create('grace', '--admin')).toEqual({
       code: 0,
@@ -213,18 +213,18 @@ describe('CLI commands', () => {
       ['linus', false],
     ] as const) {
       const visitor = new SimulatedUser(url);
-      await visitor.signIn(name, passwordOf(name));
+      await visitor.signIn(name, getTestPassword(name));
       expect(await visitor.whoAmI()).toMatchObject({ username: name, is_admin: admin });
     }
     const passwd = await command(folder, ['user', 'passwd', 'linus', '--password-stdin'], 'another one\n');
     expect(passwd.code).toBe(0);
-    await expect(new SimulatedUser(url).signIn('linus', passwordOf('linus'))).rejects.toThrow();
+    await expect(new SimulatedUser(url).signIn('linus', getTestPassword('linus'))).rejects.toThrow();
     await new SimulatedUser(url).signIn('linus', 'another one');
   });
 
   it('report a missing terminal, an invalid email address and an unknown user in one line', async () => {
     const folder = newFolder();
-    await command(folder, ['init', '--set', CHEAP_PASSWORDS]);
+    await command(folder, ['init', '--set', CHEAP_HASHING_SETTING]);
     const noTerminal = await command(folder, ['user', 'create', '--email', 'ada@example.org']);
     expect([noTerminal.code, noTerminal.stderr]).toEqual([
       1,
@@ -293,7 +293,7 @@ describe('CLI commands', () => {
   it("report the node's status as text and as JSON", async () => {
     const folder = newFolder();
     const { url, ready, program } = await start(folder, ['--name', 'Uppsala University']);
-    const { visitor, history } = await newVisitor(url, 'ada');
+    const { visitor, history } = await signUpTestUser(url, 'ada');
     await visitor.waitForDataset((await visitor.paste(history, 'one\n')).id);
     const json = await command(folder, ['status', '--json']);
     expect(json.code).toBe(0);

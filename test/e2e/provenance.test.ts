@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 
 /** Names of the string fields that these tests read from API responses. */
 type StringField =
@@ -37,7 +37,7 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
 let ana: SimulatedUser;
 let bob: SimulatedUser;
@@ -152,8 +152,8 @@ beforeAll(async () => {
     await network.startNode(id, { name: id, at: '59,17', address });
     await network.join(id);
   }
-  ana = (await newVisitor(network.node('north').ready.url, 'ana')).visitor;
-  bob = (await newVisitor(network.node('south').ready.url, 'bob')).visitor;
+  ana = (await signUpTestUser(network.node('north').ready.url, 'ana')).visitor;
+  bob = (await signUpTestUser(network.node('south').ready.url, 'bob')).visitor;
   original = await empty(ana);
   const [a, b] = [await upload(original, 'a'), await upload(original, 'b')];
   const sheet = await post(ana, 'dataset_collections', {

@@ -12,11 +12,11 @@ import type { AddressInfo, Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { expect, onTestFinished } from 'vitest';
 import { renderCaddySite } from '../../bin/install/https-settings.js';
-import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
+import { itWithPrograms } from '../support/programs.js';
 import { eventually } from '../support/stand-alone.js';
 
 const NAME = 'galaxy.test';
@@ -33,7 +33,7 @@ async function listen(server: Server): Promise<number> {
 const PROXIES = {
   caddy: {
     args: 'run --adapter caddyfile --config proxy.conf',
-    config(kind: FolderKind, port: number, upstream: string): string {
+    config(kind: DataFolderKind, port: number, upstream: string): string {
       const domain = `${NAME}:${port}`;
       const site = renderCaddySite(kind, { domain }, upstream, {
         cert: 'galaxy.pem',
@@ -45,7 +45,7 @@ const PROXIES = {
   },
   nginx: {
     args: '-p . -c proxy.conf -e stderr',
-    config(kind: FolderKind, port: number, upstream: string): string {
+    config(kind: DataFolderKind, port: number, upstream: string): string {
       const site = readFileSync(`${packageRoot()}/docs/nginx/${kind}.conf`, 'utf8')
         .replace(/127\.0\.0\.1:\d+/, upstream)
         .replace('listen 443', `listen 127.0.0.1:${port}`)
@@ -57,7 +57,7 @@ const PROXIES = {
 };
 
 /** Starts a reverse proxy in front of `upstream` and returns the options for connecting to it. */
-async function startProxy(proxy: keyof typeof PROXIES, kind: FolderKind, upstream: string) {
+async function startProxy(proxy: keyof typeof PROXIES, kind: DataFolderKind, upstream: string) {
   const { path: cwd, remove } = scratchFolder('galaxy-proxy-');
   execFileSync('openssl', CERTIFICATE.split(' '), { cwd, stdio: 'ignore' });
   const probe = createServer();
@@ -81,7 +81,7 @@ async function startProxy(proxy: keyof typeof PROXIES, kind: FolderKind, upstrea
   return { ...address, agent: false, localAddress: '127.0.0.99' };
 }
 
-itWith('caddy', 'nginx', 'openssl').each([
+itWithPrograms('caddy', 'nginx', 'openssl').each([
   ['caddy', 'node'],
   ['caddy', 'coordinator'],
   ['nginx', 'node'],

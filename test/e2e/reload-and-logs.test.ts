@@ -10,9 +10,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { findRunProcesses } from '../../node/jobs/handler/process-sweep.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { activationLink } from '../support/activation-link.js';
-import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { waitForActivationLink } from '../support/activation-link.js';
+import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../support/openid-provider.js';
 import {
   killAllPrograms,
   runProgram,
@@ -21,7 +21,7 @@ import {
   scratchFolder,
 } from '../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
-import { CHEAP_PASSWORDS, eventually, isAlive } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, isAlive } from '../support/stand-alone.js';
 
 const [COORDINATOR, NODE] = ['127.0.43.1', '127.0.43.2'];
 const SECRETS = {
@@ -37,7 +37,7 @@ const scratch = scratchFolder();
 const folders = { node: join(scratch.path, 'node'), coordinator: join(scratch.path, 'coordinator') };
 const nodeFile = join(folders.node, 'galaxy-node.yml');
 /** Values that must not appear in any log. Tests add generated keys and tokens as they obtain them. */
-const secrets = [...Object.values(SECRETS), CLIENT.secret, btoa(`\0galaxy\0${SECRETS.smtp}`)];
+const secrets = [...Object.values(SECRETS), OPENID_TEST_CLIENT.secret, btoa(`\0galaxy\0${SECRETS.smtp}`)];
 /** Fake S3 bucket and download site. It always responds with 500 and echoes the URL, as real servers often do. */
 const failing = createServer((request, response) => response.writeHead(500).end(`cannot serve ${request.url}`));
 let coordinator: SpawnedProgram;
@@ -60,11 +60,11 @@ const logged = (program: SpawnedProgram, wanted: Record<string, unknown>) =>
 const post = (json: object, more = {}) => ({ method: 'POST', json, headers: { origin: url, ...more } });
 
 beforeAll(async () => {
-  [smtp, provider] = await Promise.all([openSmtpServer(), openIdProvider()]);
+  [smtp, provider] = await Promise.all([openSmtpServer(), startOpenIdProvider()]);
   await new Promise<void>((resolve) => failing.listen(0, '127.0.0.1', resolve));
   failingAt = `127.0.0.1:${(failing.address() as AddressInfo).port}`;
   const secretFile = join(scratch.path, 'openid-secret');
-  writeFileSync(secretFile, CLIENT.secret);
+  writeFileSync(secretFile, OPENID_TEST_CLIENT.secret);
   const start = (kind: keyof typeof folders, host: string, environment: Record<string, string>, set: string[]) => {
     const where = ['--data', folders[kind], '--listen', `${host}:0`];
     const options = [`network.listen=["/ip4/${host}/tcp/0"]`, ...set].flatMap((one) => ['--set', one]);
@@ -75,9 +75,9 @@ beforeAll(async () => {
     `repository.s3.endpoint=http://ada:${SECRETS.inUrl}@${failingAt}`,
   ]);
   node = start('node', NODE, { GALAXY_NODE_MASTER_API_KEY: SECRETS.master, GALAXY_NODE_MAIL_PASSWORD: SECRETS.smtp }, [
-    ...[CHEAP_PASSWORDS, `mail.server=${smtp.address}`, 'mail.security=none', 'mail.user=galaxy'],
+    ...[CHEAP_HASHING_SETTING, `mail.server=${smtp.address}`, 'mail.security=none', 'mail.user=galaxy'],
     ...['mail.from=galaxy@example.org', 'uploads.privateHosts=["127.0.0.1"]'],
-    `openid.providers=${JSON.stringify([{ id: 'institute', issuer: provider.issuer, clientId: CLIENT.id, secretFile }])}`,
+    `openid.providers=${JSON.stringify([{ id: 'institute', issuer: provider.issuer, clientId: OPENID_TEST_CLIENT.id, secretFile }])}`,
   ]);
   url = String((await coordinator.ready).networkUrl);
   await node.ready;
@@ -85,16 +85,16 @@ beforeAll(async () => {
     'has applied the change',
   );
   appendFileSync(nodeFile, 'logLevel: debug\njobs.slots: 1\n');
-  await callControl(folders.node, 'reload', {});
+  await sendControlCommand(folders.node, 'reload', {});
   const invitation = { name: 'Uppsala', at: null, days: null };
-  const { line } = (await callControl(folders.coordinator, 'invite', invitation)) as { line: string };
+  const { line } = (await sendControlCommand(folders.coordinator, 'invite', invitation)) as { line: string };
   secrets.push(line.slice(-40));
-  await callControl(folders.node, 'join', { line });
+  await sendControlCommand(folders.node, 'join', { line });
   ada = new SimulatedUser(url);
   await eventually('the node takes users', async () => (await ada.fetch('/api/version')).status === 200);
   await ada.signUp('ada@example.org', 'ada', SECRETS.password);
   await ada.open('/');
-  const link = await activationLink(smtp, 'ada@example.org');
+  const link = await waitForActivationLink(smtp, 'ada@example.org');
   secrets.push(link.slice(-40));
   await ada.open(link);
   history = (await ada.currentHistory()).id;

@@ -1,31 +1,36 @@
 /**
- * Programs written against a release keep working, and what a release denied stays denied: the requests that were recorded
- * from each release are sent to this version. Intended changes are listed in test/support/replay/exceptions.ts.
+ * Programs written against a release keep working, and what a release denied stays denied: the requests that were
+ * recorded from each release are sent to this version. Intended changes are listed in
+ * test/support/replay/exceptions.ts.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { RELEASES } from '../support/releases/interface.js';
-import { type Change, covers, EXCEPTIONS } from '../support/replay/exceptions.js';
-import { breakingChanges, type Outcome } from '../support/replay/outcomes.js';
-import { Player } from '../support/replay/player.js';
-import { readExchanges } from '../support/replay/records.js';
+import { RECORDED_RELEASES } from '../support/releases/interface.js';
+import { ALLOWED_API_CHANGES, type ApiBehaviourChange, matchesAllowedChange } from '../support/replay/exceptions.js';
+import { findBreakingChanges, type ResponseSummary } from '../support/replay/outcomes.js';
+import { RequestReplayer } from '../support/replay/player.js';
+import { readRecordedExchanges } from '../support/replay/records.js';
 
 const READERS_OF_PRIVATE_TEXT = ['owner', 'session', 'admin'];
 
-describe.each(RELEASES)('the recorded requests of version %s', (release) => {
-  const exceptions = EXCEPTIONS.filter(({ releases }) => releases.includes(release));
-  const changes: Change[] = [];
+describe.each(RECORDED_RELEASES)('the recorded requests of version %s', (release) => {
+  const exceptions = ALLOWED_API_CHANGES.filter(({ releases }) => releases.includes(release));
+  const changes: ApiBehaviourChange[] = [];
   const scratch = scratchFolder('galaxy-replay-');
 
   beforeAll(async () => {
-    const player = new Player({ folder: scratch.path, release });
+    const player = new RequestReplayer({ folder: scratch.path, release });
     await player.start();
-    for (const { step, outcomes: recorded } of readExchanges(release)) {
+    for (const { step, outcomes: recorded } of readRecordedExchanges(release)) {
       const missing = player.missingVariables(step);
       const current = missing.length === 0 ? await player.play(step) : undefined;
       for (const [caller, outcome] of recorded) {
         const found = current
-          ? breakingChanges(outcome, current.get(caller) as Outcome, READERS_OF_PRIVATE_TEXT.includes(caller))
+          ? findBreakingChanges(
+              outcome,
+              current.get(caller) as ResponseSummary,
+              READERS_OF_PRIVATE_TEXT.includes(caller),
+            )
           : [`was not sent, because nothing set ${missing.join(', ')}`];
         changes.push(...found.map((change) => ({ caller, request: `${step.method} ${step.path}`, change })));
       }
@@ -38,11 +43,15 @@ describe.each(RELEASES)('the recorded requests of version %s', (release) => {
   });
 
   it('keep their statuses, fields and types, and gain no access', () => {
-    const unexplained = changes.filter((change) => !exceptions.some((exception) => covers(exception, change)));
+    const unexplained = changes.filter(
+      (change) => !exceptions.some((exception) => matchesAllowedChange(exception, change)),
+    );
     expect(unexplained.map(({ caller, request, change }) => `${request} as ${caller}: ${change}`)).toEqual([]);
   });
 
   it('need every exception that is listed for them', () => {
-    expect(exceptions.filter((exception) => !changes.some((change) => covers(exception, change)))).toEqual([]);
+    expect(
+      exceptions.filter((exception) => !changes.some((change) => matchesAllowedChange(exception, change))),
+    ).toEqual([]);
   });
 });

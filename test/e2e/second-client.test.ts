@@ -1,14 +1,14 @@
 /** Runs the independent protocol client in test/conformance/second-client against real processes. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { fetchBlob, idOf, manifestOf } from '../conformance/second-client/blobs.js';
-import { connect, createHost, join, type Membership } from '../conformance/second-client/client.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { buildManifestFromContent, computeIdFromManifest, fetchBlob } from '../conformance/second-client/blobs.js';
+import { connect, createHost, joinWithInvitation, type Membership } from '../conformance/second-client/client.js';
 import { fetchMembers } from '../conformance/second-client/members.js';
 import { type Peer, register } from '../conformance/second-client/registration.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, newVisitor } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, signUpTestUser } from '../support/stand-alone.js';
 
 const SMALL = 'hello\n';
 /** Content that spans three different chunks, of which the last is partial. */
@@ -22,7 +22,7 @@ const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
 const host = await createHost();
 const other = await createHost();
@@ -30,7 +30,7 @@ let line: string;
 let membership: Membership;
 let peers: Map<string, Peer>;
 
-const idOfText = (text: string) => idOf(manifestOf(Buffer.from(text)));
+const idOfText = (text: string) => computeIdFromManifest(buildManifestFromContent(Buffer.from(text)));
 
 function reach(source: (typeof SOURCES)[number]) {
   if (source === 'the repository')
@@ -45,7 +45,7 @@ beforeAll(async () => {
     network.startNode('uppsala', DEMO_INSTITUTIONS.uppsala),
   ]);
   [line] = await Promise.all([network.invite('Reader', undefined), network.join('uppsala')]);
-  const { visitor, history } = await newVisitor(node.ready.url, 'ada');
+  const { visitor, history } = await signUpTestUser(node.ready.url, 'ada');
   for (const text of [SMALL, LARGE]) await visitor.paste(history, text, { ext: 'txt' });
 });
 
@@ -56,9 +56,9 @@ afterAll(async () => {
 
 describe('a client that shares no code with the product', () => {
   it('joins with an invitation, which no other key can use afterwards', async () => {
-    membership = await join(host, line);
+    membership = await joinWithInvitation(host, line);
     expect(membership.credential).toMatchObject({ network: 'demo', name: 'Reader', nodeNumber: 2 });
-    await expect(join(other, line)).rejects.toMatchObject({ code: 'join/used-invitation' });
+    await expect(joinWithInvitation(other, line)).rejects.toMatchObject({ code: 'join/used-invitation' });
   });
 
   it('registers and receives the list of serving nodes', async () => {
@@ -68,8 +68,11 @@ describe('a client that shares no code with the product', () => {
   });
 
   it('gets a member list with a revocation from the repository and a node, and computes the same list version', async () => {
-    const { credential } = await join(other, await network.invite('Former', undefined));
-    await callControl(network.folderOf('coordinator'), 'revoke', { who: credential.peerId, reason: 'it has left' });
+    const { credential } = await joinWithInvitation(other, await network.invite('Former', undefined));
+    await sendControlCommand(network.folderOf('coordinator'), 'revoke', {
+      who: credential.peerId,
+      reason: 'it has left',
+    });
     for (const source of SOURCES) {
       await vi.waitFor(async () => {
         const { members, revoked } = await fetchMembers(await reach(source), membership.invitation);

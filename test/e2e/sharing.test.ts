@@ -3,14 +3,14 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-sharing-');
 const network = new DemoNetwork({
   folder: scratch.path,
   logLevel: 'warn',
   port: 0,
-  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING],
 });
 
 interface History {
@@ -37,8 +37,8 @@ afterAll(async () => {
 });
 
 it('a colleague at another node sees the same history by the same link, and keeps a copy', async () => {
-  const { visitor: ana, history } = await newVisitor(network.node('north').ready.url, 'ana');
-  const { visitor: bob } = await newVisitor(network.node('south').ready.url, 'bob');
+  const { visitor: ana, history } = await signUpTestUser(network.node('north').ready.url, 'ana');
+  const { visitor: bob } = await signUpTestUser(network.node('south').ready.url, 'bob');
   await ana.rename(history, 'Reads of May');
   const { id } = await ana.paste(history, 'ACGT\n', { name: 'reads' });
   expect((await ana.waitForDataset(id)).state).toBe('ok');
@@ -79,7 +79,7 @@ it('a colleague at another node sees the same history by the same link, and keep
 });
 
 it('an anonymous user reads a published history through the network’s address or another node', async () => {
-  const { visitor: eve, history } = await newVisitor(network.node('north').ready.url, 'eve');
+  const { visitor: eve, history } = await signUpTestUser(network.node('north').ready.url, 'eve');
   await eve.paste(history, 'one\n', { name: 'numbers' });
   await eve.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
   for (const base of [network.networkUrl, network.node('south').ready.url]) {
@@ -92,8 +92,8 @@ it('an anonymous user reads a published history through the network’s address 
 });
 
 it('published histories and libraries are listed on other nodes', async () => {
-  const { visitor: ida, history } = await newVisitor(network.node('north').ready.url, 'ida');
-  const { visitor: leo } = await newVisitor(network.node('south').ready.url, 'leo');
+  const { visitor: ida, history } = await signUpTestUser(network.node('north').ready.url, 'ida');
+  const { visitor: leo } = await signUpTestUser(network.node('south').ready.url, 'leo');
   const args = ['--admin', '--email', 'ida@example.org', '--password-stdin', '--data', network.folderOf('north')];
   const { code, stderr } = await runProgramToExit('galaxy-node', ['user', 'create', ...args], {
     input: 'unused here\n',
@@ -108,8 +108,8 @@ it('published histories and libraries are listed on other nodes', async () => {
 });
 
 it('a shared page opens by link and is listed for its recipient on another node', async () => {
-  const { visitor: zoe } = await newVisitor(network.node('north').ready.url, 'zoe');
-  const { visitor: max } = await newVisitor(network.node('south').ready.url, 'max');
+  const { visitor: zoe } = await signUpTestUser(network.node('north').ready.url, 'zoe');
+  const { visitor: max } = await signUpTestUser(network.node('south').ready.url, 'max');
   const text = { title: 'What we found', content: '# Phages', content_format: 'markdown' };
   const { id } = await zoe.api<History>('/api/pages', { method: 'POST', json: text });
   await zoe.api(`/api/pages/${id}/share_with_users`, { method: 'PUT', json: { user_ids: ['max@example.org'] } });

@@ -11,8 +11,8 @@ import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually, pause } from '../../bin/demo/waits.js';
 import type { RunningEtcd } from '../support/etcd.js';
 import { startEtcd } from '../support/etcd.js';
-import { itWith } from '../support/programs.js';
-import { coordinatorStatus, startStandby } from '../support/standby-process.js';
+import { itWithPrograms } from '../support/programs.js';
+import { fetchCoordinatorStatus, startStandby } from '../support/standby-process.js';
 
 const PASSWORD = 'a password for the test';
 const WAIT_MS = 90_000;
@@ -36,7 +36,7 @@ const untilServing = (name: string, nodes: number) =>
   eventually(
     'the nodes register',
     WAIT_MS,
-    async () => (await coordinatorStatus(network.folderOf(name))).serving === nodes,
+    async () => (await fetchCoordinatorStatus(network.folderOf(name))).serving === nodes,
   );
 
 /**
@@ -55,7 +55,7 @@ async function signUp(name: string, node: string): Promise<SimulatedUser> {
   return user;
 }
 
-itWith('etcd')(
+itWithPrograms('etcd')(
   'no request fails and nothing acknowledged is lost when the active coordinator is lost under load',
   async () => {
     etcd = await startEtcd(folder);
@@ -110,7 +110,7 @@ itWith('etcd')(
     isLoaded = false;
     await load;
     expect(failures).toEqual([]);
-    const { networkUrl } = await coordinatorStatus(network.folderOf('standby'));
+    const { networkUrl } = await fetchCoordinatorStatus(network.folderOf('standby'));
     for (const name of signedUp) {
       const user = new SimulatedUser(networkUrl);
       await user.signIn(name, PASSWORD);
@@ -135,7 +135,7 @@ itWith('etcd')(
   300_000,
 );
 
-itWith('etcd')(
+itWithPrograms('etcd')(
   'a lost machine is replaced, and `promote` exchanges the roles while etcd is down',
   async () => {
     const file = join(folder, 'enrolment.json');
@@ -156,7 +156,7 @@ itWith('etcd')(
     await untilServing('third', 2);
     expect(await (await signUp('eva', 'basel')).whoAmI()).toMatchObject({ username: 'eva' });
     await eventually('the former coordinator follows', WAIT_MS, async () => {
-      const { standby } = await coordinatorStatus(network.folderOf('standby'));
+      const { standby } = await fetchCoordinatorStatus(network.folderOf('standby'));
       return standby?.role === 'standby' && standby.repositoryLagMs === 0;
     });
     expect(await printed('third', 'doctor')).toContain('Automatic failover is not available');

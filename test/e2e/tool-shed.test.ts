@@ -4,20 +4,20 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, type StandAlone, startStandAlone } from '../support/stand-alone.js';
-import { revisionOf, ToolShed, wrapperOf } from '../support/tool-shed.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, type StandaloneTestNode, startStandaloneTestNode } from '../support/stand-alone.js';
+import { buildEchoToolWrapper, FakeToolShed, getFakeRevisionHash } from '../support/tool-shed.js';
 
 const DATA = join(import.meta.dirname, '../data/shed');
 const MASTER_KEY = 'the-master-key-of-this-test';
 const scratch = scratchFolder('shed-');
 const folder = join(scratch.path, 'node');
 const keys = { admin: '', user: '' };
-let shed: ToolShed;
-let node: StandAlone;
+let shed: FakeToolShed;
+let node: StandaloneTestNode;
 
 function filesOf(name: string): Record<string, string> {
   const paths = readdirSync(join(DATA, name), { recursive: true, withFileTypes: true })
@@ -44,12 +44,12 @@ const workflowOf = (id: string, version: string) => ({
 });
 
 beforeAll(async () => {
-  shed = await ToolShed.start();
+  shed = await FakeToolShed.start();
   const environment = { GALAXY_NODE_MASTER_API_KEY: MASTER_KEY, GALAXY_NODE_TOOLS_SHEDS: `["${shed.url}"]` };
-  node = await startStandAlone({ folder, listen: '127.0.3.81', environment });
+  node = await startStandaloneTestNode({ folder, listen: '127.0.3.81', environment });
   for (const username of ['admin', 'user'] as const) {
     const user = { email: `${username}@example.org`, username, admin: username === 'admin', password: 'a password' };
-    const { id } = (await callControl(folder, 'user-create', user)) as { id: string };
+    const { id } = (await sendControlCommand(folder, 'user-create', user)) as { id: string };
     keys[username] = await api<string>(MASTER_KEY, `users/${id}/api_key`, {});
   }
 });
@@ -59,7 +59,7 @@ afterAll(async () => {
   scratch.remove();
 });
 
-itWith('python3')(
+itWithPrograms('python3')(
   'BioBlend installs, lists, fills a table and removes as Ephemeris does, for admins only',
   async () => {
     shed.publish('ada/genomes', { files: filesOf('genomes') });
@@ -103,8 +103,8 @@ itWith('python3')(
 );
 
 it('a workflow with a missing tool names the install command, and then runs the installed version', async () => {
-  shed.publish('ada/greet', { files: { 'greet.xml': wrapperOf('greet', '1.0') } });
-  shed.publish('ada/greet', { files: { 'greet.xml': wrapperOf('greet', '2.0') } });
+  shed.publish('ada/greet', { files: { 'greet.xml': buildEchoToolWrapper('greet', '1.0') } });
+  shed.publish('ada/greet', { files: { 'greet.xml': buildEchoToolWrapper('greet', '2.0') } });
   const old = `${shed.host}/repos/ada/greet/greet/1.0`;
   const { id } = await api<{ id: string }>(keys.user, 'workflows', workflowOf(old, '1.0'));
   const refused = await api<{ err_msg: string }>(keys.user, `workflows/${id}/invocations`, {});
@@ -124,18 +124,18 @@ it('a workflow with a missing tool names the install command, and then runs the 
   expect(await api(keys.user, `datasets/${output?.id}`)).toMatchObject({ peek: expect.stringContaining('greet 1.0') });
 
   expect(await tool('remove', 'ada/greet')).toMatchObject({ code: 1, stderr: expect.stringContaining('--all') });
-  expect((await tool('remove', `ada/greet@${revisionOf('ada/greet')}`)).code).toBe(0);
+  expect((await tool('remove', `ada/greet@${getFakeRevisionHash('ada/greet')}`)).code).toBe(0);
   expect(await api(keys.user, 'tools?tool_id=greet')).toMatchObject([{ version: '2.0' }]);
 });
 
 it('installing a tool list continues after a failure and reports it, also on a stopped node', async () => {
   await node.program.killGroup();
-  shed.publish('ada/last', { files: { 'last.xml': wrapperOf('last', '1') } });
+  shed.publish('ada/last', { files: { 'last.xml': buildEchoToolWrapper('last', '1') } });
   const list = join(scratch.path, 'tool_list.yaml');
   writeFileSync(list, `tools:\n${['gone', 'greet', 'last'].map((name) => `- {owner: ada, name: ${name}}\n`).join('')}`);
   const { code, stdout, stderr } = await tool('install', '--list', list, '--shed', shed.url);
   expect(code).toBe(1);
   expect(stderr).toContain('[1/3] ada/gone: failed');
   expect(stdout).toMatch(/Failed: ada\/gone: .*\n1 installed, 1 already installed, 1 failed\.\n.*next start/);
-  expect((await tool('repositories')).stdout).toContain(`ada/last@${revisionOf('ada/last')}`);
+  expect((await tool('repositories')).stdout).toContain(`ada/last@${getFakeRevisionHash('ada/last')}`);
 });

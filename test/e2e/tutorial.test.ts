@@ -6,8 +6,8 @@ import { chownSync, readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterAll, expect, onTestFinished } from 'vitest';
 import { scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { matches, Shell, type Step, stepsOf } from '../support/tutorial.js';
+import { itWithPrograms } from '../support/programs.js';
+import { matchesDocumentedOutput, parseTutorialSteps, TutorialShell, type TutorialStep } from '../support/tutorial.js';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 const NOBODY = 65534;
@@ -15,7 +15,7 @@ const NOBODY = 65534;
 const home = scratchFolder();
 afterAll(home.remove);
 
-const RESUMED_UPLOAD: Step = {
+const RESUMED_UPLOAD: TutorialStep = {
   commands: String.raw`
     tus() { curl -fsS -o /dev/null -D - -H "x-api-key: $KEY" -H 'tus-resumable: 1.0.0' "$@" | tr -d '\r'; }
     for base in $NETWORK https://127.0.0.11:8443; do
@@ -35,7 +35,7 @@ const RESUMED_UPLOAD: Step = {
 /**
  * Returns a step that reads one event from the dashboard's endless feed, which works only if Caddy does not buffer it.
  */
-const liveUpdates = (link: string): Step => ({
+const liveUpdates = (link: string): TutorialStep => ({
   commands: `
     key=$(curl -fsS -c cookies -H 'x-operator-key: none' -H 'content-type: application/json' \\
       -d '${JSON.stringify({ secret: link.trim().split('=')[1] })}' $NETWORK/operator/api/session | jq -r .key)
@@ -43,7 +43,7 @@ const liveUpdates = (link: string): Step => ({
   shown: 'data: …Melbourne…\n',
 });
 
-itWith(
+itWithPrograms(
   'bash',
   'caddy',
   'curl',
@@ -52,14 +52,16 @@ itWith(
 )('the commands of the tutorial print what it shows, and leave nothing behind', async () => {
   const isRoot = process.getuid?.() === 0;
   if (isRoot) chownSync(home.path, NOBODY, NOBODY);
-  const shell = new Shell({ cwd: ROOT, home: home.path, user: isRoot ? NOBODY : undefined });
+  const shell = new TutorialShell({ cwd: ROOT, home: home.path, user: isRoot ? NOBODY : undefined });
   onTestFinished(() => shell.end());
   let printed = '';
-  const play = async ({ commands, shown }: Step) => {
+  const play = async ({ commands, shown }: TutorialStep) => {
     printed = await shell.run(commands);
-    expect(matches(shown, printed), `${commands}\nprinted\n${printed}\ninstead of\n${shown}`).toBe(true);
+    expect(matchesDocumentedOutput(shown, printed), `${commands}\nprinted\n${printed}\ninstead of\n${shown}`).toBe(
+      true,
+    );
   };
-  const steps = stepsOf(readFileSync(`${ROOT}/docs/start/tutorial.md`, 'utf8'));
+  const steps = parseTutorialSteps(readFileSync(`${ROOT}/docs/start/tutorial.md`, 'utf8'));
   const playThrough = async (words: string) => {
     const last = steps.findIndex(({ commands }) => commands.includes(words));
     expect(last, `a block with "${words}"`).not.toBe(-1);

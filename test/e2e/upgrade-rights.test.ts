@@ -1,10 +1,10 @@
 /** Roles, quotas and library permissions survive a rolling upgrade from 0.2.0 and its rollback, with real processes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { eventually, passwordOf } from '../support/stand-alone.js';
-import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
-import { mixedNetwork } from '../support/upgrade/mixed-network.js';
-import { User } from '../support/upgrade/user.js';
+import { eventually, getTestPassword } from '../support/stand-alone.js';
+import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
+import { createMixedVersionNetwork } from '../support/upgrade/mixed-network.js';
+import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const scratch = scratchFolder('galaxy-upgrade-rights-');
 const WORKFLOW = {
@@ -21,19 +21,19 @@ afterAll(async () => {
 });
 
 type Created = { id: string; root_folder_id: string };
-const post = <T = Created>({ script }: User, path: string, json: object) =>
+const post = <T = Created>({ script }: UpgradeTestUser, path: string, json: object) =>
   script.api<T>(path, { method: 'POST', json });
 
 describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
   'a network of version 0.2.0 (needs its commit in the clone)',
   () => {
-    const { network, found, command, stop, move, start, allSafe } = mixedNetwork('0.2.0', scratch.path);
+    const { network, found, command, stop, move, start, allSafe } = createMixedVersionNetwork('0.2.0', scratch.path);
     /** Ada administers Uppsala, where Cleo has a role. Bea belongs to Freiburg. */
-    let [ada, bea, cleo] = [] as unknown as [User, User, User];
+    let [ada, bea, cleo] = [] as unknown as [UpgradeTestUser, UpgradeTestUser, UpgradeTestUser];
     let library: Created;
     let [restricted, invocation, history] = ['', '', ''];
 
-    async function rightsOf({ script }: User) {
+    async function rightsOf({ script }: UpgradeTestUser) {
       const libraries = await script.api<Created[]>('/api/libraries');
       const folder = libraries.length > 0 ? `/api/folders/${library.root_folder_id}/contents` : undefined;
       const items = folder ? (await script.api<{ folder_contents: { name: string }[] }>(folder)).folder_contents : [];
@@ -54,7 +54,7 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
       await allSafe();
     }
 
-    async function addToLibrary(user: User, name: string): Promise<string> {
+    async function addToLibrary(user: UpgradeTestUser, name: string): Promise<string> {
       const { id } = await user.script.paste((await post(user, '/api/histories', { name })).id, `${name}\n`, { name });
       await user.script.waitForDataset(id);
       await post(user, `/api/folders/${library.root_folder_id}/contents`, { from_hda_id: id });
@@ -63,14 +63,15 @@ describe.skipIf(!hasRelease('0.2.0') && process.env.CI !== 'true')(
 
     beforeAll(async () => {
       await found();
-      const signUp = (name: string, at: string) => User.signUp(name, network.node(at).ready.url, network.networkUrl);
+      const signUp = (name: string, at: string) =>
+        UpgradeTestUser.signUp(name, network.node(at).ready.url, network.networkUrl);
       [ada, bea, cleo] = await Promise.all([
         signUp('ada', 'uppsala'),
         signUp('bea', 'freiburg'),
         signUp('cleo', 'uppsala'),
       ]);
       const admin = ['user', 'create', '--admin', '--email', 'ada@example.org', '--password-stdin'];
-      const options = { packageFolder: builtRelease('0.2.0'), input: `${passwordOf('ada')}\n` };
+      const options = { packageFolder: ensureReleaseBuilt('0.2.0'), input: `${getTestPassword('ada')}\n` };
       expect(
         await runProgramToExit('galaxy-node', [...admin, '--data', network.folderOf('uppsala')], options),
       ).toMatchObject({

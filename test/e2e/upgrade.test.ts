@@ -6,16 +6,16 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, runJsonCommand } from '../../bin/demo/network.js';
-import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
+import type { DataFolderInfo } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { folderHash } from '../support/folder-hash.js';
+import { hashFilesInFolder } from '../support/folder-hash.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, startArguments } from '../support/stand-alone.js';
-import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
-import { mixedNetwork } from '../support/upgrade/mixed-network.js';
-import { storeFolder, unpackFolder } from '../support/upgrade/stored-folder.js';
-import { User } from '../support/upgrade/user.js';
+import { itWithPrograms } from '../support/programs.js';
+import { buildNodeStartArguments, eventually } from '../support/stand-alone.js';
+import { ensureReleaseBuilt, hasRelease } from '../support/upgrade/built-release.js';
+import { createMixedVersionNetwork } from '../support/upgrade/mixed-network.js';
+import { saveFolderFixture, unpackFolderFixture } from '../support/upgrade/stored-folder.js';
+import { UpgradeTestUser } from '../support/upgrade/user.js';
 
 const scratch = scratchFolder('galaxy-upgrade-');
 const describeWithHistory = describe.skipIf(!hasRelease('0.1.0') && process.env.CI !== 'true');
@@ -33,31 +33,29 @@ afterAll(async () => {
   scratch.remove();
 });
 
-const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.json'), 'utf8')) as FolderInfo;
+const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.json'), 'utf8')) as DataFolderInfo;
 
 async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', folder: string): Promise<void> {
-  const before = folderHash(folder);
+  const before = hashFilesInFolder(folder);
   const { code, stderr } = await runProgramToExit(program, ['start', '--data', folder], {
-    packageFolder: builtRelease('0.1.0'),
+    packageFolder: ensureReleaseBuilt('0.1.0'),
   });
   expect(code).toBe(1);
   expect(stderr).toContain(`${folder} was written by a newer version (format 3; this program reads up to 1)`);
-  expect(folderHash(folder)).toEqual(before);
+  expect(hashFilesInFolder(folder)).toEqual(before);
 }
 
-async function startAlone(folder: string, user: User | undefined, packageFolder?: string) {
+async function startAlone(folder: string, user: UpgradeTestUser | undefined, packageFolder?: string) {
   const listen = user === undefined ? ADDRESS : new URL(user.url).host;
-  const program = runProgram('galaxy-node', startArguments({ folder, listen }), { packageFolder });
+  const program = runProgram('galaxy-node', buildNodeStartArguments({ folder, listen }), { packageFolder });
   return { program, url: (await program.ready).url };
 }
 
 describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)', () => {
-  const { network, old, found, listing, statusOf, command, text, stop, move, start, allSafe } = mixedNetwork(
-    '0.1.0',
-    join(scratch.path, 'network'),
-  );
-  let ada: User;
-  let bea: User;
+  const { network, old, found, listing, statusOf, command, text, stop, move, start, allSafe } =
+    createMixedVersionNetwork('0.1.0', join(scratch.path, 'network'));
+  let ada: UpgradeTestUser;
+  let bea: UpgradeTestUser;
 
   async function bothWork(name: string): Promise<void> {
     await Promise.all([ada.work(name), bea.work(name)]);
@@ -66,8 +64,8 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
 
   beforeAll(async () => {
     await found();
-    ada = await User.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
-    bea = await User.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
+    ada = await UpgradeTestUser.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
+    bea = await UpgradeTestUser.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
     await bothWork('before');
   });
 
@@ -172,12 +170,12 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
 describeWithHistory('a standalone node of version 0.1.0 (needs its commit in the clone)', () => {
   it('is upgraded after a crash, rolled back and upgraded again without data loss', async () => {
     const folder = join(scratch.path, 'alone');
-    let node = await startAlone(folder, undefined, builtRelease('0.1.0'));
-    const user = await User.signUp('cleo', node.url);
+    let node = await startAlone(folder, undefined, ensureReleaseBuilt('0.1.0'));
+    const user = await UpgradeTestUser.signUp('cleo', node.url);
     await user.work('before');
     await node.program.killGroup();
     if (process.env.UPDATE_FIXTURE === '1') {
-      await storeFolder(folder, { user: { name: user.name, key: user.key }, belongings: user.noted });
+      await saveFolderFixture(folder, { user: { name: user.name, key: user.key }, belongings: user.noted });
     }
 
     node = await startAlone(folder, user);
@@ -188,7 +186,7 @@ describeWithHistory('a standalone node of version 0.1.0 (needs its commit in the
     for (const to of [2, 1]) {
       expect(await runJsonCommand('galaxy-node', ['upgrade', '--undo', '--data', folder])).toMatchObject({ to });
     }
-    node = await startAlone(folder, user, builtRelease('0.1.0'));
+    node = await startAlone(folder, user, ensureReleaseBuilt('0.1.0'));
     await user.work('back');
     await node.program.stop();
 
@@ -204,7 +202,7 @@ describe('a stored folder of version 0.1.0', () => {
   const folder = join(scratch.path, 'stored');
 
   it('opens intact after its upgrade was killed, and its rollback copies are deleted on request', async () => {
-    const stored = await unpackFolder(folder);
+    const stored = await unpackFolderFixture(folder);
     // Make the process kill itself as soon as it prints that it is indexing the accounts.
     const killer = `const write = process.stderr.write.bind(process.stderr);
       process.stderr.write = (text) => /indexing the accounts/.test(text) ? process.kill(process.pid, 'SIGKILL') : write(text);`;
@@ -215,7 +213,7 @@ describe('a stored folder of version 0.1.0', () => {
     await expect(clean()).rejects.toMatchObject({ code: 'upgrade/unfinished' });
 
     const node = await startAlone(folder, undefined);
-    const user = new User(stored.user.name, stored.user.key, node.url);
+    const user = new UpgradeTestUser(stored.user.name, stored.user.key, node.url);
     user.noted = stored.belongings;
     await user.work('upgraded');
     await user.expectSignIn();
@@ -223,16 +221,19 @@ describe('a stored folder of version 0.1.0', () => {
     expect(existsSync(join(folder, 'upgrade'))).toBe(false);
   });
 
-  itWith('script')('--version prints only the number for a script, and more details on a terminal', async () => {
-    const environment = { GALAXY_NODE_DATA_FOLDER: folder };
-    expect(await runProgramToExit('galaxy-node', ['--version'], { environment })).toEqual({
-      code: 0,
-      stdout: NOW,
-      stderr: '',
-    });
-    const launcher = ['sh', '-c', 'exec script -qec "$(printf "\'%s\' " "$@")" /dev/null', 'sh'];
-    const { code, stdout } = await runProgramToExit('galaxy-node', ['--version'], { environment, launcher });
-    expect([code, stdout.split('\n')[0]]).toEqual([0, NOW]);
-    expect(stdout).toContain(`The running node has version ${NOW}.`);
-  });
+  itWithPrograms('script')(
+    '--version prints only the number for a script, and more details on a terminal',
+    async () => {
+      const environment = { GALAXY_NODE_DATA_FOLDER: folder };
+      expect(await runProgramToExit('galaxy-node', ['--version'], { environment })).toEqual({
+        code: 0,
+        stdout: NOW,
+        stderr: '',
+      });
+      const launcher = ['sh', '-c', 'exec script -qec "$(printf "\'%s\' " "$@")" /dev/null', 'sh'];
+      const { code, stdout } = await runProgramToExit('galaxy-node', ['--version'], { environment, launcher });
+      expect([code, stdout.split('\n')[0]]).toEqual([0, NOW]);
+      expect(stdout).toContain(`The running node has version ${NOW}.`);
+    },
+  );
 });

@@ -6,15 +6,15 @@ import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { rowsIn } from '../fixtures/protocol/ops/usage/world.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
+import { queryUsageRows } from '../fixtures/protocol/ops/usage/fixture.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
+import { CHEAP_HASHING_SETTING, eventually, signUpTestUser } from '../support/stand-alone.js';
 
 const scratch = scratchFolder('galaxy-usage-');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
-  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'jobs.handlers=1'],
+  nodeArguments: ['--set', CHEAP_HASHING_SETTING, '--set', 'jobs.handlers=1'],
 });
 const UPPSALA = { ...DEMO_INSTITUTIONS.uppsala, address: '127.0.45.11' };
 const FREIBURG = { ...DEMO_INSTITUTIONS.freiburg, address: '127.0.45.12' };
@@ -28,8 +28,8 @@ let ada: { visitor: SimulatedUser; history: string };
 
 /** Refreshes the usage tables and runs `sql`, like `query` but without starting its two processes. */
 async function rowsAt(folder: string, sql: string) {
-  expect(await callControl(folder, 'usage-refresh', {})).toEqual({ lacking: null });
-  return rowsIn(`${folder}/usage`, sql);
+  expect(await sendControlCommand(folder, 'usage-refresh', {})).toEqual({ lacking: null });
+  return queryUsageRows(`${folder}/usage`, sql);
 }
 
 const finished = (count: number) =>
@@ -45,7 +45,7 @@ afterAll(async () => {
 describe('the usage tables', () => {
   it('of a standalone node are up to date, and the node does not load DuckDB', async () => {
     const [node] = await Promise.all([network.startNode('uppsala', UPPSALA), network.startCoordinator()]);
-    ada = await newVisitor(node.ready.url, 'ada');
+    ada = await signUpTestUser(node.ready.url, 'ada');
     const { visitor, history } = ada;
     const pasted = await visitor.paste(history, 'abc\n');
     const steps = {
@@ -74,7 +74,7 @@ describe('the usage tables', () => {
     const { visitor, history } = ada;
     const { id } = await visitor.whoAmI();
     await eventually('the account moves', () =>
-      callControl(coordinator, 'rehome', { login: 'ada', from: null, to: FREIBURG.name }),
+      sendControlCommand(coordinator, 'rehome', { login: 'ada', from: null, to: FREIBURG.name }),
     );
     visitor.base = network.node('freiburg').ready.url;
     await eventually('the new home node serves the user', async () => {

@@ -1,18 +1,27 @@
-/** Users' text does not run as script in Chromium. Each layer of the protection is tested with the others switched off. */
+/**
+ * Users' text does not run as script in Chromium. Each layer of the protection is tested with the others switched off.
+ */
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { unescapeActiveMarkup } from '../../node/formats/markup/inert-text.js';
 import { TestBrowser } from '../support/chromium.js';
-import { cell, type MarkedPage, marker, markTexts, publishPage, type Viewer } from '../support/marked-texts.js';
+import {
+  createXssMarker,
+  formatMarkdownCell,
+  type MarkedPage,
+  type MarkedPageViewer,
+  publishPage,
+  writeXssMarkers,
+} from '../support/marked-texts.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const ACTIVE_MARKUP = '[onerror], [href^="javascript:ran"], [src^="javascript:"]';
 const USERNAMES = { author: 'ada', administrator: 'grace' };
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 let url: string;
 let ada: SimulatedUser;
@@ -21,15 +30,19 @@ let pages: MarkedPage[];
 
 beforeAll(async () => {
   const folder = join(scratch.path, 'node');
-  ({ url } = await startStandAlone({ folder, listen: '127.0.3.59', more: ['--set', 'tools.userTools=everyone'] }));
+  ({ url } = await startStandaloneTestNode({
+    folder,
+    listen: '127.0.3.59',
+    more: ['--set', 'tools.userTools=everyone'],
+  }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
-  ({ visitor: ada, history } = await newVisitor(url, 'ada'));
-  const { visitor: grace } = await newVisitor(url, 'grace');
+  ({ visitor: ada, history } = await signUpTestUser(url, 'ada'));
+  const { visitor: grace } = await signUpTestUser(url, 'grace');
   const admin = ['user', 'create', '--email', 'grace@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runProgramToExit('galaxy-node', admin, { input: `${passwordOf('grace')}\n` })).code).toBe(0);
-  await grace.signIn('grace', passwordOf('grace'));
+  expect((await runProgramToExit('galaxy-node', admin, { input: `${getTestPassword('grace')}\n` })).code).toBe(0);
+  await grace.signIn('grace', getTestPassword('grace'));
   await eventually('the visualisations are there', async () => (await ada.api<unknown[]>('/api/plugins')).length > 0);
-  pages = await markTexts(ada, grace);
+  pages = await writeXssMarkers(ada, grace);
 });
 afterAll(async () => {
   await killAllPrograms();
@@ -71,14 +84,14 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
 }
 
 /** Signs in without the form, which would load the client a second time. */
-async function signIn({ context, page }: TestBrowser, viewer: Viewer): Promise<void> {
+async function signIn({ context, page }: TestBrowser, viewer: MarkedPageViewer): Promise<void> {
   await page.goto('about:blank');
   await context.clearCookies();
   const login = USERNAMES[viewer];
   const form = await (await context.request.get(`${url}/login/start`)).text();
   const data = {
     login,
-    password: passwordOf(login),
+    password: getTestPassword(login),
     session_csrf_token: /"session_csrf_token":"([^"]*)"/.exec(form)?.[1],
   };
   await context.request.post(`${url}/user/login`, { data, failOnStatusCode: true });
@@ -157,7 +170,7 @@ describe('a script marker in every text field', () => {
   });
 
   it('is escaped in a library and in the form of a user’s tool', async () => {
-    const escaped = (field: string) => marker(field).replace('<', '&lt;');
+    const escaped = (field: string) => createXssMarker(field).replace('<', '&lt;');
     const [tool] = await ada.api<{ uuid: string }[]>('/api/unprivileged_tools');
     const form = await ada.api(`/api/tools/${tool?.uuid}/build?tool_uuid=${tool?.uuid}&history_id=${history}`);
     expect(form).toMatchObject({ inputs: [{ help: escaped('fieldHelp') }] });
@@ -260,14 +273,14 @@ describe('cells of a page', () => {
     const table = await upload(`gene,<img src=x onerror=ran(1)>,length\nnu1,a,545\nA,b,1922\n`, 'csv');
     const bars = (data: object, field: string) => {
       const encoding = { y: { field, type: 'nominal' }, x: { field: 'length', type: 'quantitative' } };
-      return cell('vega', { data, mark: 'bar', encoding, title: marker('chart') });
+      return formatMarkdownCell('vega', { data, mark: 'bar', encoding, title: createXssMarker('chart') });
     };
     const content = [
       bars({ values: [{ gene: 'inline', length: 1 }] }, 'gene'),
       bars({ url: `/api/datasets/${table}/display`, format: { type: 'csv' } }, 'gene'),
-      cell('vega', { data: { url: '/api/users' }, mark: 'text', encoding: { text: { field: 'email' } } }),
-      cell('vega', { mark: 'no such mark' }),
-      cell('visualization', { visualization_name: 'tabulator', dataset_id: table }),
+      formatMarkdownCell('vega', { data: { url: '/api/users' }, mark: 'text', encoding: { text: { field: 'email' } } }),
+      formatMarkdownCell('vega', { mark: 'no such mark' }),
+      formatMarkdownCell('visualization', { visualization_name: 'tabulator', dataset_id: table }),
     ];
     await visit(page, { path: await publishPage(ada, 'cells', content.join('')), shows: [] });
     await page.locator('.markdown-wrapper .alert-danger').waitFor();

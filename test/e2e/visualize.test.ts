@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const TABLE = 'gene,length,note\nnu1,545,<img src=x onerror=document.title="run">\nA,1922,<b>bold</b>\n';
 const TREE = '((human:0.1,chimp:0.12):0.08,(mouse:0.4,rat:0.42):0.3);';
@@ -30,7 +30,7 @@ const IMAGE = Buffer.from(
   'iVBORw0KGgoAAAANSUhEUgAAAAgAAAAICAIAAABLbSncAAAAEklEQVR4nGP4z8CAFWEXHbQSACj/P8Fu7N9hAAAAAElFTkSuQmCC',
   'base64',
 );
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 const data = join(packageRoot(), 'node/toolbox/tools/test-data');
 const ids: Record<string, string> = {};
@@ -49,8 +49,8 @@ async function visualize(hid: number, title: string): Promise<FrameLocator> {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.7' }));
-  const { visitor, history } = await newVisitor(url, 'ada');
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.7' }));
+  const { visitor, history } = await signUpTestUser(url, 'ada');
   const isOffered = async () => (await visitor.api<unknown[]>('/api/plugins')).length > 0;
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   await eventually('the visualisations are there', isOffered);
@@ -65,7 +65,7 @@ beforeAll(async () => {
     (await visitor.contents(history)).every(({ state }) => state === 'ok'),
   );
   browser = await TestBrowser.open('visualize');
-  await browser.signIn(url, 'ada', passwordOf('ada'));
+  await browser.signIn(url, 'ada', getTestPassword('ada'));
 });
 
 afterAll(async () => {

@@ -6,10 +6,10 @@ import { afterAll, beforeAll, describe, expect } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { TestBrowser } from '../support/chromium.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, getTestPassword, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
-const it = itWith('chromium');
+const it = itWithPrograms('chromium');
 const scratch = scratchFolder();
 let url: string;
 let browser: TestBrowser;
@@ -49,16 +49,16 @@ async function runWith(lines: string): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.32' }));
+  ({ url } = await startStandaloneTestNode({ folder: join(scratch.path, 'node'), listen: '127.0.3.32' }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
-  const { visitor, history } = await newVisitor(url, 'ada');
+  const { visitor, history } = await signUpTestUser(url, 'ada');
   ada = visitor;
   const parts = await Promise.all(['a\nb\nc\n', 'd\ne\nf\n'].map((text) => ada.paste(history, text)));
   const element_identifiers = parts.map(({ id }, index) => ({ src: 'hda', id, name: `part ${index}` }));
   const list = { type: 'history', history_id: history, collection_type: 'list', name: 'parts', element_identifiers };
   await ada.api('/api/dataset_collections', { method: 'POST', json: list });
   browser = await TestBrowser.open('workflow-editor');
-  await browser.signIn(url, 'ada', passwordOf('ada'));
+  await browser.signIn(url, 'ada', getTestPassword('ada'));
 });
 
 afterAll(async () => {

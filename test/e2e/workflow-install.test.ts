@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
-import { ToolShed, wrapperOf } from '../support/tool-shed.js';
+import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
+import { buildEchoToolWrapper, FakeToolShed } from '../support/tool-shed.js';
 
 const PACKAGES = process.env.GALAXY_TEST_CONDA_PACKAGES ?? '';
 const MASTER_KEY = 'the-master-key-of-this-test';
@@ -68,7 +68,7 @@ afterAll(async () => {
 });
 
 describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workflow install', () => {
-  let shed: ToolShed;
+  let shed: FakeToolShed;
   let revision: string;
   let url: string;
   let anna: SimulatedUser;
@@ -99,15 +99,20 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
 
   beforeAll(async () => {
     buildChannel();
-    shed = await ToolShed.start();
+    shed = await FakeToolShed.start();
     revision = await shed.publishByMercurial('ada/text', FILES, at('repository'));
     // A later revision with the same versions must not be chosen.
     shed.publish('ada/text', { files: FILES });
     // Like the system service's user, this node has no writable home folder.
     const environment = { HOME: '/dev/null', GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
-    const node = await startStandAlone({ folder: at('node'), listen: '127.0.3.132', more: settings(), environment });
+    const node = await startStandaloneTestNode({
+      folder: at('node'),
+      listen: '127.0.3.132',
+      more: settings(),
+      environment,
+    });
     url = node.url;
-    ({ visitor: anna } = await newVisitor(node.url, 'anna'));
+    ({ visitor: anna } = await signUpTestUser(node.url, 'anna'));
   });
 
   afterAll(() => shed?.stop());
@@ -261,7 +266,7 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
 
   it('installs a Format 2 workflow from a URL, and finds the revision for a subworkflow step that records none', async () => {
     const [wanted] = ['1', '2'].map((version) =>
-      shed.publish('ada/inner', { files: { 'inner.xml': wrapperOf('inner', version) } }),
+      shed.publish('ada/inner', { files: { 'inner.xml': buildEchoToolWrapper('inner', version) } }),
     );
     const inner = `{class: GalaxyWorkflow, steps: {a: {tool_id: "${shed.host}/repos/ada/inner/inner/1"}}}`;
     const server = createServer((_, response) =>

@@ -14,8 +14,8 @@ import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, runProgram, runProgramToExit, scratchFolder } from '../support/processes.js';
-import { itWith } from '../support/programs.js';
-import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
+import { itWithPrograms } from '../support/programs.js';
+import { eventually, signUpTestUser, startStandaloneTestNode } from '../support/stand-alone.js';
 
 const WORKFLOWS = join(packageRoot(), 'test/data/workflows');
 const DATA = join(packageRoot(), 'node/toolbox/tools/test-data');
@@ -43,8 +43,8 @@ let url: string;
 let visitor: SimulatedUser;
 
 beforeAll(async () => {
-  ({ url } = await startStandAlone({ folder, listen: '127.0.3.31' }));
-  ({ visitor } = await newVisitor(url, 'ada'));
+  ({ url } = await startStandaloneTestNode({ folder, listen: '127.0.3.31' }));
+  ({ visitor } = await signUpTestUser(url, 'ada'));
 });
 
 afterAll(async () => {
@@ -71,7 +71,7 @@ function textsIn(path: string): Record<string, string> {
 
 describe.concurrent('a training-style workflow produces the expected outputs', () => {
   for (const [name, programs, given] of KINDS) {
-    itWith(...programs)(name.replaceAll('_', ' '), async (test) => {
+    itWithPrograms(...programs)(name.replaceAll('_', ' '), async (test) => {
       const output = join(scratch.path, name);
       const { ok, state, problems } = await run(name, given, output);
       test.expect({ ok, state, problems }).toEqual({ ok: true, state: 'scheduled', problems: [] });
@@ -109,28 +109,31 @@ describe('galaxy-node workflow', () => {
     expect(again.stderr).toContain(`The output folder ${join(scratch.path, 'first')} is not empty.`);
   });
 
-  itWith('tabix', 'bgzip')('uploads files with the given datatype, and tabix files get their index', async () => {
-    const rows = {
-      'bed_tabix.gz': (at: number) => `chr1\t${at}\t${at + 5}\n`,
-      'gff_tabix.gz': (at: number) => `chr1\t.\tgene\t${at}\t${at + 5}\t.\t+\t.\tg\n`,
-      'juicer_medium_tabix.gz': (at: number) => `r\t0\tchr1\t${at}\t1\t0\tchr2\t7\t2\t40\t40\n`,
-    };
-    const args = Object.entries(rows).flatMap(([type, row]) => {
-      const path = join(scratch.path, type);
-      writeFileSync(path, execFileSync('bgzip', { input: row(10) + row(500) }));
-      return ['--input', `${type}=${path}`, '--datatype', `${type}=${type}`];
-    });
-    const inputs = '{bed_tabix.gz: File, gff_tabix.gz: File, juicer_medium_tabix.gz: collection}';
-    const workflow = written('typed.yml', `class: GalaxyWorkflow\nlabel: typed\ninputs: ${inputs}\nsteps: {}\n`);
-    const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRunResult;
-    const datasets = await visitor.api<{ id: string; extension?: string }[]>(`/api/histories/${history}/contents`);
-    for (const [type, row] of Object.entries(rows)) {
-      const id = datasets.find(({ extension }) => extension === type)?.id;
-      const index = await visitor.fetch(`/api/datasets/${id}/metadata_file?metadata_file=tabix_index`);
-      writeFileSync(join(scratch.path, `${type}.tbi`), index.body);
-      expect(execFileSync('tabix', [join(scratch.path, type), 'chr1:400-600']).toString()).toBe(row(500));
-    }
-  });
+  itWithPrograms('tabix', 'bgzip')(
+    'uploads files with the given datatype, and tabix files get their index',
+    async () => {
+      const rows = {
+        'bed_tabix.gz': (at: number) => `chr1\t${at}\t${at + 5}\n`,
+        'gff_tabix.gz': (at: number) => `chr1\t.\tgene\t${at}\t${at + 5}\t.\t+\t.\tg\n`,
+        'juicer_medium_tabix.gz': (at: number) => `r\t0\tchr1\t${at}\t1\t0\tchr2\t7\t2\t40\t40\n`,
+      };
+      const args = Object.entries(rows).flatMap(([type, row]) => {
+        const path = join(scratch.path, type);
+        writeFileSync(path, execFileSync('bgzip', { input: row(10) + row(500) }));
+        return ['--input', `${type}=${path}`, '--datatype', `${type}=${type}`];
+      });
+      const inputs = '{bed_tabix.gz: File, gff_tabix.gz: File, juicer_medium_tabix.gz: collection}';
+      const workflow = written('typed.yml', `class: GalaxyWorkflow\nlabel: typed\ninputs: ${inputs}\nsteps: {}\n`);
+      const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRunResult;
+      const datasets = await visitor.api<{ id: string; extension?: string }[]>(`/api/histories/${history}/contents`);
+      for (const [type, row] of Object.entries(rows)) {
+        const id = datasets.find(({ extension }) => extension === type)?.id;
+        const index = await visitor.fetch(`/api/datasets/${id}/metadata_file?metadata_file=tabix_index`);
+        writeFileSync(join(scratch.path, `${type}.tbi`), index.body);
+        expect(execFileSync('tabix', [join(scratch.path, type), 'chr1:400-600']).toString()).toBe(row(500));
+      }
+    },
+  );
 
   it("lists a workflow's inputs and missing tools", async () => {
     const known = await command('check', file);

@@ -4,7 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RequestFailed, SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { eventually, newVisitor, type StandAlone, startStandAlone } from '../support/stand-alone.js';
+import {
+  eventually,
+  type StandaloneTestNode,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const OUT = '<outputs><data name="out" format="txt"/></outputs>';
 const WRAPPERS = {
@@ -54,7 +59,7 @@ interface Run {
 }
 
 let folder: string;
-let node: StandAlone;
+let node: StandaloneTestNode;
 let anna: SimulatedUser;
 let history: string;
 
@@ -68,12 +73,12 @@ beforeAll(async () => {
       `<tool id="${id}" name="${id}" version="1" profile="21.05">${body}</tool>`,
     );
   }
-  node = await startStandAlone({
+  node = await startStandaloneTestNode({
     folder: join(folder, 'node'),
     listen: '127.0.3.131',
     more: ['--set', `tools.folders=["${tools}"]`],
   });
-  ({ visitor: anna, history } = await newVisitor(node.url, 'anna'));
+  ({ visitor: anna, history } = await signUpTestUser(node.url, 'anna'));
 });
 
 afterAll(async () => {
@@ -386,7 +391,7 @@ it("withholds a job's console output from a reader who may not read an element o
   });
   await finished(outputs[0]);
   await anna.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
-  const { visitor: reader } = await newVisitor(node.url, 'reader');
+  const { visitor: reader } = await signUpTestUser(node.url, 'reader');
   const shown = () => reader.api(`/api/jobs/${jobs[0].id}?full=true`);
   expect(await shown()).toMatchObject({ tool_stderr: 'patient7' });
   const { elements } = await anna.api<Item>(`/api/dataset_collections/${reads.id}`);

@@ -4,19 +4,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
-import { eventually, newVisitor, type StandAlone, startStandAlone } from '../support/stand-alone.js';
+import {
+  eventually,
+  type StandaloneTestNode,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../support/stand-alone.js';
 
 const STEPS = 12;
 
 let folder: string;
-let node: StandAlone;
+let node: StandaloneTestNode;
 let anna: SimulatedUser;
 let history: string;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'galaxy-workflows-'));
-  node = await startStandAlone({ folder, listen: '127.0.3.30' });
-  ({ visitor: anna, history } = await newVisitor(node.url, 'anna'));
+  node = await startStandaloneTestNode({ folder, listen: '127.0.3.30' });
+  ({ visitor: anna, history } = await signUpTestUser(node.url, 'anna'));
 });
 
 afterAll(async () => {
@@ -66,7 +71,7 @@ it('a workflow completes after its node is killed midway, with exactly one job p
   };
   await eventually('some of its jobs have ended', async () => ((await states()).ok ?? 0) >= 2);
   await node.program.killGroup();
-  node = await startStandAlone({ folder, listen: new URL(node.url).host });
+  node = await startStandaloneTestNode({ folder, listen: new URL(node.url).host });
   await eventually('all of its jobs have ended', async () => (await states()).ok === STEPS);
   const { steps, state } = await anna.api<{ steps: Step[]; state: string }>(
     `/api/invocations/${invoked.id}?step_details=true`,

@@ -21,14 +21,19 @@ import {
 import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { CLIENT_ASSET } from '../../node/remote/assets/client-asset.js';
+import { WEB_CLIENT_PACKAGE } from '../../node/remote/assets/client-asset.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
-import { differencesFromLock, nameOf, RUNTIME } from '../support/install/lock.js';
-import { fromFolder, startRegistry } from '../support/install/registry.js';
+import { findLockFileDifferences, getPackageNameFromPath, LOCKED_RUNTIME_PACKAGES } from '../support/install/lock.js';
+import { packInstalledPackage, startRegistry } from '../support/install/registry.js';
 import { type ProgramReadyInfo, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
-import { DESCRIBERS, missingFrom, RELEASES, readRecord } from '../support/releases/interface.js';
+import {
+  findRemovedInterfaceNames,
+  PUBLIC_INTERFACE_READERS,
+  RECORDED_RELEASES,
+  readReleaseRecord,
+} from '../support/releases/interface.js';
 import { eventually } from '../support/stand-alone.js';
 
 const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze', 'setpriv'].every(programPath);
@@ -109,16 +114,24 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       return at((await output(run('npm', args, { cwd: at('clone'), env: process.env }))).trim());
     };
     // Packing the web client works offline, because `npm ci` has put it in npm's cache.
-    const [archive, client] = await Promise.all([pack(), pack(`${CLIENT_ASSET.name}@${CLIENT_ASSET.version}`)]);
-    const native = RUNTIME.filter(([, { inBundle }]) => !inBundle).map(([path]) => join(packageRoot(), path));
+    const [archive, client] = await Promise.all([
+      pack(),
+      pack(`${WEB_CLIENT_PACKAGE.name}@${WEB_CLIENT_PACKAGE.version}`),
+    ]);
+    const native = LOCKED_RUNTIME_PACKAGES.filter(([, { inBundle }]) => !inBundle).map(([path]) =>
+      join(packageRoot(), path),
+    );
     // A native module depends on a version range of detect-libc. Offer a newer release to check that the locked one is
     // installed.
     mkdirSync(at('later'));
     writeFileSync(at('later/package.json'), JSON.stringify({ name: 'detect-libc', version: '2.99.0' }));
     registry = await startRegistry([
-      ...native.filter((path) => existsSync(path)).map(fromFolder),
-      fromFolder(at('later')),
-      { manifest: { name: CLIENT_ASSET.name, version: CLIENT_ASSET.version }, archive: readFileSync(client) },
+      ...native.filter((path) => existsSync(path)).map(packInstalledPackage),
+      packInstalledPackage(at('later')),
+      {
+        manifest: { name: WEB_CLIENT_PACKAGE.name, version: WEB_CLIENT_PACKAGE.version },
+        archive: readFileSync(client),
+      },
     ]);
     const env = { ...spawnOptions().env, HOME: at('prefix') };
     const args = [
@@ -142,7 +155,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
 
   it('is installed by a user without privileges, with the locked versions and no warning about Node.js', () => {
     expect(installStderr).not.toMatch(/EBADENGINE|deprecated/);
-    expect(differencesFromLock(installed())).toEqual([]);
+    expect(findLockFileDifferences(installed())).toEqual([]);
   });
 
   it('has no tests and no sources, and its programs import only what is installed with it', () => {
@@ -158,14 +171,16 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       /(?:^(?:let [\w$]+ = )?require\(|\bimportApart\(|\bawait \(?import\(|\.href\)\()"((?:@[\w-]+\/)?\w[\w.-]*)["/]/gm;
     const names = new Set(code.flatMap((text) => Array.from(text.matchAll(imports), ([, name = '']) => name)));
     expect(names).toContain('level');
-    const there = new Set(RUNTIME.map(([path]) => nameOf(path)));
+    const there = new Set(LOCKED_RUNTIME_PACKAGES.map(([path]) => getPackageNameFromPath(path)));
     const { builtinModules } = process.getBuiltinModule('node:module');
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
   });
 
   it('exports every module and name of each earlier release, with working libraries', async () => {
-    const modules = await DESCRIBERS.modules(installed());
-    expect(RELEASES.flatMap((release) => missingFrom(modules, readRecord(release, 'modules')))).toEqual([]);
+    const modules = await PUBLIC_INTERFACE_READERS.modules(installed());
+    expect(
+      RECORDED_RELEASES.flatMap((release) => findRemovedInterfaceNames(modules, readReleaseRecord(release, 'modules'))),
+    ).toEqual([]);
     const program = `const load = (path) => import('distributed-galaxy/dist/' + path);
       console.log(String((await (await load('protocol/trust/identity.js')).NodeKey.generate()).peerId));`;
     const args = ['--input-type=module', '--eval', program];
@@ -259,7 +274,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
 
     const isServed = async () => (await fetch(`${url}/static/dist/base.css`, { method: 'HEAD' })).ok;
     await eventually('the client is served', isServed);
-    expect(existsSync(folder('galaxy-client', CLIENT_ASSET.version, 'asset.json'))).toBe(true);
+    expect(existsSync(folder('galaxy-client', WEB_CLIENT_PACKAGE.version, 'asset.json'))).toBe(true);
     expect(await output(run(at('prefix/bin/galaxy-node'), ['query', '--csv', 'SELECT tool FROM jobs']))).toMatch(
       /shout/,
     );

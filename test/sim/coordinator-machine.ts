@@ -5,21 +5,21 @@
 import {
   type Coordinator,
   type CoordinatorDeps,
-  type CoordinatorParts,
   createCoordinator,
+  type ExposedCoordinatorServices,
 } from '../../coordinator/coordinator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
-import type { Chance } from './chance.js';
-import { Gone, Machine, type Surroundings } from './machine.js';
-import { initialise } from './node-machine.js';
+import { type SimEnvironment, SimMachine, SimUnavailableError } from './machine.js';
+import { initSimDataFolder } from './node-machine.js';
+import type { SimRandom } from './random.js';
 import type { SimulatedEtcd } from './standby/etcd.js';
 
 const DEFAULTS = loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
-export class CoordinatorMachine extends Machine {
+export class CoordinatorMachine extends SimMachine {
   createDoor: NonNullable<CoordinatorDeps['createDoor']> = (_deps, { listen }) => ({ address: `http://${listen}` });
   etcd: SimulatedEtcd | undefined;
   private coordinator: Coordinator | undefined;
@@ -28,22 +28,28 @@ export class CoordinatorMachine extends Machine {
     name: string,
     address: string,
     readonly key: NodeKey,
-    world: Surroundings,
-    chance: Chance,
+    world: SimEnvironment,
+    chance: SimRandom,
     private readonly options: Partial<CoordinatorOptions> = {},
     /** Enrolment data. If given, the machine starts as a standby. */
     enrolment?: string,
   ) {
     super(name, address, world, chance);
-    initialise(this.folder, 'coordinator', key, chance, enrolment === undefined ? {} : { fromKey: true, enrolment });
+    initSimDataFolder(
+      this.folder,
+      'coordinator',
+      key,
+      chance,
+      enrolment === undefined ? {} : { fromKey: true, enrolment },
+    );
   }
 
-  get parts(): CoordinatorParts {
+  get parts(): ExposedCoordinatorServices {
     return this.running.parts;
   }
 
   get running(): Coordinator {
-    if (this.coordinator === undefined) throw new Gone(`${this.name} is not running`);
+    if (this.coordinator === undefined) throw new SimUnavailableError(`${this.name} is not running`);
     return this.coordinator;
   }
 
@@ -80,10 +86,10 @@ export class CoordinatorMachine extends Machine {
 
   /** Recreates the data folder from the saved key, as `galaxy-coordinator init` does. */
   makeFromKey(): void {
-    initialise(this.folder, 'coordinator', this.key, this.chance, { fromKey: true });
+    initSimDataFolder(this.folder, 'coordinator', this.key, this.chance, { fromKey: true });
   }
 
-  ask<T>(work: (parts: CoordinatorParts) => Promise<T>): Promise<T> {
+  ask<T>(work: (parts: ExposedCoordinatorServices) => Promise<T>): Promise<T> {
     return this.command(({ parts }) => work(parts));
   }
 
@@ -91,7 +97,7 @@ export class CoordinatorMachine extends Machine {
   command<T>(work: (coordinator: Coordinator) => Promise<T>): Promise<T> {
     const { process, coordinator } = this;
     if (process === undefined || coordinator === undefined)
-      return Promise.reject(new Gone(`${this.name} is not running`));
+      return Promise.reject(new SimUnavailableError(`${this.name} is not running`));
     return process.answer(coordinator.settled().then(() => work(coordinator)));
   }
 

@@ -1,17 +1,20 @@
 /** A scripted network of three nodes whose tools and genomes differ, with a user at the first. */
 import { expect, onTestFinished, vi } from 'vitest';
-import { historyOf, playScript, type Scene, type Script } from './mutations/scene.js';
+import { getFirstHistoryId, runSimScenario, type SimScenario, type SimScenarioDriver } from './mutations/scenario.js';
 import { referenceDisk } from './reference-disk.js';
-import { parseOutput } from './tools.js';
+import { parseSimToolOutput } from './tools.js';
 
-export const MAPPER = { id: 'mapper', readsGenome: true };
-export const COMPLETE = {
-  tools: [MAPPER, { id: 'caller' }, { id: 'special' }],
+export const MAPPER_TOOL = { id: 'mapper', readsGenome: true };
+export const COMPLETE_NODE_SETUP = {
+  tools: [MAPPER_TOOL, { id: 'caller' }, { id: 'special' }],
   genomes: { hg38: 'ACGT', mm10: 'CCCC' },
 };
-export const DIFFERENT = { tools: [MAPPER, { id: 'caller', version: '2.0' }], genomes: { dm6: 'GGGG', hg38: 'TTTT' } };
-export const OFFLOADS = { 'jobs.offload': true };
-export const LENDS = { 'jobs.lend': true };
+export const MISMATCHED_NODE_SETUP = {
+  tools: [MAPPER_TOOL, { id: 'caller', version: '2.0' }],
+  genomes: { dm6: 'GGGG', hg38: 'TTTT' },
+};
+export const OFFLOADING_NODE_OPTIONS = { 'jobs.offload': true };
+export const LENDING_NODE_OPTIONS = { 'jobs.lend': true };
 
 interface ResponseBody {
   id: string;
@@ -20,7 +23,7 @@ interface ResponseBody {
   steps: { id: string; order_index: number }[];
 }
 
-async function annaAtUppsala(scene: Scene) {
+async function annaAtUppsala(scene: SimScenarioDriver) {
   const { world, web } = scene;
   const [uppsala, freiburg] = [scene.node('Uppsala'), scene.node('Freiburg')];
   const anna = await scene.user('anna', uppsala);
@@ -43,7 +46,7 @@ async function annaAtUppsala(scene: Scene) {
     view,
     hold: (isHeld = true) => uppsala.services.domain.jobs.lock(isHeld),
     run: (tool: string, ref?: string) => scene.run(anna, tool, input, ref ? { ref } : {}),
-    output: async ({ output }: { output: string }) => parseOutput((await scene.result(anna, output)).text),
+    output: async ({ output }: { output: string }) => parseSimToolOutput((await scene.result(anna, output)).text),
     /** Invokes a workflow with `steps` after a step named `pause`. Returns a function that resumes it. */
     async invokePaused(steps: object) {
       const pause = { type: 'pause', in: { input: 'reads' } };
@@ -51,7 +54,7 @@ async function annaAtUppsala(scene: Scene) {
         workflow: { class: 'GalaxyWorkflow', name: 'paused', inputs: { reads: 'data' }, steps: { pause, ...steps } },
       });
       const { id } = await api('POST', `/api/workflows/${workflow.id}/invocations`, {
-        history_id: historyOf(anna),
+        history_id: getFirstHistoryId(anna),
         inputs: { 0: { src: 'hda', id: input } },
       });
       return async () => {
@@ -72,11 +75,16 @@ async function annaAtUppsala(scene: Scene) {
   };
 }
 
-export function play(
-  setups: NonNullable<Script['setups']>,
+export function runWithDifferingNodes(
+  setups: NonNullable<SimScenario['setups']>,
   scenario: (at: Awaited<ReturnType<typeof annaAtUppsala>>) => Promise<void>,
 ) {
-  return playScript({ nodes: 3, hasWeb: true, setups, play: async (scene) => scenario(await annaAtUppsala(scene)) });
+  return runSimScenario({
+    nodes: 3,
+    hasWeb: true,
+    setups,
+    play: async (scene) => scenario(await annaAtUppsala(scene)),
+  });
 }
 
 /** Blocks the hashing of a reference file until the returned function is called. */

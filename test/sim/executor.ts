@@ -1,10 +1,13 @@
-/** Runs the jobs of a simulated node. Uploads use the real code (node/jobs/upload/fetch-run.ts), and tools.ts interprets tools. */
+/**
+ * Runs the jobs of a simulated node. Uploads use the real code (node/jobs/upload/fetch-run.ts), and tools.ts interprets
+ * tools.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import {
   getRunFolderPaths,
   type JobExecutor,
-  type RunEvents,
+  type JobRunCallbacks,
   type RunResult,
   type RunSpec,
 } from '../../node/jobs/run-spec.js';
@@ -12,12 +15,12 @@ import { runUploadJob } from '../../node/jobs/upload/fetch-run.js';
 import { computeBlobId, encodeManifest } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Chance } from './chance.js';
-import { runCommand, toolOfCommand } from './tools.js';
+import type { SimRandom } from './random.js';
+import { parseSimToolId, runSimToolCommand } from './tools.js';
 
 const datatypes = createDatatypes();
 /** The shell's exit code for a program that does not start. */
-export const BROKEN_PROGRAM = 127;
+export const BROKEN_PROGRAM_EXIT_CODE = 127;
 
 type PartialRunResult = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
 
@@ -26,7 +29,7 @@ export class SimExecutor implements JobExecutor {
   private readonly listeners = new Set<() => void>();
 
   constructor(
-    private readonly deps: { clock: Clock; chance: Chance },
+    private readonly deps: { clock: Clock; chance: SimRandom },
     private readonly options: { slots: number; runMs?: () => number | undefined; failingTools: ReadonlySet<string> },
   ) {}
 
@@ -38,7 +41,7 @@ export class SimExecutor implements JobExecutor {
     return this.options.slots - this.running.size;
   }
 
-  run(spec: RunSpec, events: RunEvents): boolean {
+  run(spec: RunSpec, events: JobRunCallbacks): boolean {
     if (this.free() <= 0) return false;
     void this.simulateRun(spec, events);
     return true;
@@ -53,7 +56,7 @@ export class SimExecutor implements JobExecutor {
     return () => this.listeners.delete(listener);
   }
 
-  private async simulateRun(spec: RunSpec, events: RunEvents): Promise<void> {
+  private async simulateRun(spec: RunSpec, events: JobRunCallbacks): Promise<void> {
     const { clock, chance } = this.deps;
     const key = `${spec.job}/${spec.attempt}`;
     const startedAt = clock.now();
@@ -91,11 +94,11 @@ export class SimExecutor implements JobExecutor {
   }
 
   private execute(script: string): { exitCode: number; text: string; message?: string } {
-    if (this.options.failingTools.has(toolOfCommand(script) ?? '')) {
-      return { exitCode: BROKEN_PROGRAM, text: '', message: 'The program does not start.' };
+    if (this.options.failingTools.has(parseSimToolId(script) ?? '')) {
+      return { exitCode: BROKEN_PROGRAM_EXIT_CODE, text: '', message: 'The program does not start.' };
     }
     try {
-      return { exitCode: 0, text: runCommand(script, this.deps.chance) };
+      return { exitCode: 0, text: runSimToolCommand(script, this.deps.chance) };
     } catch (error) {
       return { exitCode: 1, text: '', message: (error as Error).message };
     }
@@ -103,7 +106,7 @@ export class SimExecutor implements JobExecutor {
 }
 
 /** Computes the blob id of a text that fits in one chunk. */
-export function blobOf(text: string): string {
+export function computeTextBlobId(text: string): string {
   const bytes = Buffer.from(text);
   return computeBlobId(encodeManifest(bytes.length, blake3(bytes)));
 }

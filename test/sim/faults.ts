@@ -4,15 +4,15 @@
  */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Chance } from './chance.js';
-import { Broken } from './checks.js';
-import type { Community } from './community.js';
-import { Losses } from './losses.js';
-import { Gone, type Machine } from './machine.js';
+import { InvariantViolation } from './checks.js';
+import { DataLossInjector } from './losses.js';
+import { type SimMachine, SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import { Operator } from './operator.js';
-import type { Researcher } from './researcher.js';
-import type { World } from './world.js';
+import { SimOperator } from './operator.js';
+import type { SimRandom } from './random.js';
+import type { SimResearcher } from './researcher.js';
+import type { SimUserPopulation } from './user-population.js';
+import type { SimCluster } from './world.js';
 
 const MEAN_INTERVAL_MS = 20_000;
 /**
@@ -28,22 +28,22 @@ const SHUTDOWN_MS_MAX = 2 * 60_000;
 
 type WeightedFault = [weight: number, inject: (node: NodeMachine) => void];
 
-export class Faults {
-  private readonly operator: Operator;
-  private readonly losses: Losses;
+export class FaultInjector {
+  private readonly operator: SimOperator;
+  private readonly losses: DataLossInjector;
   private readonly kinds: WeightedFault[];
   private end = 0;
-  private readonly uploading = new Set<Researcher>();
+  private readonly uploading = new Set<SimResearcher>();
 
   constructor(
-    private readonly world: World,
-    private readonly community: Community,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly community: SimUserPopulation,
+    private readonly chance: SimRandom,
   ) {
-    this.operator = new Operator(world, chance);
-    this.losses = new Losses(world, this.operator, chance);
+    this.operator = new SimOperator(world, chance);
+    this.losses = new DataLossInjector(world, this.operator, chance);
     const { losses } = this;
-    const any = () => chance.pick(world.machines) as Machine;
+    const any = () => chance.pick(world.machines) as SimMachine;
     const kinds: WeightedFault[] = [
       [3, (node) => this.kill(node)],
       [2, () => this.cutPower(any())],
@@ -130,17 +130,17 @@ export class Faults {
     }
   }
 
-  private other(node: Machine): Machine {
-    return this.chance.pick(this.world.machines.filter((one) => one !== node)) as Machine;
+  private other(node: SimMachine): SimMachine {
+    return this.chance.pick(this.world.machines.filter((one) => one !== node)) as SimMachine;
   }
 
-  private kill(machine: Machine): void {
+  private kill(machine: SimMachine): void {
     if (!machine.isRunning) return;
     machine.kill();
     this.operator.startLater(machine, 'is killed');
   }
 
-  private killAtWrite(machine: Machine): void {
+  private killAtWrite(machine: SimMachine): void {
     if (!machine.isRunning) return;
     machine.diesAtWrite = true;
     machine.onDeath = () => this.operator.startLater(machine, 'crashed during a write');
@@ -163,13 +163,13 @@ export class Faults {
       gone.then(() => {
         const tookMs = Math.round(time.now - since);
         if (tookMs > SHUTDOWN_MS_MAX)
-          throw new Broken('limits hold', `${node.name} took ${tookMs} ms to shut down`, [node.name]);
+          throw new InvariantViolation('limits hold', `${node.name} took ${tookMs} ms to shut down`, [node.name]);
         this.operator.startLater(node, 'has shut down');
       }),
     );
   }
 
-  private cutPower(machine: Machine): void {
+  private cutPower(machine: SimMachine): void {
     if (!machine.isRunning) return;
     machine.cutPower();
     this.operator.startLater(machine, 'has no power');
@@ -183,12 +183,12 @@ export class Faults {
     const sent = coordinator.ask(() => coordinator.running.rehome({ login: user.name }, to.key.peerId));
     this.operator.watch(
       sent.catch((error: unknown) => {
-        if (!(error instanceof Gone) && !isDomainError(error)) throw error;
+        if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
       }),
     );
   }
 
-  private cut(from: Machine, to: Machine, isBoth: boolean): void {
+  private cut(from: SimMachine, to: SimMachine, isBoth: boolean): void {
     const { network, trace } = this.world;
     trace.step(`traffic from ${from.name} to ${to.name} is blocked${isBoth ? ' in both directions' : ''}`);
     network.cut(from.name, to.name);
@@ -200,7 +200,7 @@ export class Faults {
     });
   }
 
-  private isolate(node: Machine): void {
+  private isolate(node: SimMachine): void {
     const { network, trace, machines } = this.world;
     const others = machines.filter((one) => one !== node);
     trace.step(`${node.name} is partitioned from all machines`);
@@ -221,7 +221,7 @@ export class Faults {
    * Partitions a user's home while jobs run. The user keeps reading results there, and also sends a request to the
    * network address.
    */
-  private async cutUplinkDuringJobs(user: Researcher, home: NodeMachine): Promise<void> {
+  private async cutUplinkDuringJobs(user: SimResearcher, home: NodeMachine): Promise<void> {
     const { analyses } = this.community;
     await analyses.runChain(user);
     this.isolate(home);
@@ -236,7 +236,7 @@ export class Faults {
    * Changes a history's sharing, kills the owner's home or the coordinator, and then lets the reader request the
    * history.
    */
-  private async killAfterSharing(user: Researcher, home: NodeMachine): Promise<void> {
+  private async killAfterSharing(user: SimResearcher, home: NodeMachine): Promise<void> {
     const { sharing } = this.community;
     const readLater = await sharing.changeOne(user);
     await this.world.time.sleep(REPLICATION_MS);
@@ -245,7 +245,7 @@ export class Faults {
   }
 
   /** Runs a fault that needs an active user, with a random user whose home is the node. */
-  private withUserOf(node: NodeMachine, play: (user: Researcher) => Promise<void>): void {
+  private withUserOf(node: NodeMachine, play: (user: SimResearcher) => Promise<void>): void {
     const user = this.chance.pick(this.community.users.filter((one) => one.isReady && isHomeOf(node, one)));
     if (user !== undefined) this.operator.watch(user.tolerating(play(user)));
   }
@@ -266,7 +266,7 @@ export class Faults {
     this.operator.watch(Promise.all(uploads).then(endHome));
   }
 
-  private setClock(node: Machine): void {
+  private setClock(node: SimMachine): void {
     const ms = this.chance.int(-40_000, 40_000);
     this.world.trace.step(`the clock of ${node.name} is set ${ms} ms off`);
     node.calendar.offsetMs = ms;
@@ -275,7 +275,7 @@ export class Faults {
     });
   }
 
-  private slowDisk(node: Machine): void {
+  private slowDisk(node: SimMachine): void {
     this.world.trace.step(`the disk of ${node.name} is slow`);
     node.diskMs = { min: 50, max: 2000 };
     this.operator.later(() => {
@@ -283,7 +283,7 @@ export class Faults {
     });
   }
 
-  private fillDisk(node: Machine): void {
+  private fillDisk(node: SimMachine): void {
     this.world.trace.step(`the disk of ${node.name} is full`);
     node.isFull = true;
     this.operator.later(() => {
@@ -293,6 +293,6 @@ export class Faults {
   }
 }
 
-function isHomeOf(node: NodeMachine, { account }: Researcher): boolean {
+function isHomeOf(node: NodeMachine, { account }: SimResearcher): boolean {
   return account !== undefined && node.isServing && node.parts.homes.status(account).at === 'here';
 }

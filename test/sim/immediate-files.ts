@@ -11,7 +11,7 @@ type Functions = Record<string, Call>;
 /** `fs` functions that are left alone because they do not use a plain error-first callback. */
 const UNPATCHED = new Set(['exists', 'watch', 'opendir']);
 
-export function answerFilesAtOnce(): () => void {
+export function installSynchronousFileIo(): () => void {
   const functions = fs as unknown as Functions;
   const promises = fs.promises as unknown as Functions;
   const before = { functions: { ...functions }, promises: { ...promises } };

@@ -1,9 +1,9 @@
 /** Generates the institutions of a random simulation: their nodes, software, lending and placement rules. */
 import type { NodeOptions } from '../../node/options.js';
-import type { Chance } from './chance.js';
 import type { NodeMachine, NodeSetup } from './node-machine.js';
+import type { SimRandom } from './random.js';
 import type { SimTool } from './tools.js';
-import { nameOfNode } from './world.js';
+import { getSimNodeName } from './world.js';
 
 /** Each tool with the share of nodes that have it. The versions of a tool are in ascending order. */
 const TOOLS: readonly [SimTool, number][] = [
@@ -25,7 +25,7 @@ const GENOMES = {
  */
 const PARTNERS_MIN = 2;
 
-export class Institutions {
+export class RandomInstitutions {
   /** Setups of the initial nodes, by node name. */
   readonly setups: Record<string, NodeSetup> = {};
   /** Whether this simulation has placement rules and local-only accounts. */
@@ -34,19 +34,20 @@ export class Institutions {
 
   constructor(
     nodes: number,
-    private readonly chance: Chance,
+    private readonly chance: SimRandom,
   ) {
     const owners: string[] = [];
     // Give most additional nodes to one institution, so that it often has enough nodes for local-only accounts.
-    const largest = nameOfNode(chance.int(0, PARTNERS_MIN + 1));
+    const largest = getSimNodeName(chance.int(0, PARTNERS_MIN + 1));
     for (let index = 0; index < nodes; index++) {
       const isSibling = index > PARTNERS_MIN && chance.is(0.45);
       const sibling = chance.is(0.8) ? largest : (chance.pick(owners) as string);
-      owners.push(isSibling ? sibling : nameOfNode(index));
+      owners.push(isSibling ? sibling : getSimNodeName(index));
     }
     this.hasRules = chance.is(0.6);
     if (this.hasRules) this.drawRules([...new Set(owners)]);
-    for (const [index, institution] of owners.entries()) this.setups[nameOfNode(index)] = this.drawNode(institution);
+    for (const [index, institution] of owners.entries())
+      this.setups[getSimNodeName(index)] = this.drawNode(institution);
   }
 
   /** Whether the rules of both institutions allow data of the first at the second. */

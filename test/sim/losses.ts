@@ -6,31 +6,31 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { NODE_NAMESPACE } from '../../node/namespaces.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import type { Chance } from './chance.js';
-import { Broken } from './checks.js';
-import type { Backup, Machine } from './machine.js';
+import { InvariantViolation } from './checks.js';
+import type { SimMachine, SimMachineBackup } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import type { Operator } from './operator.js';
-import type { World } from './world.js';
+import type { SimOperator } from './operator.js';
+import type { SimRandom } from './random.js';
+import type { SimCluster } from './world.js';
 
 const DRAIN_MAX_MS = 20 * 60_000;
 const LOSSES_MAX = 2;
 const POLL_MS = 200;
 const STALE_FOLDER_ERROR_CODES = ['register/restored', 'register/old-boot', 'register/second-boot'];
 
-export class Losses {
+export class DataLossInjector {
   private draining: NodeMachine | undefined;
   /** Cancels the pending disk loss, which is waiting for the machine's data to become safe. */
   private cancelDiskLoss: (() => void) | undefined;
-  private readonly backups = new Map<Machine, Backup>();
+  private readonly backups = new Map<SimMachine, SimMachineBackup>();
   /** Restored or cloned nodes, which the coordinator may legitimately reject for an outdated data folder. */
   private readonly possiblyStale = new Set<NodeMachine>();
   private readonly destroyed: NodeMachine[] = [];
 
   constructor(
-    private readonly world: World,
-    private readonly operator: Operator,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly operator: SimOperator,
+    private readonly chance: SimRandom,
   ) {
     world.onEnd = (node, problem) => this.handleExit(node, problem);
   }
@@ -80,7 +80,7 @@ export class Losses {
     });
   }
 
-  backUp(machine: Machine): void {
+  backUp(machine: SimMachine): void {
     if (!machine.isRunning) return;
     this.backups.set(machine, machine.backUp());
     this.world.trace.step(`a backup of ${machine.name} is made`);
@@ -111,7 +111,7 @@ export class Losses {
 
   flipBit(): void {
     const { world, chance } = this;
-    const machine = chance.pick(world.machines) as Machine;
+    const machine = chance.pick(world.machines) as SimMachine;
     const blob = chance.pick(world.watch.damageable(machine));
     if (blob === undefined) return;
     world.watch.damage(machine, blob, chance);
@@ -130,7 +130,11 @@ export class Losses {
     while (this.draining !== undefined && this.operator.failures.length === 0) {
       const { name } = this.draining;
       if (time.now > end)
-        throw new Broken('a drain ends', `${name} cannot finish its drain although all machines are running`, [name]);
+        throw new InvariantViolation(
+          'a drain ends',
+          `${name} cannot finish its drain although all machines are running`,
+          [name],
+        );
       await time.sleep(1000);
       await this.operator.mendAll();
     }
@@ -158,7 +162,7 @@ export class Losses {
     return this.draining !== undefined || this.cancelDiskLoss !== undefined;
   }
 
-  private whenSafe(machine: Machine, nodes: readonly NodeMachine[], burn: () => void): void {
+  private whenSafe(machine: SimMachine, nodes: readonly NodeMachine[], burn: () => void): void {
     const { time, watch } = this.world;
     if (this.isBusy || watch.lost.length >= LOSSES_MAX) return;
     this.cancelDiskLoss = time.every(POLL_MS, () => {
@@ -191,12 +195,12 @@ export class Losses {
       operator.startLater(node, 'was told to rejoin');
     } else {
       const promise = node === this.draining ? 'a drain ends well' : 'a node keeps running';
-      operator.failures.push(new Broken(promise, `${node.name} exits: ${problem?.message}`, [node.name]));
+      operator.failures.push(new InvariantViolation(promise, `${node.name} exits: ${problem?.message}`, [node.name]));
     }
   }
 }
 
 /** Whether the backup was taken after the node joined. An earlier backup restores a standalone node. */
-function wasMember({ folder }: Backup): boolean {
+function wasMember({ folder }: SimMachineBackup): boolean {
   return existsSync(join(folder, 'peers.json'));
 }

@@ -26,25 +26,25 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import { type Store, type StoreFactory, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
-import { ForgetfulDisk } from '../support/forgetful-disk.js';
-import { MemoryStore, Rows } from '../support/memory-store.js';
-import type { Chance } from './chance.js';
+import { PowerLossDisk } from '../support/forgetful-disk.js';
+import { MemoryStore, MemoryStoreRows } from '../support/memory-store.js';
 import type { SimNetwork } from './network.js';
+import type { SimRandom } from './random.js';
 import { MachineClock, type VirtualTime } from './time.js';
-import type { Trace } from './trace.js';
+import type { SimTrace } from './trace.js';
 
-export interface Surroundings {
+export interface SimEnvironment {
   time: VirtualTime;
   network: SimNetwork;
-  trace: Trace;
+  trace: SimTrace;
   /** Parent folder of all machines' data folders. */
   folder: string;
 }
 
 /** An expected request failure in a simulation, such as the process exiting while the caller waits. */
-export class Gone extends Error {}
+export class SimUnavailableError extends Error {}
 
-export class Process {
+export class SimProcess {
   private readonly controller = new AbortController();
   readonly clock: MachineClock;
 
@@ -64,7 +64,7 @@ export class Process {
 
   end(): void {
     this.clock.stop();
-    this.controller.abort(new Gone('the process has exited'));
+    this.controller.abort(new SimUnavailableError('the process has exited'));
   }
 
   /** Settles with `work`, or rejects if the process exits first, as a remote caller would observe. */
@@ -78,12 +78,12 @@ export class Process {
   }
 }
 
-export interface Backup {
-  rows: Rows;
+export interface SimMachineBackup {
+  rows: MemoryStoreRows;
   folder: string;
 }
 
-export abstract class Machine {
+export abstract class SimMachine {
   readonly calendar = { offsetMs: 0 };
   /** Range for the duration of one store write. */
   diskMs = { min: 0, max: 3 };
@@ -95,15 +95,15 @@ export abstract class Machine {
   onCommit: (ops: readonly StoreOp[]) => void = () => {};
   /** Time at which the data folder was last restored from a backup, or -1. */
   restoredAt = -1;
-  protected process: Process | undefined;
-  private rows = new Rows();
+  protected process: SimProcess | undefined;
+  private rows = new MemoryStoreRows();
   private generation = 0;
 
   constructor(
     readonly name: string,
     readonly address: string,
-    protected readonly world: Surroundings,
-    protected readonly chance: Chance,
+    protected readonly world: SimEnvironment,
+    protected readonly chance: SimRandom,
   ) {}
 
   get isRunning(): boolean {
@@ -144,7 +144,7 @@ export abstract class Machine {
   }
 
   /** Returns a snapshot of the rows and blobs that are currently on the disk. */
-  inventory(): Pick<Machine, 'hasRow' | 'hasBlob'> {
+  inventory(): Pick<SimMachine, 'hasRow' | 'hasBlob'> {
     const rows = this.rows.copy();
     const folder = `${this.folder}/blobs`;
     const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [];
@@ -158,7 +158,7 @@ export abstract class Machine {
   }
 
   /** Flips a random bit in a blob's file, and returns the original content. */
-  flipBit(blob: string, chance: Chance): Buffer {
+  flipBit(blob: string, chance: SimRandom): Buffer {
     const path = this.pathOf(blob);
     const original = readFileSync(path);
     const bytes = Buffer.from(original);
@@ -185,12 +185,12 @@ export abstract class Machine {
   /** Stops the machine and destroys all data on its disk. */
   burn(): void {
     this.end(false);
-    this.rows = new Rows();
+    this.rows = new MemoryStoreRows();
     rmSync(this.folder, { recursive: true, force: true });
   }
 
   /** Backs up the store and the data folder, replacing any earlier backup of the same name. */
-  backUp(name = 'backup'): Backup {
+  backUp(name = 'backup'): SimMachineBackup {
     const folder = join(this.world.folder, `${name} of ${this.name}`);
     rmSync(folder, { recursive: true, force: true });
     cpSync(this.folder, folder, { recursive: true, preserveTimestamps: true });
@@ -198,7 +198,7 @@ export abstract class Machine {
   }
 
   /** Replaces the store and the data folder with a backup. */
-  restore({ rows, folder }: Backup): void {
+  restore({ rows, folder }: SimMachineBackup): void {
     this.rows = rows.copy();
     this.restoredAt = this.world.time.now;
     rmSync(this.folder, { recursive: true, force: true });
@@ -218,7 +218,7 @@ export abstract class Machine {
   }
 
   private exitNotifiesPeers = true;
-  private disk: ForgetfulDisk | undefined;
+  private disk: PowerLossDisk | undefined;
 
   private pathOf(blob: string): string {
     return `${this.folder}/blobs/${blob.slice(-2)}/${blob}`;
@@ -232,18 +232,18 @@ export abstract class Machine {
     else mkdirSync(this.folder, { recursive: true });
   }
 
-  protected async begin(): Promise<Process> {
+  protected async begin(): Promise<SimProcess> {
     if (this.process !== undefined) throw new Error(`${this.name} is already running`);
-    const process = new Process(this.world.time, this.calendar);
+    const process = new SimProcess(this.world.time, this.calendar);
     this.process = process;
-    this.disk = await ForgetfulDisk.watch(this.folder);
+    this.disk = await PowerLossDisk.watch(this.folder);
     return process;
   }
 
   /** Returns the simulated runtime dependencies for a program on this machine. */
-  protected surroundings(process: Process): {
+  protected surroundings(process: SimProcess): {
     clock: Clock;
-    random: Chance;
+    random: SimRandom;
     logger: Logger;
     createHost: P2pHostFactory;
     stores: StoreFactory;
@@ -265,7 +265,7 @@ export abstract class Machine {
     };
   }
 
-  private blobDisk(process: Process): DiskOperations {
+  private blobDisk(process: SimProcess): DiskOperations {
     const orDie = async (work: () => Promise<void>) => {
       if (process.isGone) return new Promise<void>(() => {});
       if (!this.diesAtWrite) return work();
@@ -286,7 +286,7 @@ export abstract class Machine {
   }
 
   /** Crashes the process during a write. The returned promise never settles, so the caller never resumes. */
-  private die(process: Process, at: string): Promise<void> {
+  private die(process: SimProcess, at: string): Promise<void> {
     if (!process.isGone) {
       this.diesAtWrite = false;
       this.world.trace.step(`${this.name} crashes during ${at}`);
@@ -296,7 +296,7 @@ export abstract class Machine {
     return new Promise(() => {});
   }
 
-  private stores(process: Process): StoreFactory {
+  private stores(process: SimProcess): StoreFactory {
     const { rows } = this;
     let open: Store | undefined;
     return {
@@ -314,7 +314,7 @@ export abstract class Machine {
     };
   }
 
-  private async write(process: Process, folder: string, save: () => void): Promise<void> {
+  private async write(process: SimProcess, folder: string, save: () => void): Promise<void> {
     const { chance } = this;
     await new Promise<void>((resolve) =>
       process.clock.after(chance.int(this.diskMs.min, this.diskMs.max + 1), resolve),

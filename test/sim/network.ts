@@ -9,18 +9,18 @@ import type { P2pHostFactory } from '../../protocol/runtime/p2p/create-host.js';
 import type {
   ConnectionGate,
   GossipValidationResult,
-  Host,
+  P2pHost,
   StreamHandler,
   StreamLimits,
 } from '../../protocol/runtime/p2p/host.js';
 import { hostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import { raceWithAbortSignal } from '../../protocol/runtime/waiting/deadline.js';
-import type { Chance } from './chance.js';
-import { SimStream, type Word } from './stream.js';
+import type { SimRandom } from './random.js';
+import { SimStream, type SimStreamFrame } from './stream.js';
 
 type Time = Pick<Clock, 'monotonic' | 'after'>;
 
-export interface NetworkOptions {
+export interface SimNetworkOptions {
   /** Range of the one-way latency. */
   delayMs: { min: number; max: number };
   /** Share of gossip messages that never arrive. */
@@ -30,7 +30,7 @@ export interface NetworkOptions {
   bytesPerMs: number;
 }
 
-export const NETWORK_DEFAULTS: NetworkOptions = {
+export const SIM_NETWORK_DEFAULTS: SimNetworkOptions = {
   delayMs: { min: 1, max: 30 },
   gossipLoss: 0.02,
   deafMs: { min: 15_000, max: 30_000 },
@@ -54,8 +54,8 @@ export class SimNetwork {
 
   constructor(
     readonly time: Time,
-    readonly chance: Chance,
-    readonly options: NetworkOptions = NETWORK_DEFAULTS,
+    readonly chance: SimRandom,
+    readonly options: SimNetworkOptions = SIM_NETWORK_DEFAULTS,
   ) {}
 
   /**
@@ -244,7 +244,7 @@ class LinkEnd {
   }
 
   stream(id: number, protocol: string, onClosed: () => void): SimStream {
-    const send = (frame: Word) => {
+    const send = (frame: SimStreamFrame) => {
       const bytes = typeof frame === 'object' && 'bytes' in frame ? frame.bytes.length : 0;
       this.link.send(this, () => this.link.other(this).streams.get(id)?.hear(frame), bytes);
     };
@@ -272,7 +272,7 @@ const echo: StreamHandler = async (stream) => {
   for await (const bytes of stream.source()) await stream.write(bytes);
 };
 
-export class SimHost implements Host {
+export class SimHost implements P2pHost {
   private readonly connections = new Map<string, LinkEnd[]>();
   private readonly served = new Map<string, ProtocolRegistration>();
   private readonly listeners = new Set<(event: { peer: string; connected: boolean }) => void>();

@@ -9,32 +9,32 @@ import { createNode, type EmbeddedNodeServices, type GalaxyNode, type NodeAdapte
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS_FOLDER } from '../../node/toolbox/toolbox.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
-import type { ControlHandler } from '../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { randomHex } from '../../protocol/runtime/random.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
-import type { Chance } from './chance.js';
 import { SimExecutor } from './executor.js';
-import { Gone, Machine, type Surroundings } from './machine.js';
+import { type SimEnvironment, SimMachine, SimUnavailableError } from './machine.js';
+import type { SimRandom } from './random.js';
 import { referenceDisk } from './reference-disk.js';
-import { EPOCH_MS } from './time.js';
-import { type SimTool, wrapperOf } from './tools.js';
+import { SIM_START_TIME_MS } from './time.js';
+import { buildSimToolWrapper, type SimTool } from './tools.js';
 
-export const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
+export const CHEAP_PASSWORD_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 const LONG_RUNS = { share: 0.3, msMax: 30_000 };
 const DEFAULTS = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
-export function initialise(
+export function initSimDataFolder(
   folder: string,
   kind: 'node' | 'coordinator',
   key: NodeKey,
-  chance: Chance,
+  chance: SimRandom,
   more: { fromKey?: boolean; enrolment?: string } = {},
 ): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, KEY_FILES[kind]), privateKeyToProtobuf(key.privateKey), { mode: 0o600 });
-  const createdAt = new Date(EPOCH_MS).toISOString();
+  const createdAt = new Date(SIM_START_TIME_MS).toISOString();
   DataFolder.create(folder, { kind, peerId: key.peerId, storeId: randomHex(chance, 16), createdAt, ...more });
 }
 
@@ -52,7 +52,7 @@ export interface NodeSetup {
   options?: Partial<NodeOptions>;
 }
 
-export class NodeMachine extends Machine {
+export class NodeMachine extends SimMachine {
   readonly institution: string;
   readonly failingTools: Set<string>;
   /** The node's options. Changes apply at the next start. */
@@ -66,7 +66,7 @@ export class NodeMachine extends Machine {
   createDoors: NodeAdapterFactories['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
   private built: NodeHttpServerDeps | undefined;
-  private commands: Record<string, ControlHandler> = {};
+  private commands: Record<string, ControlCommandHandler> = {};
   /** Called when the node exits by itself, after a drain or with a fatal error. */
   onEnd: (problem: Error | undefined) => void = () => {};
   /** Whether the node has finished starting and is serving users. */
@@ -76,12 +76,12 @@ export class NodeMachine extends Machine {
     name: string,
     address: string,
     readonly key: NodeKey,
-    world: Surroundings,
-    chance: Chance,
+    world: SimEnvironment,
+    chance: SimRandom,
     readonly setup: NodeSetup = {},
   ) {
     super(name, address, world, chance);
-    initialise(this.folder, 'node', key, chance);
+    initSimDataFolder(this.folder, 'node', key, chance);
     this.institution = setup.institution ?? name;
     this.failingTools = new Set(setup.failingTools);
     this.options = { ...setup.options };
@@ -94,7 +94,7 @@ export class NodeMachine extends Machine {
   /** Writes a tool's wrapper and returns its path. A running node loads it after the command `reload-tools`. */
   addTool(tool: SimTool): string {
     const path = join(this.softwareFolder, 'tools', `${tool.id}-${tool.version ?? '1.0'}.xml`);
-    writeFileSync(path, wrapperOf(tool));
+    writeFileSync(path, buildSimToolWrapper(tool));
     return path;
   }
 
@@ -109,13 +109,13 @@ export class NodeMachine extends Machine {
 
   /** The running node's services. Throws if the node is not running. */
   get parts(): EmbeddedNodeServices {
-    if (this.node === undefined) throw new Gone(`${this.name} is not running`);
+    if (this.node === undefined) throw new SimUnavailableError(`${this.name} is not running`);
     return this.node.parts;
   }
 
   /** All dependencies of the running node's HTTP server, a superset of `parts`. */
   get services(): NodeHttpServerDeps {
-    if (this.built === undefined) throw new Gone(`${this.name} is not running`);
+    if (this.built === undefined) throw new SimUnavailableError(`${this.name} is not running`);
     return this.built;
   }
 
@@ -155,7 +155,7 @@ export class NodeMachine extends Machine {
       'storage.capacityBytes': 2 ** 40,
       'tools.folders': [join(BUNDLED_TOOLS_FOLDER, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')],
       'network.onTerminate': 'away',
-      passwordHashing: CHEAP_HASHING,
+      passwordHashing: CHEAP_PASSWORD_HASHING,
       ...this.options,
     };
     const entries: NodeAdapterFactories = {
@@ -212,7 +212,7 @@ export class NodeMachine extends Machine {
   command(name: string, args: Record<string, unknown> = {}): Promise<unknown> {
     const handler = this.commands[name];
     const { process } = this;
-    if (handler === undefined || process === undefined) throw new Gone(`${this.name} is not running`);
+    if (handler === undefined || process === undefined) throw new SimUnavailableError(`${this.name} is not running`);
     const response = process.answer(handler(args, () => {}, process.signal));
     return name === 'join' ? this.loading(response) : response;
   }
@@ -224,17 +224,20 @@ export class NodeMachine extends Machine {
 
   /** Performs `galaxy-node rejoin` on a data folder that was restored from a backup. */
   rejoin(): void {
-    const now = EPOCH_MS + this.world.time.now;
+    const now = SIM_START_TIME_MS + this.world.time.now;
     DataFolder.open(this.folder, 'node').beginAnew(randomHex(this.chance, 16), now);
   }
 
-  /** Runs `work` as a user request. Rejects with `Gone` if the node is not serving or exits meanwhile. */
+  /**
+   * Runs `work` as a user request. Rejects with `SimUnavailableError` if the node is not serving or exits meanwhile.
+   */
   ask<T>(work: (parts: EmbeddedNodeServices) => Promise<T>): Promise<T> {
     const { process } = this;
-    if (process === undefined || !this.isServing) return Promise.reject(new Gone(`${this.name} is not serving`));
+    if (process === undefined || !this.isServing)
+      return Promise.reject(new SimUnavailableError(`${this.name} is not serving`));
     return process.answer(work(this.parts)).catch((error: unknown) => {
       // A stopping node's HTTP server would have closed the connection instead of returning the error.
-      throw this.isServing ? error : new Gone(`${this.name} has stopped serving`);
+      throw this.isServing ? error : new SimUnavailableError(`${this.name} has stopped serving`);
     });
   }
 

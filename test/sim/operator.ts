@@ -3,15 +3,15 @@
  * replacement nodes.
  */
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Chance } from './chance.js';
-import { Broken } from './checks.js';
-import { Gone, type Machine } from './machine.js';
+import { InvariantViolation } from './checks.js';
+import { type SimMachine, SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import type { World } from './world.js';
+import type { SimRandom } from './random.js';
+import type { SimCluster } from './world.js';
 
 const MEAN_FAULT_DURATION_MS = 45_000;
 
-export class Operator {
+export class SimOperator {
   /** Errors from background work that no caller awaited. */
   readonly failures: unknown[] = [];
   /** Repair callbacks of the currently active faults. */
@@ -21,8 +21,8 @@ export class Operator {
   private readonly joining = new Set<NodeMachine>();
 
   constructor(
-    private readonly world: World,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly chance: SimRandom,
   ) {}
 
   later(repair: () => void): void {
@@ -41,12 +41,13 @@ export class Operator {
     this.inProgress.add(watched);
   }
 
-  startLater(machine: Machine, why: string): void {
+  startLater(machine: SimMachine, why: string): void {
     const { world } = this;
     world.trace.step(`${machine.name} ${why}`);
     this.later(() => {
       if (machine.isRunning || !world.machines.includes(machine)) return;
-      // A node can die between its receipt and its exit. Starting it would make it serve again (docs/operate/draining.md).
+      // A node can die between its receipt and its exit. Starting it would make it serve again
+      // (docs/operate/draining.md).
       const drained = world.nodes.find((node) => node === machine && node.hasReceipt);
       if (drained !== undefined) return world.onEnd(drained, undefined);
       world.trace.step(`${machine.name} starts`);
@@ -64,7 +65,7 @@ export class Operator {
     this.watch(
       world.join(next).catch((error: unknown) => {
         // The new node was killed or the coordinator is down. `joinAll` retries later.
-        if (!(error instanceof Gone) && !isDomainError(error)) throw error;
+        if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
         this.joining.add(next);
       }),
     );
@@ -84,7 +85,7 @@ export class Operator {
       if (node.isServing && !node.parts.neighbours.isAlone) continue;
       await this.world.join(node).catch((error: unknown) => {
         if (!isDomainError(error)) throw error;
-        throw new Broken('a new node joins', `${node.name} got the error: ${error.message}`, [
+        throw new InvariantViolation('a new node joins', `${node.name} got the error: ${error.message}`, [
           node.name,
           'coordinator',
         ]);
@@ -93,7 +94,7 @@ export class Operator {
     this.joining.clear();
   }
 
-  private async start(machine: Machine): Promise<void> {
+  private async start(machine: SimMachine): Promise<void> {
     try {
       await machine.start();
     } catch (error) {

@@ -3,7 +3,7 @@
  * dominate startup.
  */
 import { submitToolRun } from '../../node/jobs/submit/run-tool.js';
-import { Gone } from './machine.js';
+import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 
 export interface ToolRequest {
@@ -24,7 +24,7 @@ export async function submitTool(
   const { core, domain } = node.services;
   const { history, input, ref } = request;
   const tool = domain.toolbox.tool(request.tool, request.version);
-  if (tool === undefined) throw new Gone(`${node.name} does not offer ${request.tool}`);
+  if (tool === undefined) throw new SimUnavailableError(`${node.name} does not offer ${request.tool}`);
   const result = await submitToolRun(
     { ...domain, blobs: core.blobs },
     { account, view: await core.log.view(account) },
@@ -38,7 +38,7 @@ export async function submitTool(
       replacedJob: () => undefined,
     },
   );
-  if ('errors' in result) throw new Gone(`${tool.id} cannot run: ${JSON.stringify(result.errors)}`);
+  if ('errors' in result) throw new SimUnavailableError(`${tool.id} cannot run: ${JSON.stringify(result.errors)}`);
   const [submitted] = result.jobs;
   if (submitted?.outputs.out_file1 === undefined) throw new Error(`${tool.id} has no output out_file1`);
   return { job: submitted.job, output: submitted.outputs.out_file1 };

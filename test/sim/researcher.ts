@@ -1,21 +1,21 @@
 /**
- * A user in a random simulation. Adds an API key to `User`, and waits for a second holder after writes, as the API
+ * A user in a random simulation. Adds an API key to `SimUser`, and waits for a second holder after writes, as the API
  * does.
  */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { getNodeNumberFromId } from '../../protocol/wire/ids.js';
-import type { Chance } from './chance.js';
-import { Broken, homeOf } from './checks.js';
-import { blobOf } from './executor.js';
-import { Gone } from './machine.js';
+import { InvariantViolation, requireSingleHomeNode } from './checks.js';
+import { computeTextBlobId } from './executor.js';
+import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import { User, type Work } from './user.js';
-import { bodyOf, type Response, type Web } from './web.js';
-import type { World } from './world.js';
+import type { SimRandom } from './random.js';
+import { SimUser, type SimUserRequest } from './user.js';
+import { requireSuccessBody, type SimApiResponse, type SimHttpServers } from './web.js';
+import type { SimCluster } from './world.js';
 
 const SECOND_HOLDER = 'an acknowledged write has a second holder';
 
-export class Researcher extends User {
+export class SimResearcher extends SimUser {
   isAdmin = false;
   /** Blobs that no other user has. */
   readonly ownBlobs = new Set<string>();
@@ -23,9 +23,9 @@ export class Researcher extends User {
 
   constructor(
     name: string,
-    world: World,
-    private readonly web: Web,
-    chance: Chance,
+    world: SimCluster,
+    private readonly web: SimHttpServers,
+    chance: SimRandom,
   ) {
     super(name, world, chance);
   }
@@ -55,28 +55,29 @@ export class Researcher extends User {
 
   override async upload(history: string, common?: string, at?: NodeMachine): Promise<void> {
     const text = common ?? this.newText();
-    if (common === undefined) this.ownBlobs.add(blobOf(text));
+    if (common === undefined) this.ownBlobs.add(computeTextBlobId(text));
     await super.upload(history, text, at);
   }
 
   /** Picks an upload with unique content as a job input, and protects it from purging. */
   pickInput(): { dataset: string; history: string } | undefined {
     const [dataset, upload] =
-      this.chance.pick([...this.memory.uploads].filter(([, { text }]) => this.ownBlobs.has(blobOf(text)))) ?? [];
+      this.chance.pick([...this.memory.uploads].filter(([, { text }]) => this.ownBlobs.has(computeTextBlobId(text)))) ??
+      [];
     if (dataset === undefined || upload === undefined) return undefined;
     this.inputs.add(dataset);
     return { dataset, history: upload.history };
   }
 
   /** Sends an API request to the user's home node. */
-  call(method: string, path: string, body?: object): Promise<Response> {
+  call(method: string, path: string, body?: object): Promise<SimApiResponse> {
     return this.ask('has a response', async (parts, account, node) => {
       const response = await this.callAt(node, method, path, body);
       // A node that proxies reports a move, or a missing gateway, with 503.
       const hasLeft = response.status === 503 && !parts.accounts.isHome(account);
       // 410: the account moved during the request. 401: the new home has not received the API key's entry yet.
       if (hasLeft || response.status === 410 || response.status === 401)
-        throw new Gone(`${node.name} responds ${response.status}`);
+        throw new SimUnavailableError(`${node.name} responds ${response.status}`);
       return response;
     });
   }
@@ -87,7 +88,7 @@ export class Researcher extends User {
     path: string,
     body?: object,
     key = this.key ?? '',
-  ): Promise<Response> {
+  ): Promise<SimApiResponse> {
     const request = `${method} ${path}`;
     // A node proxies the request if the account has just moved away.
     let answeredBy = node;
@@ -98,7 +99,7 @@ export class Researcher extends User {
     const what = `${this.name} gets ${response.status} for ${request} at ${node.name}`;
     this.world.trace.step(what);
     if (response.status === 500 && node.isServing)
-      this.world.watch.report(new Broken('everybody is served', what, [node.name]));
+      this.world.watch.report(new InvariantViolation('everybody is served', what, [node.name]));
     return { ...response, request, node: answeredBy };
   }
 
@@ -106,7 +107,7 @@ export class Researcher extends User {
    * Whether a 503 hides an item's existence as well as a 404 does. The node that created the item must be lost but not
    * revoked (so it may hold unreplicated changes), and a nonexistent id of that node must get the same response.
    */
-  async isAnsweredAsUnknown({ request, status, body, node }: Response, id: string): Promise<boolean> {
+  async isAnsweredAsUnknown({ request, status, body, node }: SimApiResponse, id: string): Promise<boolean> {
     if (status !== 503) return false;
     const { coordinator, nodes } = this.world;
     const creator = coordinator.parts.registry
@@ -121,8 +122,8 @@ export class Researcher extends User {
     return other.includes(unknown) && other.replace(unknown, id) === JSON.stringify(body);
   }
 
-  override ask<T>(what: string, work: Work<T>, at?: NodeMachine): Promise<T> {
-    const confirmed: Work<T> = async (parts, account, node) => {
+  override ask<T>(what: string, work: SimUserRequest<T>, at?: NodeMachine): Promise<T> {
+    const confirmed: SimUserRequest<T> = async (parts, account, node) => {
       const mark = parts.secondHolder.mark();
       const before = await this.lastRowAt(node);
       const result = await work(parts, account, node);
@@ -137,15 +138,17 @@ export class Researcher extends User {
 
   /** Checks that, in a settled network, the API responds to a write only after a second disk has the entry. */
   async checkWrite(): Promise<void> {
-    const home = await homeOf(this.world, this);
+    const home = await requireSingleHomeNode(this.world, this);
     const name = this.called('history');
-    bodyOf(await this.callAt(home, 'POST', '/api/histories', { name }));
+    requireSuccessBody(await this.callAt(home, 'POST', '/api/histories', { name }));
     this.requireSecondHolder(home, (await this.lastRowAt(home)) ?? '');
   }
 
   private requireSecondHolder(node: NodeMachine, row: string): void {
     const { machines, watch } = this.world;
     if ([...machines, ...watch.lost].some((other) => other !== node && other.hasRow(LOG_NAMESPACE.entry, row))) return;
-    watch.report(new Broken(SECOND_HOLDER, `only ${node.name} has the entry ${row} of ${this.name}`, [node.name]));
+    watch.report(
+      new InvariantViolation(SECOND_HOLDER, `only ${node.name} has the entry ${row} of ${this.name}`, [node.name]),
+    );
   }
 }

@@ -15,7 +15,7 @@ function signature(_algorithm: null, bytes: Uint8Array, key: KeyObject): Buffer 
 }
 
 /** Installs the fake signature scheme. Returns a function that restores the real one. */
-export function signCheaply(): () => void {
+export function installFakeSignatures(): () => void {
   const { sign, verify } = crypto;
   Object.assign(crypto, {
     sign: signature,

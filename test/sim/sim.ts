@@ -8,10 +8,10 @@ import { createWriteStream, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { takeOut } from './mutations/apply-mutation.js';
-import { MENDS, type Mend } from './mutations/mutations.js';
-import { describeFinding, prove, proveAll } from './mutations/proof.js';
-import type { Report } from './simulation.js';
+import { installMutation } from './mutations/apply-mutation.js';
+import { BUG_MUTATIONS, type BugMutation } from './mutations/mutations.js';
+import { describeMutationResult, runAllMutationTests, runMutationTest } from './mutations/run-mutation-tests.js';
+import type { SimulationReport } from './simulation.js';
 
 interface Options {
   seed?: number;
@@ -26,13 +26,13 @@ interface Options {
   logs?: boolean;
   workers: number;
   mends?: boolean;
-  with?: Mend;
-  without?: Mend;
+  with?: BugMutation;
+  without?: BugMutation;
 }
 
 interface SeedResult {
   seed: number;
-  report?: Report;
+  report?: SimulationReport;
   /** An unexpected error in the simulator or the product, other than an invariant violation. */
   error?: string;
   cpuMs: number;
@@ -74,19 +74,22 @@ function parseDuration(text: string): number {
   return Number(amount) * { s: 1000, m: 60_000, h: 3_600_000 }[unit as 's' | 'm' | 'h'];
 }
 
-function parseMutation(text: string): Mend {
-  const mutation = MENDS.find(({ name }) => name === text);
+function parseMutation(text: string): BugMutation {
+  const mutation = BUG_MUTATIONS.find(({ name }) => name === text);
   if (mutation === undefined)
-    throw new InvalidArgumentError(`Expected one of ${MENDS.map(({ name }) => name).join(', ')}.`);
+    throw new InvalidArgumentError(`Expected one of ${BUG_MUTATIONS.map(({ name }) => name).join(', ')}.`);
   return mutation;
 }
 
 /** Runs one mutation's scenario or test and prints the result. Returns true if nothing failed. */
-async function runMutation(mutation: Mend, { without, trace, logs = false, json }: Options): Promise<boolean> {
+async function runMutation(mutation: BugMutation, { without, trace, logs = false, json }: Options): Promise<boolean> {
   const lines: string[] = [];
   try {
-    const finding = await prove(mutation, without !== undefined, { withLogs: logs, write: (line) => lines.push(line) });
-    print(json ? JSON.stringify(finding) : `${mutation.name}: ${describeFinding(finding)}`);
+    const finding = await runMutationTest(mutation, without !== undefined, {
+      withLogs: logs,
+      write: (line) => lines.push(line),
+    });
+    print(json ? JSON.stringify(finding) : `${mutation.name}: ${describeMutationResult(finding)}`);
     return finding.broken === undefined;
   } finally {
     if (trace !== undefined) writeFileSync(trace, `${lines.join('\n')}\n`);
@@ -256,9 +259,9 @@ program.parse();
 const options = program.opts<Options & { worker?: boolean }>();
 const isSeeded = SEEDED.some((name) => options[name] !== undefined);
 const mutation = options.with ?? options.without;
-if (mutation !== undefined && isSeeded) await takeOut(mutation);
+if (mutation !== undefined && isSeeded) await installMutation(mutation);
 if (options.mends) {
-  process.exitCode = (await proveAll(fileURLToPath(import.meta.url), options.workers, print)) ? 0 : 1;
+  process.exitCode = (await runAllMutationTests(fileURLToPath(import.meta.url), options.workers, print)) ? 0 : 1;
 } else if (mutation !== undefined && !isSeeded) {
   process.exitCode = (await runMutation(mutation, options)) ? 0 : 1;
 } else if (options.worker) {

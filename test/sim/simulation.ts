@@ -3,17 +3,17 @@
  * faults are repaired, the network settles, and all invariants are checked.
  */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
-import { MASTER_KEY } from './activities/rights.js';
-import { Chance } from './chance.js';
-import { Broken, damageIsHealed, everythingIsSafe } from './checks.js';
-import { Community } from './community.js';
-import { Faults } from './faults.js';
-import { Institutions } from './institutions.js';
+import { SIM_MASTER_API_KEY } from './activities/rights.js';
+import { checkAllDataSafe, checkCorruptionRepaired, InvariantViolation } from './checks.js';
+import { FaultInjector } from './faults.js';
+import { RandomInstitutions } from './institutions.js';
 import type { NodeMachine } from './node-machine.js';
-import type { Researcher } from './researcher.js';
-import { World, type WorldOptions } from './world.js';
+import { SimRandom } from './random.js';
+import type { SimResearcher } from './researcher.js';
+import { SimUserPopulation } from './user-population.js';
+import { SimCluster, type SimClusterOptions } from './world.js';
 
-export interface SimulationOptions extends Omit<WorldOptions, 'seed' | 'nodes'> {
+export interface SimulationOptions extends Omit<SimClusterOptions, 'seed' | 'nodes'> {
   seed: number;
   /** Simulated running time, excluding periods in which all machines are off. */
   minutes: number;
@@ -26,7 +26,7 @@ export interface SimulationOptions extends Omit<WorldOptions, 'seed' | 'nodes'> 
   roundMs?: number;
 }
 
-export interface Report {
+export interface SimulationReport {
   seed: number;
   nodes: number;
   digest: string;
@@ -57,7 +57,7 @@ const OFF_SHARE = 0.4;
 /** Options with short periods, so that repairs, deletions and scrubs occur within a simulation. */
 const COMMON_OPTIONS = {
   nodeOptions: {
-    masterApiKey: MASTER_KEY,
+    masterApiKey: SIM_MASTER_API_KEY,
     'replication.graceMinutes': 2,
     'storage.graceDays': 1,
     'storage.scrubDays': 1,
@@ -66,13 +66,13 @@ const COMMON_OPTIONS = {
   coordinatorOptions: { 'repository.graceDays': 1, 'repository.scrubDays': 1, 'liveness.graceMinutes': 5 },
 };
 
-export async function simulate(options: SimulationOptions): Promise<Report> {
+export async function simulate(options: SimulationOptions): Promise<SimulationReport> {
   const { seed, minutes } = options;
-  const chance = new Chance(`${seed} run`);
+  const chance = new SimRandom(`${seed} run`);
   const drawn = chance.int(NODES.min, NODES.max + 1);
   const nodes = options.nodes ?? drawn;
-  const institutions = new Institutions(nodes, new Chance(`${seed} institutions`));
-  const world = await World.create({
+  const institutions = new RandomInstitutions(nodes, new SimRandom(`${seed} institutions`));
+  const world = await SimCluster.create({
     ...COMMON_OPTIONS,
     setups: institutions.setups,
     successorOf: (node) => institutions.successorOf(node),
@@ -84,7 +84,7 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
   watch.keepsGoing = options.keepGoing ?? false;
   let offMs = 0;
   let offUntil = 0;
-  const report = (): Report => ({
+  const report = (): SimulationReport => ({
     seed,
     nodes,
     ...(watch.keepsGoing && { findings: Object.fromEntries(watch.findings) }),
@@ -94,8 +94,8 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
     simulatedMs: Math.round(time.now - offMs),
   });
   try {
-    const community = new Community(world, institutions, options.users ?? chance.int(5, 10));
-    const faults = new Faults(world, community, new Chance(`${seed} faults`));
+    const community = new SimUserPopulation(world, institutions, options.users ?? chance.int(5, 10));
+    const faults = new FaultInjector(world, community, new SimRandom(`${seed} faults`));
     for (const { name, setup } of world.nodes) trace.step(`${name} has ${JSON.stringify(setup)}`);
     await world.found();
     await community.found();
@@ -107,17 +107,17 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
       }
       await runRound(world, community, faults, time.now + (options.roundMs ?? ROUND_MS));
       await settle(world, community, faults);
-      everythingIsSafe(world);
+      checkAllDataSafe(world);
       await community.check();
-      damageIsHealed(world, offUntil);
+      checkCorruptionRepaired(world, offUntil);
       watch.lost = [];
       trace.step('all invariants were checked');
     }
     const [first] = watch.findings;
-    if (first !== undefined) throw watch.broken ?? new Broken(...first);
+    if (first !== undefined) throw watch.broken ?? new InvariantViolation(...first);
     return report();
   } catch (error) {
-    if (!(error instanceof Broken)) throw error;
+    if (!(error instanceof InvariantViolation)) throw error;
     const { promise, what, machines } = error;
     const lastWords = Object.fromEntries(machines.map((name) => [name, trace.lastWords(name)]));
     return { ...report(), broken: { promise, what, at: trace.steps, lastWords } };
@@ -126,16 +126,21 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
   }
 }
 
-async function runRound(world: World, community: Community, faults: Faults, end: number): Promise<void> {
+async function runRound(
+  world: SimCluster,
+  community: SimUserPopulation,
+  faults: FaultInjector,
+  end: number,
+): Promise<void> {
   const failures: unknown[] = [];
-  const keepActing = (user: Researcher, chance: Chance, everyMs: number) =>
+  const keepActing = (user: SimResearcher, chance: SimRandom, everyMs: number) =>
     world.time.after(chance.wait(everyMs), () => {
       if (world.time.now >= end) return;
       community.act(user).catch((error: unknown) => failures.push(error));
       keepActing(user, chance, everyMs);
     });
   for (const user of community.users) {
-    const chance = new Chance(`${world.options.seed} pace ${user.name} ${end}`);
+    const chance = new SimRandom(`${world.options.seed} pace ${user.name} ${end}`);
     keepActing(user, chance, chance.pick(PACES_MS) as number);
   }
   faults.begin(end);
@@ -145,7 +150,7 @@ async function runRound(world: World, community: Community, faults: Faults, end:
   for (const failure of [...failures, ...faults.failures]) throw failure;
 }
 
-async function settle(world: World, community: Community, faults: Faults): Promise<void> {
+async function settle(world: SimCluster, community: SimUserPopulation, faults: FaultInjector): Promise<void> {
   const { users, analyses } = community;
   const until = async (isCalm: (node: NodeMachine) => boolean) => {
     const end = world.time.now + QUIET_MAX_MS;

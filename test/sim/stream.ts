@@ -3,7 +3,7 @@ import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from '../../protocol/runtime
 import { streamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
 
 /** A frame between the two ends of a stream: data, window update, end of stream or reset. */
-export type Word = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };
+export type SimStreamFrame = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };
 
 export class SimStream implements ByteStream {
   private queue: Uint8Array[] = [];
@@ -22,7 +22,7 @@ export class SimStream implements ByteStream {
   constructor(
     readonly remotePeer: string,
     readonly protocol: string,
-    private readonly send: (frame: Word) => void,
+    private readonly send: (frame: SimStreamFrame) => void,
     private readonly onClosed: () => void,
   ) {}
 
@@ -30,7 +30,7 @@ export class SimStream implements ByteStream {
     return this.isOver;
   }
 
-  hear(frame: Word): void {
+  hear(frame: SimStreamFrame): void {
     if (this.isOver) return;
     if (frame === 'end') this.remoteEnded = true;
     else if ('reset' in frame) this.fail(new Error(frame.reset));

@@ -7,7 +7,7 @@
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 
 /** Wall-clock time at the start of every simulation: 2025-06-15. */
-export const EPOCH_MS = 1_750_000_000_000;
+export const SIM_START_TIME_MS = 1_750_000_000_000;
 
 interface ScheduledEvent {
   at: number;
@@ -158,7 +158,7 @@ export class VirtualTime {
       );
       return controller.signal;
     };
-    Date.now = () => EPOCH_MS + this.time;
+    Date.now = () => SIM_START_TIME_MS + this.time;
     performance.now = () => this.time;
     return () => {
       Object.assign(globalThis, { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate });
@@ -224,7 +224,7 @@ export class MachineClock implements Clock {
   ) {}
 
   now(): number {
-    return Math.floor(EPOCH_MS + this.time.now + this.calendar.offsetMs);
+    return Math.floor(SIM_START_TIME_MS + this.time.now + this.calendar.offsetMs);
   }
 
   monotonic(): number {

@@ -1,11 +1,11 @@
 /**
- * The tools of simulated nodes. Their wrappers are real, and the executor interprets the rendered command. An output names
- * the version, the genome and the input that produced it, so a check can tell a wrong result from a right one.
+ * The tools of simulated nodes. Their wrappers are real, and the executor interprets the rendered command. An output
+ * names the version, the genome and the input that produced it, so a check can tell a wrong result from a right one.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { randomHex } from '../../protocol/runtime/random.js';
-import type { Chance } from './chance.js';
+import type { SimRandom } from './random.js';
 
 /** Definition of a simulated tool. Like `cat1`, it reads the dataset `input1` and writes `out_file1`. */
 export interface SimTool {
@@ -19,7 +19,7 @@ export interface SimTool {
 }
 
 /** The content of an output, as one line of JSON. */
-export interface ToolOutput {
+export interface SimToolOutput {
   tool: string;
   version: string;
   /** SHA-256 digest of the input's content. */
@@ -34,7 +34,7 @@ const COMMAND = /echo simulated (\S+) (\S+) (varies|constant) '([^']*)'(?: '([^'
 /** Matches the paths of input blobs in the command of a tool that is not a `SimTool`. */
 const BLOB = /\/[^\s'"]*\/blobs\/\w+\/\w+/g;
 
-export function wrapperOf({ id, version = '1.0', readsGenome, varies }: SimTool): string {
+export function buildSimToolWrapper({ id, version = '1.0', readsGenome, varies }: SimTool): string {
   const files = readsGenome ? "'$input1' '$ref.fields.path'" : "'$input1'";
   return `<tool id="${id}" name="${id}" version="${version}" profile="21.05">
   <command><![CDATA[echo simulated ${id} ${version} ${varies ? 'varies' : 'constant'} ${files} > '$out_file1']]></command>
@@ -48,25 +48,27 @@ export function wrapperOf({ id, version = '1.0', readsGenome, varies }: SimTool)
 }
 
 /** The id of the simulated tool that a command runs. */
-export function toolOfCommand(script: string): string | undefined {
+export function parseSimToolId(script: string): string | undefined {
   return COMMAND.exec(script)?.[1];
 }
 
-/** The output of a command. A tool that is not a `SimTool` writes the digest of its inputs. Throws if a file is missing. */
-export function runCommand(script: string, chance: Chance): string {
+/**
+ * The output of a command. A tool that is not a `SimTool` writes the digest of its inputs. Throws if a file is missing.
+ */
+export function runSimToolCommand(script: string, chance: SimRandom): string {
   const [, tool, version = '', kind, input = '', genome] = COMMAND.exec(script) ?? [];
-  if (tool === undefined) return digestOf((script.match(BLOB) ?? []).map((file) => readFileSync(file)));
-  const output: ToolOutput = { tool, version, input: digestOf([readFileSync(input)]) };
+  if (tool === undefined) return hashToolInputs((script.match(BLOB) ?? []).map((file) => readFileSync(file)));
+  const output: SimToolOutput = { tool, version, input: hashToolInputs([readFileSync(input)]) };
   if (genome !== undefined) output.genome = genome && readFileSync(genome, 'utf8');
   if (kind === 'varies') output.run = randomHex(chance, 8);
   return `${JSON.stringify(output)}\n`;
 }
 
-export function parseOutput(text: string): ToolOutput {
-  return JSON.parse(text) as ToolOutput;
+export function parseSimToolOutput(text: string): SimToolOutput {
+  return JSON.parse(text) as SimToolOutput;
 }
 
-export function digestOf(inputs: readonly (string | Uint8Array)[]): string {
+export function hashToolInputs(inputs: readonly (string | Uint8Array)[]): string {
   const digest = createHash('sha256');
   for (const input of inputs) digest.update(input);
   return `${digest.digest('hex')}\n`;

@@ -8,7 +8,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 /** Number of recent log lines retained per machine. */
 const LOG_LINES_MAX = 40;
 
-export class Trace {
+export class SimTrace {
   readonly lines: string[] = [];
   steps = 0;
   onStep: () => void = () => {};
@@ -22,7 +22,7 @@ export class Trace {
 
   step(what: string): void {
     this.steps += 1;
-    this.add(`${timeOf(this.now())} ${String(this.steps).padStart(5)}  ${what}`, true);
+    this.add(`${formatSimTime(this.now())} ${String(this.steps).padStart(5)}  ${what}`, true);
     this.onStep();
   }
 
@@ -38,7 +38,7 @@ export class Trace {
   logger(machine: string, alive: AbortSignal): Logger {
     const logAt = (level: string) => (data: object, message?: string) => {
       if (alive.aborted) return;
-      const line = `${timeOf(this.now())} ${machine} ${level}: ${message ?? ''} ${JSON.stringify(data, serializeErrors)}`;
+      const line = `${formatSimTime(this.now())} ${machine} ${level}: ${message ?? ''} ${JSON.stringify(data, serializeErrors)}`;
       const words = this.recentLogs.get(machine) ?? [];
       this.recentLogs.set(machine, words);
       words.push(line);
@@ -64,7 +64,7 @@ function serializeErrors(_key: string, value: unknown): unknown {
   return value;
 }
 
-export function timeOf(ms: number): string {
+export function formatSimTime(ms: number): string {
   const seconds = ms / 1000;
   const minutes = Math.floor(seconds / 60);
   return `${String(minutes).padStart(3)}:${(seconds - minutes * 60).toFixed(3).padStart(6, '0')}`;

@@ -1,8 +1,8 @@
 /** A resumable upload as a client sends it: real HTTP and TUS. */
 import { createServer } from 'node:http';
-import { UPLOAD_PATH, type Uploads } from '../../node/data/uploads/uploads.js';
-import { Gone } from './machine.js';
-import { requestAt } from './web.js';
+import { TUS_UPLOAD_URL_PATH, type Uploads } from '../../node/data/uploads/uploads.js';
+import { SimUnavailableError } from './machine.js';
+import { sendInMemoryRequest } from './web.js';
 
 /** Resolves with the upload's id when all its bytes are acknowledged. */
 export async function sendFile(uploads: Uploads, account: string, text: string): Promise<string> {
@@ -14,8 +14,8 @@ export async function sendFile(uploads: Uploads, account: string, text: string):
     'content-type': 'application/offset+octet-stream',
   };
   const server = createServer((request, response) => void uploads.handle(account, request, response));
-  const response = await requestAt(server, { method: 'POST', path: UPLOAD_PATH, headers }, text);
+  const response = await sendInMemoryRequest(server, { method: 'POST', path: TUS_UPLOAD_URL_PATH, headers }, text);
   const id = response.resume().headers.location?.split('/').at(-1);
   if (id !== undefined && response.headers['upload-offset'] === length) return id;
-  throw new Gone(`the upload was rejected with status ${response.statusCode}`);
+  throw new SimUnavailableError(`the upload was rejected with status ${response.statusCode}`);
 }

@@ -10,14 +10,14 @@ import { getDatasetContent } from '../../protocol/account/records.js';
 import { getEntryStoreKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Chance } from './chance.js';
-import { Broken, endOf, mayFollow } from './checks.js';
-import { blobOf } from './executor.js';
-import { Gone } from './machine.js';
+import { canReplaceFinalState, getFinalJobState, InvariantViolation } from './checks.js';
+import { computeTextBlobId } from './executor.js';
+import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import type { World } from './world.js';
+import type { SimRandom } from './random.js';
+import type { SimCluster } from './world.js';
 
-export interface Upload {
+export interface AcknowledgedUpload {
   history: string;
   name: string;
   text: string;
@@ -31,9 +31,9 @@ interface LogPosition {
 }
 
 /** The changes that were acknowledged to a user. */
-export interface Memory {
+export interface AcknowledgedChanges {
   histories: Map<string, { name: string }>;
-  uploads: Map<string, Upload>;
+  uploads: Map<string, AcknowledgedUpload>;
   /** Names of purged datasets, by id. */
   purged: Map<string, string>;
   /** Tool outputs by dataset id, with the content of their inputs. */
@@ -44,9 +44,9 @@ export interface Memory {
   ends: Map<string, string>;
 }
 
-export type Work<T> = (parts: EmbeddedNodeServices, account: string, node: NodeMachine) => Promise<T>;
+export type SimUserRequest<T> = (parts: EmbeddedNodeServices, account: string, node: NodeMachine) => Promise<T>;
 
-export const PASSWORD = 'correct horse';
+export const SIM_USER_PASSWORD = 'correct horse';
 /** Time after which a user stops retrying a request. */
 const RETRY_MS_MAX = 120_000;
 const HISTORIES_MAX = 3;
@@ -56,9 +56,9 @@ const COMMON_FILES = 6;
 /** Number of newest datasets whose durability the user queries. */
 const DURABILITY_QUERY_COUNT = 3;
 
-export class User {
+export class SimUser {
   account: string | undefined;
-  readonly memory: Memory = {
+  readonly memory: AcknowledgedChanges = {
     histories: new Map(),
     uploads: new Map(),
     purged: new Map(),
@@ -87,8 +87,8 @@ export class User {
 
   constructor(
     readonly name: string,
-    protected readonly world: World,
-    protected readonly chance: Chance,
+    protected readonly world: SimCluster,
+    protected readonly chance: SimRandom,
   ) {
     this.place = { lat: chance.int(37, 61), lon: chance.int(-9, 27) };
     this.clock = { after: (...given) => world.time.after(...given), monotonic: () => world.time.now };
@@ -121,7 +121,7 @@ export class User {
     try {
       await request;
     } catch (error) {
-      if (!(error instanceof Gone) && !isDomainError(error)) throw error;
+      if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
       this.world.trace.step(`${this.name} gets the error: ${error.message}`);
     }
   }
@@ -146,7 +146,7 @@ export class User {
     const node = at ?? world.nodes.find(({ key }) => key.peerId === peer);
     if (node === undefined) return;
     this.triedInstitutions.add(node.institution);
-    const request = { email: this.email, username: name, password: PASSWORD };
+    const request = { email: this.email, username: name, password: SIM_USER_PASSWORD };
     const { account } = await node
       .ask(({ accounts }) => accounts.signUp(request))
       .catch(async (error: unknown) => {
@@ -214,7 +214,7 @@ export class User {
     if (dataset === undefined || upload === undefined) return;
     memory.uploads.delete(dataset);
     memory.tags.delete(dataset);
-    world.watch.purged(dataset, blobOf(upload.text));
+    world.watch.purged(dataset, computeTextBlobId(upload.text));
     await this.ask(`purges ${upload.name}`, ({ datasets }, account) =>
       datasets.delete(account, dataset, { purge: true }),
     );
@@ -244,7 +244,7 @@ export class User {
       if (tool === undefined) throw new Error('the tool cat1 is not installed');
       const state = { input1: { src: 'hda', id: input } };
       const plan = planToolRun(toolbox, tool, state, createToolContext(view, history, { blobs, tables }));
-      if ('errors' in plan) throw new Gone(`cat1 cannot run: ${JSON.stringify(plan.errors)}`);
+      if ('errors' in plan) throw new SimUnavailableError(`cat1 cannot run: ${JSON.stringify(plan.errors)}`);
       const [submitted] = await jobs.submit(account, plan.submissions);
       return submitted;
     });
@@ -262,25 +262,28 @@ export class User {
       for (const [id, upload] of memory.uploads) {
         const record = view.get('dataset', id);
         if (record === undefined || getDatasetContent(view, record)?.state !== 'ok') continue;
-        if (!this.known.has(id) && node.hasBlob(blobOf(upload.text))) {
+        if (!this.known.has(id) && node.hasBlob(computeTextBlobId(upload.text))) {
           this.known.add(id);
-          world.watch.seen(upload.name, id, blobOf(upload.text));
+          world.watch.seen(upload.name, id, computeTextBlobId(upload.text));
         }
         if (!newest.includes(id)) continue;
         const rows = await rowsOf(log, upload);
         if ((await replication.durability(view, record)).state !== 'safe') continue;
-        world.watch.calledSafe(node, upload.name, blobOf(upload.text), rows);
+        world.watch.calledSafe(node, upload.name, computeTextBlobId(upload.text), rows);
       }
       // Other tools fail on some nodes by design, so activities/results.ts checks their jobs.
       const reliable = [...view.list('job')].filter(({ tool }) => tool === 'cat1' || tool === 'upload1');
-      return reliable.flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
+      return reliable.flatMap(({ id, outcome }) => (outcome ? [[id, getFinalJobState(outcome)] as const] : []));
     });
     for (const [job, end] of ends) {
       const before = memory.ends.get(job) ?? 'unable';
-      if (mayFollow(before, end)) memory.ends.set(job, end);
+      if (canReplaceFinalState(before, end)) memory.ends.set(job, end);
       // A partitioned node may still show a superseded final state. The final check uses the merged log.
-      else if (!mayFollow(end, before)) {
-        throw new Broken('a job ends once', `${name} saw job ${job} finish as ${before}, and then as ${end}`);
+      else if (!canReplaceFinalState(end, before)) {
+        throw new InvariantViolation(
+          'a job ends once',
+          `${name} saw job ${job} finish as ${before}, and then as ${end}`,
+        );
       }
     }
   }
@@ -308,7 +311,7 @@ export class User {
   }
 
   /** Runs a request at the user's current home, or at the node `at`. On success, its writes count as acknowledged. */
-  async ask<T>(what: string, work: Work<T>, at?: NodeMachine): Promise<T> {
+  async ask<T>(what: string, work: SimUserRequest<T>, at?: NodeMachine): Promise<T> {
     const account = this.account as string;
     const end = this.clock.monotonic() + RETRY_MS_MAX;
     for (;;) {
@@ -347,7 +350,7 @@ export class User {
     const routeFrom = async (node: NodeMachine | undefined) => {
       const peer = await node?.ask(async ({ neighbours }) => {
         const guide = neighbours.now.detour?.guide;
-        if (guide === undefined) throw new Gone(`${node.name} has not joined yet`);
+        if (guide === undefined) throw new SimUnavailableError(`${node.name} has not joined yet`);
         guide.forget({ account });
         return guide.wayTo({ account }, this.name);
       });
@@ -357,7 +360,7 @@ export class User {
       const next = await routeFrom(this.chance.pick(nodes));
       return (await routeFrom(next)) === next ? next : undefined;
     } catch (error) {
-      if (error instanceof Gone || isDomainError(error)) return undefined;
+      if (error instanceof SimUnavailableError || isDomainError(error)) return undefined;
       throw error;
     }
   }
@@ -374,13 +377,13 @@ export class User {
           return known && homes.resolve(known, this.place);
         })
         .catch((error: unknown) => {
-          if (error instanceof Gone || isDomainError(error)) return undefined;
+          if (error instanceof SimUnavailableError || isDomainError(error)) return undefined;
           throw error;
         });
       const node = world.nodes.find(({ key }) => key.peerId === resolved?.home?.record.peerId);
       const found = node ?? (resolved === undefined ? await this.findFallbackNode(account) : undefined);
       if (found !== undefined) return found;
-      if (this.clock.monotonic() > end) throw new Gone('the home node is unreachable');
+      if (this.clock.monotonic() > end) throw new SimUnavailableError('the home node is unreachable');
       await sleep(this.clock as Clock, Math.min(5000, Math.max(500, resolved?.retryAfterMs ?? 2000)));
     }
   }
@@ -401,7 +404,7 @@ async function lastWritten(log: EmbeddedNodeServices['log'], account: string): P
  * Returns the store key of an upload's outcome entry if the accepting process wrote it, or else of its submission
  * entry.
  */
-async function rowsOf(log: EmbeddedNodeServices['log'], { accepted }: Upload): Promise<string[]> {
+async function rowsOf(log: EmbeddedNodeServices['log'], { accepted }: AcknowledgedUpload): Promise<string[]> {
   const key = accepted && parseSegmentKey(accepted.at.segment);
   if (accepted === undefined || key === undefined) return [];
   const { segment, seq: first } = accepted.at;

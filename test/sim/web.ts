@@ -10,16 +10,16 @@ import cookies from '@fastify/cookie';
 import { type FastifyInstance, fastify } from 'fastify';
 import { buildCoordinatorHttpApp } from '../../coordinator/http/server.js';
 import { createNodeHttpServer } from '../../node/app/http.js';
-import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
-import { Gone } from './machine.js';
+import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
+import { SimUnavailableError } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
-import type { World } from './world.js';
+import type { SimCluster } from './world.js';
 
 // Preload the cookie plugin: its first use imports a module, and virtual time would not wait for that.
 await fastify().register(cookies);
 
 /** Sends one HTTP request to a server over an in-memory stream pair. */
-export function requestAt(server: Server, options: RequestOptions, body: string): Promise<IncomingMessage> {
+export function sendInMemoryRequest(server: Server, options: RequestOptions, body: string): Promise<IncomingMessage> {
   const [near, far] = duplexPair();
   // The ends of a pair do not close each other, and the server would count the request as open for ever.
   near.once('close', () => far.destroy());
@@ -31,7 +31,7 @@ export function requestAt(server: Server, options: RequestOptions, body: string)
   });
 }
 
-export interface Response {
+export interface SimApiResponse {
   /** The request's method and path. */
   request: string;
   node: NodeMachine;
@@ -39,9 +39,9 @@ export interface Response {
   body: unknown;
 }
 
-/** Returns the body of a 200 response. Throws `Gone` for any other status. */
-export function bodyOf<T = { id: string }>({ request, status, body }: Response): T {
-  if (status !== 200) throw new Gone(`${request}: ${status} ${JSON.stringify(body)}`);
+/** Returns the body of a 200 response. Throws `SimUnavailableError` for any other status. */
+export function requireSuccessBody<T = { id: string }>({ request, status, body }: SimApiResponse): T {
+  if (status !== 200) throw new SimUnavailableError(`${request}: ${status} ${JSON.stringify(body)}`);
   return body as T;
 }
 
@@ -67,12 +67,12 @@ function withRoutes<T>(paths: RegExp | undefined, build: () => T): T {
   }
 }
 
-export class Web {
+export class SimHttpServers {
   private gateway: Server | undefined;
   private readonly servers = new Map<NodeMachine, Server>();
 
   /** Must be constructed before the simulated machines start. */
-  constructor(world: World, { routes, hasGateway = true }: { routes?: RegExp; hasGateway?: boolean } = {}) {
+  constructor(world: SimCluster, { routes, hasGateway = true }: { routes?: RegExp; hasGateway?: boolean } = {}) {
     if (hasGateway)
       world.coordinator.createDoor = (deps, options) => {
         const app = buildCoordinatorHttpApp(deps, options);
@@ -82,7 +82,7 @@ export class Web {
     world.forEveryNode((node) => {
       node.createDoors = async (deps) => {
         // This lifecycle is never started, so the web client is not downloaded.
-        const lifecycle = new Lifecycle({ log: deps.core.runtime.logger });
+        const lifecycle = new ServiceLifecycleManager({ log: deps.core.runtime.logger });
         const { app, httpServer } = await withRoutes(routes, () =>
           createNodeHttpServer({ ...deps, core: { ...deps.core, lifecycle } }),
         );
@@ -99,7 +99,10 @@ export class Web {
     });
   }
 
-  /** Sends one request to a node's own address, or else to the network's. The body of the response is parsed if it is JSON. */
+  /**
+   * Sends one request to a node's own address, or else to the network's. The body of the response is parsed if it is
+   * JSON.
+   */
   async call(
     method: string,
     path: string,
@@ -110,7 +113,7 @@ export class Web {
     const headers = { 'x-api-key': key, ...(body && { 'content-type': 'application/json' }) };
     const connection = new AbortController();
     const send = async () => {
-      const response = await requestAt(
+      const response = await sendInMemoryRequest(
         server,
         { method, path, headers, signal: connection.signal },
         body ? JSON.stringify(body) : '',
@@ -139,7 +142,7 @@ export class Web {
           'sec-fetch-site': 'same-origin',
           ...(body && { 'content-type': 'application/json' }),
         };
-        const response = await requestAt(
+        const response = await sendInMemoryRequest(
           this.servers.get(at) as Server,
           { method, path, headers },
           body ? JSON.stringify(body) : '',
@@ -155,7 +158,7 @@ export class Web {
   /** Sends a POST with an API key to the network address, without retries. */
   async post(path: string, key: string, body: object): Promise<unknown> {
     const response = await this.call('POST', path, { key, body });
-    if (response.status !== 200) throw new Gone(`${response.status} ${JSON.stringify(response.body)}`);
+    if (response.status !== 200) throw new SimUnavailableError(`${response.status} ${JSON.stringify(response.body)}`);
     return response.body;
   }
 }

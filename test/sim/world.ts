@@ -9,16 +9,16 @@ import '../../node/peers/join.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { NodeOptions } from '../../node/options.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import { Chance } from './chance.js';
 import { CoordinatorMachine } from './coordinator-machine.js';
-import { answerFilesAtOnce } from './immediate-files.js';
-import type { Machine } from './machine.js';
+import { installSynchronousFileIo } from './immediate-files.js';
+import { InvariantMonitor } from './invariant-monitor.js';
+import type { SimMachine } from './machine.js';
 import { SimNetwork } from './network.js';
 import { NodeMachine, type NodeSetup } from './node-machine.js';
-import { signCheaply } from './signatures.js';
+import { SimRandom } from './random.js';
+import { installFakeSignatures } from './signatures.js';
 import { VirtualTime } from './time.js';
-import { Trace } from './trace.js';
-import { Watch } from './watch.js';
+import { SimTrace } from './trace.js';
 
 const MEMORY = '/dev/shm';
 /** Maximum number of nodes that can be added as replacements. */
@@ -39,12 +39,12 @@ const PLACES = [
   ['Lund', 55.7, 13.19],
 ] as const;
 
-export function nameOfNode(index: number): string {
+export function getSimNodeName(index: number): string {
   const [place] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
   return index < PLACES.length ? place : `${place}-${1 + Math.floor(index / PLACES.length)}`;
 }
 
-export interface WorldOptions {
+export interface SimClusterOptions {
   seed: string;
   nodes: number;
   write?: (line: string) => void;
@@ -57,16 +57,16 @@ export interface WorldOptions {
   coordinatorOptions?: Partial<CoordinatorOptions>;
 }
 
-export class World {
+export class SimCluster {
   readonly time = new VirtualTime();
-  readonly trace: Trace;
+  readonly trace: SimTrace;
   readonly network: SimNetwork;
   readonly folder = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'galaxy-sim-'));
   readonly nodes: NodeMachine[] = [];
   /** The coordinator that the network address currently points to. */
   coordinator: CoordinatorMachine;
   readonly coordinators: CoordinatorMachine[] = [];
-  readonly watch = new Watch(this);
+  readonly watch = new InvariantMonitor(this);
   /** Called when a node exits by itself. */
   onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
     this.trace.step(`${name} exits by itself${problem ? `: ${problem.message}` : ''}`);
@@ -77,22 +77,22 @@ export class World {
   private createdCount = 0;
 
   private constructor(
-    readonly options: WorldOptions,
+    readonly options: SimClusterOptions,
     coordinatorKey: NodeKey,
     private readonly keys: NodeKey[],
   ) {
     const { seed, write, withLogs = false } = options;
-    this.trace = new Trace(() => this.time.now, { write, withLogs, folder: this.folder });
+    this.trace = new SimTrace(() => this.time.now, { write, withLogs, folder: this.folder });
     this.trace.onStep = () => this.watch.afterStep();
     this.network = new SimNetwork(
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
-      new Chance(`${seed} network`),
+      new SimRandom(`${seed} network`),
     );
-    const restorers = [this.time.takeOver(), answerFilesAtOnce(), signCheaply()];
+    const restorers = [this.time.takeOver(), installSynchronousFileIo(), installFakeSignatures()];
     this.release = () => {
       for (const restore of restorers.reverse()) restore();
     };
-    const chance = new Chance(`${seed} coordinator`);
+    const chance = new SimRandom(`${seed} coordinator`);
     this.coordinator = new CoordinatorMachine(
       'coordinator',
       '10.0.0.1',
@@ -108,18 +108,18 @@ export class World {
   /**
    * Creates a simulation; the caller must always call `end`. Keys are generated first, because that uses real threads.
    */
-  static async create(options: WorldOptions): Promise<World> {
-    const chance = new Chance(`${options.seed} keys`);
+  static async create(options: SimClusterOptions): Promise<SimCluster> {
+    const chance = new SimRandom(`${options.seed} keys`);
     const keys: NodeKey[] = [];
     for (let count = 0; count <= options.nodes + SPARES; count++) keys.push(await NodeKey.fromSeed(chance.bytes(32)));
-    return new World(options, keys.shift() as NodeKey, keys);
+    return new SimCluster(options, keys.shift() as NodeKey, keys);
   }
 
   addNode(setup?: NodeSetup): NodeMachine {
     const index = this.createdCount++;
     const [, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
-    const name = nameOfNode(index);
-    const chance = new Chance(`${this.options.seed} ${name}`);
+    const name = getSimNodeName(index);
+    const chance = new SimRandom(`${this.options.seed} ${name}`);
     const own = setup ?? this.options.setups?.[name];
     const node = new NodeMachine(name, `10.0.0.${index + 2}`, this.keys[index] as NodeKey, this, chance, {
       ...own,
@@ -138,7 +138,7 @@ export class World {
     for (const node of this.nodes) prepare(node);
   }
 
-  get machines(): Machine[] {
+  get machines(): SimMachine[] {
     return [...this.nodes, ...this.coordinators];
   }
 
@@ -146,7 +146,7 @@ export class World {
   copyOf(node: NodeMachine): NodeMachine {
     const count = this.copies.length + 1;
     const name = `${node.name}-copy-${count}`;
-    const chance = new Chance(`${this.options.seed} ${name}`);
+    const chance = new SimRandom(`${this.options.seed} ${name}`);
     const copy = new NodeMachine(name, `10.0.1.${count}`, node.key, this, chance, node.setup);
     copy.restore(node.backUp('snapshot'));
     this.copies.push(copy);

@@ -6,7 +6,7 @@ import { DEMO_INSTITUTIONS, DemoNetwork } from '../../bin/demo/network.js';
 import { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { killAllPrograms, scratchFolder } from '../support/processes.js';
-import { newVisitor, passwordOf } from '../support/stand-alone.js';
+import { getTestPassword, signUpTestUser } from '../support/stand-alone.js';
 
 const TABLE = 'chr1\t100\tlacZ\nchr2\t250\trecA\n';
 const COLUMNS_3_AND_1 = 'lacZ\tchr1\nrecA\tchr2\n';
@@ -24,7 +24,7 @@ it('an upload and the result of a job are read at another node after their node 
   await network.join('leaving');
   await network.join('staying');
 
-  const { visitor, history } = await newVisitor(leaving.ready.url, 'ada');
+  const { visitor, history } = await signUpTestUser(leaving.ready.url, 'ada');
   expect(visitor.base).toBe(leaving.ready.url);
   const file = join(scratch.path, 'genes.tsv');
   writeFileSync(file, TABLE);
@@ -42,7 +42,7 @@ it('an upload and the result of a job are read at another node after their node 
   rmSync(leaving.folder, { recursive: true });
 
   const returning = new SimulatedUser(network.networkUrl);
-  await returning.signIn('ada', passwordOf('ada'));
+  await returning.signIn('ada', getTestPassword('ada'));
   expect(returning.base).toBe(staying.ready.url);
   expect(await returning.contents(history)).toMatchObject([
     { id: upload.id, hid: 1, state: 'ok' },

@@ -1,9 +1,9 @@
 /** A client for an in-process server that stores cookies and sends origin headers, as a browser does. */
 import type { InjectOptions, LightMyRequestResponse } from 'fastify';
 
-export const ORIGIN = 'http://localhost';
+export const TEST_BROWSER_ORIGIN = 'http://localhost';
 
-export class Browser {
+export class InProcessBrowser {
   readonly cookies = new Map<string, string>();
   private readonly paths = new Map<string, string>();
 
@@ -17,7 +17,7 @@ export class Browser {
         host: 'localhost',
         accept: 'text/html',
         'sec-fetch-site': 'same-origin',
-        ...(method === 'GET' || method === 'HEAD' ? {} : { origin: ORIGIN }),
+        ...(method === 'GET' || method === 'HEAD' ? {} : { origin: TEST_BROWSER_ORIGIN }),
         cookie: this.cookiesFor(String(options.url ?? '/')),
         ...options.headers,
       },

@@ -11,7 +11,7 @@ import { it } from 'vitest';
 const PYTHON = '/usr/bin/python3';
 const SCRIPT = fileURLToPath(new URL('./cheetah-oracle.py', import.meta.url));
 
-export type Answer = { output: string } | { type: string; message: string };
+export type CheetahOracleResult = { output: string } | { type: string; message: string };
 
 function isInstalled(): boolean {
   return spawnSync(PYTHON, ['-c', 'import Cheetah.Template'], { stdio: 'ignore' }).status === 0;
@@ -20,21 +20,21 @@ function isInstalled(): boolean {
 export const itWithCheetah = it.skipIf(process.env.CI !== 'true' && !isInstalled());
 
 export class CheetahOracle {
-  private readonly waiting: ((answer: Answer) => void)[] = [];
+  private readonly waiting: ((answer: CheetahOracleResult) => void)[] = [];
   private readonly process: ChildProcessWithoutNullStreams;
 
   constructor() {
     this.process = spawn(PYTHON, [SCRIPT]);
     this.process.stderr.resume();
     createInterface({ input: this.process.stdout }).on('line', (line) => {
-      this.waiting.shift()?.(JSON.parse(line) as Answer);
+      this.waiting.shift()?.(JSON.parse(line) as CheetahOracleResult);
     });
     this.process.on('exit', () => {
       for (const answer of this.waiting.splice(0)) answer({ type: 'Gone', message: 'the Cheetah process has exited' });
     });
   }
 
-  render(template: string, names: unknown): Promise<Answer> {
+  render(template: string, names: unknown): Promise<CheetahOracleResult> {
     if (this.process.exitCode !== null)
       return Promise.resolve({ type: 'Gone', message: 'the Cheetah process has exited' });
     return new Promise((resolve) => {

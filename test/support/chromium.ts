@@ -34,7 +34,7 @@ export interface PageProblem {
 }
 
 /** Pattern for an expected failed response or console message, with the reason why it is expected. */
-export interface Expected {
+export interface ExpectedPageProblem {
   matches: RegExp;
   because: string;
 }
@@ -115,7 +115,7 @@ export class TestBrowser {
   }
 
   /** Returns the page problems recorded so far that match none of the expected patterns. */
-  unexpected(expected: readonly Expected[] = []): string[] {
+  unexpected(expected: readonly ExpectedPageProblem[] = []): string[] {
     return this.problems
       .map(({ kind, what }) => `${kind}: ${what}`)
       .filter((line) => !expected.some(({ matches }) => matches.test(line)));

@@ -1,4 +1,6 @@
-/** Deadlines for single waits in tests. They only catch hangs, so they leave room for a much slower or busier machine. */
+/**
+ * Deadlines for single waits in tests. They only catch hangs, so they leave room for a much slower or busier machine.
+ */
 
 /** Timeout for work in the test's own process or in a short command. */
 export const HANG_MS = 90_000;

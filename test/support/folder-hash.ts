@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** Returns each file's hash by relative path. Folders and sockets are recorded by name and type only. */
-export function folderHash(folder: string): Record<string, string> {
+export function hashFilesInFolder(folder: string): Record<string, string> {
   const found: Record<string, string> = {};
   const entries = readdirSync(folder, { withFileTypes: true, recursive: true });
   for (const entry of entries) {

@@ -6,7 +6,7 @@ import { type LevelDatabase, openLevel } from '../../protocol/runtime/store/stor
 
 type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string };
 
-export class ForgetfulDb {
+export class PowerLossDb {
   private db: LevelDatabase | undefined;
   private write: ((ops: Op[], options: { sync: boolean }) => Promise<void>) | undefined;
   /** Previous values of the keys changed by unsynced batches. */

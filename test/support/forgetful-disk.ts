@@ -22,7 +22,7 @@ interface SyncedState {
   names?: Map<string, InodeId>;
 }
 
-export class ForgetfulDisk {
+export class PowerLossDisk {
   private readonly states = new Map<InodeId, SyncedState>();
 
   private constructor(
@@ -34,8 +34,8 @@ export class ForgetfulDisk {
    * Starts tracking `root`, apart from the entries named in `except`. Existing content counts as synced. Call `release`
    * afterwards.
    */
-  static async watch(root: string, except: readonly string[] = []): Promise<ForgetfulDisk> {
-    const disk = new ForgetfulDisk(fs.realpathSync(root), except);
+  static async watch(root: string, except: readonly string[] = []): Promise<PowerLossDisk> {
+    const disk = new PowerLossDisk(fs.realpathSync(root), except);
     disk.snapshotTree(disk.root);
     await listen(disk);
     return disk;
@@ -119,7 +119,7 @@ function getInodeId({ dev, ino }: fs.Stats): InodeId {
   return `${dev}:${ino}`;
 }
 
-const disks = new Set<ForgetfulDisk>();
+const disks = new Set<PowerLossDisk>();
 let unpatch = () => {};
 
 function notifySynced(fd: number): void {
@@ -129,7 +129,7 @@ function notifySynced(fd: number): void {
 
 type Handle = Awaited<ReturnType<typeof open>>;
 
-async function listen(disk: ForgetfulDisk): Promise<void> {
+async function listen(disk: PowerLossDisk): Promise<void> {
   disks.add(disk);
   if (disks.size > 1) return;
   const handle = await open('/proc/self/stat', 'r');
@@ -156,6 +156,6 @@ async function listen(disk: ForgetfulDisk): Promise<void> {
   };
 }
 
-function unlisten(disk: ForgetfulDisk): void {
+function unlisten(disk: PowerLossDisk): void {
   if (disks.delete(disk) && disks.size === 0) unpatch();
 }

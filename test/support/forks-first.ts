@@ -6,7 +6,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 const FORKING = /\/test\/(unit|integration)\/(node\/(jobs|toolbox|workflows\/invocations)|upgrade|docs|bin)\//;
 
-export class ForksFirst extends BaseSequencer {
+export class ForkingTestsFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
     const isForking = ({ moduleId }: TestSpecification) => FORKING.test(moduleId);

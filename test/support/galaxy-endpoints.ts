@@ -14,18 +14,18 @@ const METHODS = new Set(['get', 'put', 'post', 'delete', 'options', 'head', 'pat
 
 let known: readonly Endpoint[] | undefined;
 
-export function galaxyEndpoints(): readonly Endpoint[] {
+export function listGalaxyEndpoints(): readonly Endpoint[] {
   known ??= read();
   return known;
 }
 
 /** Returns the path of Galaxy's API type declarations. */
-export function galaxyTypesFile(): string {
+export function getGalaxyTypesPath(): string {
   return join(packageRoot(), 'node_modules/@galaxyproject/galaxy-api-client/dist/index.d.ts');
 }
 
 function read(): Endpoint[] {
-  const file = galaxyTypesFile();
+  const file = getGalaxyTypesPath();
   const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.ES2023);
   const paths = source.statements.find(
     (one): one is ts.InterfaceDeclaration => ts.isInterfaceDeclaration(one) && one.name.text === 'paths',
@@ -47,7 +47,7 @@ function membersOf(members: ts.NodeArray<ts.TypeElement> | undefined): [string, 
 }
 
 /** The routes of a node that serve an endpoint; empty when it is absent. */
-export function routesFor<R extends Endpoint>(endpoint: Endpoint, routes: readonly R[]): R[] {
+export function findRoutesForEndpoint<R extends Endpoint>(endpoint: Endpoint, routes: readonly R[]): R[] {
   // Expand /contents/{type}s, the only path where a parameter is part of a segment.
   const wanted = ['dataset', 'dataset_collection'].map((type) =>
     patternOf({ ...endpoint, path: endpoint.path.replace('{type}s', `${type}s`) }),
@@ -61,7 +61,7 @@ function patternOf({ method, path }: Endpoint): string {
 }
 
 /** Whether a wildcard route, such as `/api/tools/*`, matches the endpoint. */
-export function isBelow({ method, path }: Endpoint, route: Endpoint): boolean {
+export function matchesWildcardRoute({ method, path }: Endpoint, route: Endpoint): boolean {
   return route.path.endsWith('/*') && route.method === method && path.startsWith(route.path.slice(0, -1));
 }
 
@@ -69,7 +69,7 @@ export function isBelow({ method, path }: Endpoint, route: Endpoint): boolean {
  * Returns the endpoints that a node serves, read from docs/reference/api.md (which a test checks against the routes).
  * Parameters are named as in Galaxy's types where possible.
  */
-export function servedEndpoints(): Endpoint[] {
+export function listServedEndpoints(): Endpoint[] {
   const text = readFileSync(join(packageRoot(), 'docs/reference/api.md'), 'utf8');
   const rows = text.matchAll(/^\| `([A-Z]+) (\/[^`]*)` \|(?! absent)/gm);
   return [...rows].map(([, method, path]) => ({ method: method as string, path: path as string }));

@@ -4,23 +4,23 @@
  */
 import { readFileSync } from 'node:fs';
 import ts from 'typescript';
-import type { Seeded } from '../bench/tools/seeded.js';
-import { type Endpoint, galaxyTypesFile } from './galaxy-endpoints.js';
+import type { BenchRandom } from '../bench/tools/seeded.js';
+import { type Endpoint, getGalaxyTypesPath } from './galaxy-endpoints.js';
 
 /** Supplies a string value for the named field. */
-export type TextFor = (field: string) => string;
+export type StringFieldGenerator = (field: string) => string;
 
-export interface RequestForms {
+export interface GalaxyRequestGenerator {
   /** Returns the names of an endpoint's query parameters, or with `needed` only the required ones. */
   queryOf(endpoint: Endpoint, which?: 'needed'): string[];
   /** Generates a random JSON body, or returns undefined if the endpoint's types declare none. */
-  bodyOf(endpoint: Endpoint, random: Seeded, textFor: TextFor): unknown;
+  bodyOf(endpoint: Endpoint, random: BenchRandom, textFor: StringFieldGenerator): unknown;
 }
 
 const DEPTH_MAX = 8;
 
-export function readRequestForms(): RequestForms {
-  const file = galaxyTypesFile();
+export function createGalaxyRequestGenerator(): GalaxyRequestGenerator {
+  const file = getGalaxyTypesPath();
   const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.ES2023);
   const interfaces = new Map(
     source.statements.filter(ts.isInterfaceDeclaration).map(({ name, members }) => [name.text, fields(members)]),
@@ -34,7 +34,13 @@ export function readRequestForms(): RequestForms {
     return type && ts.isIndexedAccessTypeNode(type) ? inside(operations?.get(textOf(type.indexType))) : new Map();
   };
 
-  const generate = (type: ts.TypeNode, field: string, random: Seeded, textFor: TextFor, depth: number): unknown => {
+  const generate = (
+    type: ts.TypeNode,
+    field: string,
+    random: BenchRandom,
+    textFor: StringFieldGenerator,
+    depth: number,
+  ): unknown => {
     const again = (one: ts.TypeNode, name = field) => generate(one, name, random, textFor, depth + 1);
     if (depth > DEPTH_MAX) return null;
     if (ts.isParenthesizedTypeNode(type)) return again(type.type);

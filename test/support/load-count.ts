@@ -2,7 +2,7 @@
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 
-export class LoadCount {
+export class AccountLoadCounter {
   /** Number of scans over the rows of all accounts. */
   passes = 0;
   private readonly loaded: string[] = [];

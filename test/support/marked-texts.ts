@@ -2,26 +2,26 @@
 import { expect } from 'vitest';
 import type { SimulatedUser } from '../../bin/demo/simulated-user.js';
 import { eventually } from './stand-alone.js';
-import { tar } from './tar.js';
+import { buildTarArchive } from './tar.js';
 
 /** The script that a marker tries to run. The test exposes `ran` in every frame. */
 const call = (field: string) => `ran('${field}')`;
 const scriptUrl = (field: string) => `javascript:${call(field)}`;
 
 /** Returns the XSS marker for a field. It begins with plain text, so a test can see that a page shows the field. */
-export function marker(field: string): string {
+export function createXssMarker(field: string): string {
   return `M-${field}"'><img/src="data:,"/onerror="${call(field)}">`;
 }
 
 /** A fenced cell of Galaxy's Markdown. */
-export function cell(kind: string, content: string | object): string {
+export function formatMarkdownCell(kind: string, content: string | object): string {
   return `\`\`\`${kind}\n${typeof content === 'string' ? content : JSON.stringify(content)}\n\`\`\`\n`;
 }
 
 const markdown = (field: string) =>
-  `${marker(field)}\n\n[link](${scriptUrl(field)}) $\\href{${scriptUrl(field)}}{x}$\n`;
+  `${createXssMarker(field)}\n\n[link](${scriptUrl(field)}) $\\href{${scriptUrl(field)}}{x}$\n`;
 
-export type Viewer = 'author' | 'administrator';
+export type MarkedPageViewer = 'author' | 'administrator';
 
 export interface MarkedPage {
   path: string;
@@ -30,7 +30,7 @@ export interface MarkedPage {
   /** The fields whose markers must appear before the page counts as visited. */
   shows: string[];
   /** The user who opens the page. The default is the administrator. */
-  viewer?: Viewer;
+  viewer?: MarkedPageViewer;
 }
 
 function send<T = { id: string }>(user: SimulatedUser, method: string, path: string, json: object = {}): Promise<T> {
@@ -48,7 +48,7 @@ export async function publishPage(
   content: string,
   format = 'markdown',
 ): Promise<string> {
-  const texts = { title: marker('pageTitle'), annotation: marker('pageAnnotation') };
+  const texts = { title: createXssMarker('pageTitle'), annotation: createXssMarker('pageAnnotation') };
   const { id } = await send(user, 'POST', '/api/pages', { ...texts, slug, content, content_format: format });
   await send(user, 'PUT', `/api/pages/${id}/publish`);
   return `/published/page?id=${id}`;
@@ -60,20 +60,20 @@ async function importHistory(user: SimulatedUser): Promise<{ history: string; da
     hid: 1,
     extension: 'txt',
     file_name: 'datasets/one.txt',
-    name: marker('datasetName'),
-    blurb: marker('blurb'),
-    info: marker('info'),
-    peek: marker('peek'),
-    annotation: marker('datasetAnnotation'),
-    metadata: { dbkey: marker('dbkey') },
+    name: createXssMarker('datasetName'),
+    blurb: createXssMarker('blurb'),
+    info: createXssMarker('info'),
+    peek: createXssMarker('peek'),
+    annotation: createXssMarker('datasetAnnotation'),
+    metadata: { dbkey: createXssMarker('dbkey') },
   };
-  const archive = tar([
+  const archive = buildTarArchive([
     { path: 'history_attrs.txt', text: JSON.stringify({ name: 'archive' }) },
     {
       path: 'datasets_attrs.txt',
-      text: JSON.stringify([attributes, { ...attributes, hid: 2, extension: marker('extension') }]),
+      text: JSON.stringify([attributes, { ...attributes, hid: 2, extension: createXssMarker('extension') }]),
     },
-    { path: attributes.file_name, text: marker('content') },
+    { path: attributes.file_name, text: createXssMarker('content') },
   ]);
   const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar"\r\n\r\n';
   await user.api('/api/histories', {
@@ -93,8 +93,8 @@ function markedWorkflow(toolVersion?: string): object {
   const step = (id: number, type: string, name: string, state: object) => ({
     id,
     type,
-    label: marker(`${name}Label`),
-    annotation: marker(`${name}Annotation`),
+    label: createXssMarker(`${name}Label`),
+    annotation: createXssMarker(`${name}Annotation`),
     tool_state: JSON.stringify(state),
     position: { left: 250 * id, top: 0 },
   });
@@ -104,29 +104,29 @@ function markedWorkflow(toolVersion?: string): object {
   return {
     a_galaxy_workflow: 'true',
     'format-version': '0.1',
-    name: marker('workflowName'),
-    annotation: marker('workflowAnnotation'),
-    tags: [marker('workflowTag').replace('data:,', '')],
+    name: createXssMarker('workflowName'),
+    annotation: createXssMarker('workflowAnnotation'),
+    tags: [createXssMarker('workflowTag').replace('data:,', '')],
     readme: markdown('readme'),
     help: markdown('help'),
-    license: marker('license'),
+    license: createXssMarker('license'),
     logo_url: scriptUrl('logo'),
-    creator: [{ class: 'Person', name: marker('creator'), url: scriptUrl('creatorUrl') }],
-    report: { markdown: markdown('report') + cell('galaxy', 'invocation_inputs()') },
+    creator: [{ class: 'Person', name: createXssMarker('creator'), url: scriptUrl('creatorUrl') }],
+    report: { markdown: markdown('report') + formatMarkdownCell('galaxy', 'invocation_inputs()') },
     comments: [
-      comment(0, 'text', { text: marker('textComment'), size: 1 }),
+      comment(0, 'text', { text: createXssMarker('textComment'), size: 1 }),
       comment(1, 'markdown', { text: markdown('markdownComment') }),
-      comment(2, 'frame', { title: marker('frameComment') }),
+      comment(2, 'frame', { title: createXssMarker('frameComment') }),
     ],
     steps: {
       0: step(0, 'data_input', 'input', {}),
-      1: step(1, 'parameter_input', 'parameter', { parameter_type: 'text', default: marker('default') }),
+      1: step(1, 'parameter_input', 'parameter', { parameter_type: 'text', default: createXssMarker('default') }),
       2: {
         ...step(2, 'tool', 'step', {}),
         tool_id: 'cat1',
         tool_version: toolVersion,
         input_connections: { input1: { id: 0, output_name: 'output' } },
-        workflow_outputs: [{ output_name: 'out_file1', label: marker('outputLabel') }],
+        workflow_outputs: [{ output_name: 'out_file1', label: createXssMarker('outputLabel') }],
       },
     },
   };
@@ -136,10 +136,12 @@ async function markWorkflow(user: SimulatedUser, history: string, dataset: strin
   const { id } = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow() });
   await send(user, 'PUT', `/api/workflows/${id}/publish`);
   // The editor reports a tool version that is not installed.
-  const outdated = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow(marker('toolVersion')) });
-  const inputs = { 0: { src: 'hda', id: dataset }, 1: marker('value') };
+  const outdated = await send(user, 'POST', '/api/workflows', {
+    workflow: markedWorkflow(createXssMarker('toolVersion')),
+  });
+  const inputs = { 0: { src: 'hda', id: dataset }, 1: createXssMarker('value') };
   const run = await send(user, 'POST', `/api/workflows/${id}/invocations`, { history_id: history, inputs });
-  const page = await publishPage(user, 'workflow', cell('galaxy', `workflow_display(workflow_id=${id})`));
+  const page = await publishPage(user, 'workflow', formatMarkdownCell('galaxy', `workflow_display(workflow_id=${id})`));
   return [
     { path: '/workflows/list_published', shows: ['workflowName', 'workflowAnnotation'] },
     { path: `/published/workflow?id=${id}`, shows: ['creator', 'textComment', 'markdownComment', 'frameComment'] },
@@ -153,19 +155,19 @@ async function markWorkflow(user: SimulatedUser, history: string, dataset: strin
 }
 
 async function markHistory(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
-  const tags = [marker('tag').replace('data:,', '')];
-  const texts = { name: marker('historyName'), annotation: marker('historyAnnotation'), tags };
+  const tags = [createXssMarker('tag').replace('data:,', '')];
+  const texts = { name: createXssMarker('historyName'), annotation: createXssMarker('historyAnnotation'), tags };
   await send(user, 'PUT', `/api/histories/${history}`, { ...texts, published: true });
   await send(user, 'PUT', `/api/histories/${history}/contents/${dataset}`, { tags });
   const collection = await send(user, 'POST', '/api/dataset_collections', {
     history_id: history,
     collection_type: 'list',
-    name: marker('collectionName'),
-    element_identifiers: [{ name: marker('element'), src: 'hda', id: dataset }],
+    name: createXssMarker('collectionName'),
+    element_identifiers: [{ name: createXssMarker('element'), src: 'hda', id: dataset }],
   });
   const { jobs } = await user.runTool(history, 'Grep1', {
     input: { src: 'hda', id: dataset },
-    pattern: marker('parameter'),
+    pattern: createXssMarker('parameter'),
   });
   const [, ofUnknownType] = await user.contents(history);
   const directives = [
@@ -179,7 +181,7 @@ async function markHistory(user: SimulatedUser, history: string, dataset: string
   const page = await publishPage(
     user,
     'data',
-    markdown('pageText') + directives.map((one) => cell('galaxy', one)).join(''),
+    markdown('pageText') + directives.map((one) => formatMarkdownCell('galaxy', one)).join(''),
   );
   const first = '#center .content-item[data-hid="1"] .content-title';
   return [
@@ -197,13 +199,20 @@ async function markHistory(user: SimulatedUser, history: string, dataset: string
 }
 
 async function markLibrary(user: SimulatedUser, admin: SimulatedUser, dataset: string): Promise<MarkedPage[]> {
-  const texts = { name: marker('library'), description: marker('description'), synopsis: marker('synopsis') };
+  const texts = {
+    name: createXssMarker('library'),
+    description: createXssMarker('description'),
+    synopsis: createXssMarker('synopsis'),
+  };
   const { root_folder_id: root } = await send<{ root_folder_id: string }>(admin, 'POST', '/api/libraries', texts);
   const roles = [await idOf(user)];
   const permissions = { action: 'set_permissions', 'add_ids[]': roles, 'modify_ids[]': roles };
   await send(admin, 'POST', `/api/folders/${root}/permissions`, permissions);
-  await send(user, 'POST', `/api/folders/${root}`, { name: marker('folder'), description: marker('folderText') });
-  const copy = { from_hda_id: dataset, ldda_message: marker('message') };
+  await send(user, 'POST', `/api/folders/${root}`, {
+    name: createXssMarker('folder'),
+    description: createXssMarker('folderText'),
+  });
+  const copy = { from_hda_id: dataset, ldda_message: createXssMarker('message') };
   const { id } = await send(user, 'POST', `/api/folders/${root}/contents`, copy);
   return [
     { path: '/libraries', shows: ['library', 'description', 'synopsis'] },
@@ -213,19 +222,24 @@ async function markLibrary(user: SimulatedUser, admin: SimulatedUser, dataset: s
 }
 
 async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
-  const chart = { type: 'plotly', title: marker('chartTitle'), annotation: marker('chartAnnotation'), config: {} };
-  const { id } = await send(user, 'POST', '/api/visualizations', { ...chart, dbkey: marker('chartBuild') });
+  const chart = {
+    type: 'plotly',
+    title: createXssMarker('chartTitle'),
+    annotation: createXssMarker('chartAnnotation'),
+    config: {},
+  };
+  const { id } = await send(user, 'POST', '/api/visualizations', { ...chart, dbkey: createXssMarker('chartBuild') });
   await send(user, 'PUT', `/api/visualizations/${id}/publish`);
   const representation = {
     class: 'GalaxyUserTool',
     id: 'marked',
     version: '1',
-    name: marker('toolName'),
-    description: marker('toolDescription'),
+    name: createXssMarker('toolName'),
+    description: createXssMarker('toolDescription'),
     help: { format: 'markdown', content: markdown('toolHelp') },
     container: 'busybox',
     shell_command: 'true',
-    inputs: [{ name: 'text', type: 'text', label: marker('fieldLabel'), help: marker('fieldHelp') }],
+    inputs: [{ name: 'text', type: 'text', label: createXssMarker('fieldLabel'), help: createXssMarker('fieldHelp') }],
     outputs: [],
   };
   const tool = await send<{ uuid: string }>(user, 'POST', '/api/unprivileged_tools', {
@@ -235,7 +249,7 @@ async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
   return [
     { path: '/visualizations/list_published', shows: ['chartTitle'] },
     // This version of the client shows only the title of a page in HTML format.
-    { path: await publishPage(user, 'html', `<p>${marker('pageHtml')}</p>`, 'html'), shows: ['pageTitle'] },
+    { path: await publishPage(user, 'html', `<p>${createXssMarker('pageHtml')}</p>`, 'html'), shows: ['pageTitle'] },
     { path: '/pages/list_published', shows: ['pageTitle'] },
     { path: `/?tool_uuid=${tool.uuid}`, shows: ['toolName', 'fieldHelp', 'toolHelp'], viewer: 'author' },
   ];
@@ -243,30 +257,30 @@ async function markOthers(user: SimulatedUser): Promise<MarkedPage[]> {
 
 async function markSampleSheet(user: SimulatedUser, history: string, dataset: string): Promise<MarkedPage[]> {
   // The API rejects markup in the name of a column.
-  const column = { name: 'dose', description: marker('columnText'), type: 'string', optional: false };
+  const column = { name: 'dose', description: createXssMarker('columnText'), type: 'string', optional: false };
   const { id } = await send(user, 'POST', '/api/dataset_collections', {
     history_id: history,
     collection_type: 'sample_sheet',
-    name: marker('sheetName'),
-    element_identifiers: [{ name: marker('sample'), src: 'hda', id: dataset }],
+    name: createXssMarker('sheetName'),
+    element_identifiers: [{ name: createXssMarker('sample'), src: 'hda', id: dataset }],
     column_definitions: [column],
-    rows: { [marker('sample')]: [marker('cell')] },
+    rows: { [createXssMarker('sample')]: [createXssMarker('cell')] },
   });
   return [{ path: `/collection/${id}/sheet`, shows: ['sample', 'cell'] }];
 }
 
 async function markCustomBuild(user: SimulatedUser): Promise<MarkedPage[]> {
-  const path = `/api/users/${await idOf(user)}/custom_builds/${encodeURIComponent(marker('buildKey'))}`;
+  const path = `/api/users/${await idOf(user)}/custom_builds/${encodeURIComponent(createXssMarker('buildKey'))}`;
   // The API accepts no markup in the name of a chromosome.
-  const json = { name: marker('buildName'), 'len|type': 'text', 'len|value': 'chr1\t10' };
+  const json = { name: createXssMarker('buildName'), 'len|type': 'text', 'len|value': 'chr1\t10' };
   expect((await user.fetch(path, { method: 'PUT', json })).status).toBe(204);
   return [{ path: '/custom_builds', shows: ['buildName', 'buildKey'], viewer: 'author' }];
 }
 
 async function markNotifications(admin: SimulatedUser): Promise<MarkedPage[]> {
   const recipients = { user_ids: [await idOf(admin)] };
-  const common = { source: marker('source'), variant: 'info' };
-  const content = { subject: marker('subject'), message: markdown('notification') };
+  const common = { source: createXssMarker('source'), variant: 'info' };
+  const content = { subject: createXssMarker('subject'), message: markdown('notification') };
   await send(admin, 'POST', '/api/notifications', {
     recipients,
     notification: { ...common, category: 'message', content },
@@ -276,9 +290,9 @@ async function markNotifications(admin: SimulatedUser): Promise<MarkedPage[]> {
     // A broadcast that is already published would cover every other page.
     publication_time: '2999-01-01T00:00:00',
     content: {
-      subject: marker('broadcastSubject'),
+      subject: createXssMarker('broadcastSubject'),
       message: markdown('broadcastText'),
-      action_links: [{ action_name: marker('action'), link: 'https://example.org/' }],
+      action_links: [{ action_name: createXssMarker('action'), link: 'https://example.org/' }],
     },
   });
   return [
@@ -288,9 +302,9 @@ async function markNotifications(admin: SimulatedUser): Promise<MarkedPage[]> {
 }
 
 async function markAdministration(admin: SimulatedUser): Promise<MarkedPage[]> {
-  await send(admin, 'POST', '/api/roles', { name: marker('role'), description: marker('roleText') });
-  await send(admin, 'POST', '/api/groups', { name: marker('group') });
-  const quota = { name: marker('quotaName'), description: marker('quotaText'), amount: '1 GB' };
+  await send(admin, 'POST', '/api/roles', { name: createXssMarker('role'), description: createXssMarker('roleText') });
+  await send(admin, 'POST', '/api/groups', { name: createXssMarker('group') });
+  const quota = { name: createXssMarker('quotaName'), description: createXssMarker('quotaText'), amount: '1 GB' };
   await send(admin, 'POST', '/api/quotas', quota);
   return [
     { path: '/admin/roles', shows: ['roleText'] },
@@ -303,7 +317,7 @@ async function markAdministration(admin: SimulatedUser): Promise<MarkedPage[]> {
  * Writes markers into all text fields and returns the pages to visit. `admin` writes only the fields that `author`
  * cannot.
  */
-export async function markTexts(author: SimulatedUser, admin: SimulatedUser): Promise<MarkedPage[]> {
+export async function writeXssMarkers(author: SimulatedUser, admin: SimulatedUser): Promise<MarkedPage[]> {
   const { history, dataset } = await importHistory(author);
   await send(author, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [await idOf(admin)] });
   return [

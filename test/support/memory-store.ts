@@ -11,7 +11,7 @@ interface Namespace {
 }
 
 /** The persistent content of a `MemoryStore`. It outlives the store, and can be copied. */
-export class Rows {
+export class MemoryStoreRows {
   private readonly namespaces = new Map<string, Namespace>();
 
   get(ns: string, key: string): Uint8Array | undefined {
@@ -43,8 +43,8 @@ export class Rows {
     return slice(ns.keys, range).map((key) => [key, rows.get(key) as Uint8Array]);
   }
 
-  copy(): Rows {
-    const copy = new Rows();
+  copy(): MemoryStoreRows {
+    const copy = new MemoryStoreRows();
     for (const [name, { rows }] of this.namespaces) copy.namespaces.set(name, { rows: new Map(rows), keys: undefined });
     return copy;
   }
@@ -70,7 +70,7 @@ interface PendingCommit {
 }
 
 /** Returns the keys that fall within a range, sorted. */
-export function keysWithin(keys: readonly string[], range: StoreKeyRange = {}): string[] {
+export function filterKeysInRange(keys: readonly string[], range: StoreKeyRange = {}): string[] {
   return slice([...keys].sort(), range);
 }
 
@@ -91,7 +91,7 @@ export class MemoryStore implements Store {
   private isClosed = false;
 
   constructor(
-    private readonly rows: Rows = new Rows(),
+    private readonly rows: MemoryStoreRows = new MemoryStoreRows(),
     /** Simulated disk: calls `save` to persist a batch, and may fail before or after doing so. */
     private readonly disk?: (save: () => void) => Promise<void>,
   ) {}

@@ -1,5 +1,5 @@
 /** In-process streams between hosts: pull-based, with limited buffers and a hook for fault injection. */
-import type { ByteStream, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
@@ -7,7 +7,7 @@ const BUFFER_BYTES_MAX = 1024 * 1024;
  * Intercepts bytes in transit. It can pass or change them, delay them (by returning a promise), or break the stream (by
  * throwing).
  */
-export type OnTheWire = (bytes: Uint8Array, at: number) => Uint8Array | Promise<Uint8Array>;
+export type StreamInterceptor = (bytes: Uint8Array, at: number) => Uint8Array | Promise<Uint8Array>;
 
 class Direction {
   private readonly queue: Uint8Array[] = [];
@@ -21,7 +21,7 @@ class Direction {
   /** Peak number of bytes written but not yet read. */
   leadMax = 0;
 
-  constructor(private readonly wire: OnTheWire) {}
+  constructor(private readonly wire: StreamInterceptor) {}
 
   get isOver(): boolean {
     return this.error !== undefined || (this.ended && this.buffered === 0);
@@ -137,19 +137,19 @@ export class MemoryStream implements ByteStream {
   }
 }
 
-const passThrough: OnTheWire = (bytes) => bytes;
+const passThrough: StreamInterceptor = (bytes) => bytes;
 
-export function streamPair(
+export function createMemoryStreamPair(
   [a, b]: readonly [string, string],
   protocol: string,
-  wires: { aToB?: OnTheWire; bToA?: OnTheWire } = {},
+  wires: { aToB?: StreamInterceptor; bToA?: StreamInterceptor } = {},
 ): [MemoryStream, MemoryStream] {
   const aToB = new Direction(wires.aToB ?? passThrough);
   const bToA = new Direction(wires.bToA ?? passThrough);
   return [new MemoryStream(b, protocol, aToB, bToA), new MemoryStream(a, protocol, bToA, aToB)];
 }
 
-export type MemoryHost = Pick<Host, 'peerId' | 'openStream' | 'handle' | 'connect' | 'isConnected'>;
+export type MemoryHost = Pick<P2pHost, 'peerId' | 'openStream' | 'handle' | 'connect' | 'isConnected'>;
 
 export class MemoryNetwork {
   /** The opener's end of every stream opened so far. */
@@ -157,13 +157,13 @@ export class MemoryNetwork {
   /** Errors thrown by stream handlers. */
   readonly errors: unknown[] = [];
   private readonly handlers = new Map<string, StreamHandler>();
-  private readonly wires = new Map<string, OnTheWire>();
+  private readonly wires = new Map<string, StreamInterceptor>();
   private readonly unreachable = new Set<string>();
   private readonly connected = new Set<string>();
   private readonly handling = new Set<Promise<void>>();
 
   /** Installs an interceptor for data from one peer to another. It applies only to streams opened afterwards. */
-  onTheWire(from: string, to: string, wire: OnTheWire): void {
+  onTheWire(from: string, to: string, wire: StreamInterceptor): void {
     this.wires.set(`${from} ${to}`, wire);
   }
 
@@ -196,7 +196,10 @@ export class MemoryNetwork {
     if (handler === undefined || this.unreachable.has(to)) throw new Error(`${to} does not speak ${protocol}`);
     const aToB = this.wires.get(`${from} ${to}`);
     const bToA = this.wires.get(`${to} ${from}`);
-    const [ours, theirs] = streamPair([from, to], protocol, { ...(aToB && { aToB }), ...(bToA && { bToA }) });
+    const [ours, theirs] = createMemoryStreamPair([from, to], protocol, {
+      ...(aToB && { aToB }),
+      ...(bToA && { bToA }),
+    });
     this.streams.push(ours);
     const ended = new AbortController();
     for (const direction of [theirs.outgoing, theirs.incoming]) {

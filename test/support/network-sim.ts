@@ -5,7 +5,7 @@
 import type { PeerFailureAccusation } from '../../protocol/membership/announcement.js';
 import { chooseGossipContacts, type GossipContactCandidate } from '../../protocol/membership/contacts.js';
 import {
-  DETECTOR_TICK_MS,
+  FAILURE_DETECTOR_TICK_MS,
   FailureDetector,
   type FailureDetectorAction,
   type MemberLivenessClaim,
@@ -19,7 +19,7 @@ const MESH = 6;
 const OFFER_MS = 1000;
 const OFFERED = 6;
 
-export interface SimOptions {
+export interface MembershipSimOptions {
   members: number;
   seed?: number;
   delayMs?: [least: number, most: number];
@@ -64,7 +64,7 @@ class Node {
   }
 }
 
-export class NetworkSim {
+export class MembershipSimulator {
   readonly nodes = new Map<string, Node>();
   readonly told: LivenessChange[] = [];
   now = 0;
@@ -74,9 +74,9 @@ export class NetworkSim {
   private candidates: GossipContactCandidate[] = [];
   private readonly contacts = new Map<string, string[]>();
 
-  constructor(private readonly options: SimOptions) {
+  constructor(private readonly options: MembershipSimOptions) {
     this.random = randomOf(options.seed ?? 1);
-    const peers = Array.from({ length: options.members }, (_, index) => peerName(index));
+    const peers = Array.from({ length: options.members }, (_, index) => getSimulatedPeerName(index));
     for (const peer of peers) this.nodes.set(peer, new Node(peer, this.random, 0));
     this.candidates = peers.map((peer) => ({ peer, domain: peer, isWell: true }));
     for (const node of this.nodes.values()) this.choose(node);
@@ -86,7 +86,7 @@ export class NetworkSim {
         if (peer !== node.peer) node.detector.announced({ peer, boot: 1, refutation: 0, sequence: 0 });
       }
       for (const contact of this.contacts.get(node.peer) ?? []) this.connect(node.peer, contact);
-      this.ticking(node, this.random() * DETECTOR_TICK_MS);
+      this.ticking(node, this.random() * FAILURE_DETECTOR_TICK_MS);
     }
   }
 
@@ -186,7 +186,7 @@ export class NetworkSim {
       if (!node.alive) return;
       this.graft(node);
       this.applyActions(node, node.detector.tick(this.now));
-      this.at(node, DETECTOR_TICK_MS, tick);
+      this.at(node, FAILURE_DETECTOR_TICK_MS, tick);
     };
     this.at(node, firstMs, tick);
   }
@@ -347,7 +347,7 @@ function isBefore(a: { at: number; order: number }, b: { at: number; order: numb
   return a.at < b.at || (a.at === b.at && a.order < b.order);
 }
 
-export function peerName(index: number): string {
+export function getSimulatedPeerName(index: number): string {
   return `peer${Math.imul(index + 1, 0x9e3779b1) >>> 0}-${index}`;
 }
 

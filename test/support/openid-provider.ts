@@ -18,9 +18,9 @@ export interface OpenIdProviderServer {
   close(): Promise<void>;
 }
 
-export const CLIENT = { id: 'galaxy', secret: 'a secret of tests' };
+export const OPENID_TEST_CLIENT = { id: 'galaxy', secret: 'a secret of tests' };
 
-export async function openIdProvider(): Promise<OpenIdProviderServer> {
+export async function startOpenIdProvider(): Promise<OpenIdProviderServer> {
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const codes = new Map<string, { query: URLSearchParams; user: ProviderUser }>();
   const provider: OpenIdProviderServer = {
@@ -37,7 +37,15 @@ export async function openIdProvider(): Promise<OpenIdProviderServer> {
   const idToken = ({ query, user }: { query: URLSearchParams; user: ProviderUser }): string => {
     const iat = Math.floor(Date.now() / 1000);
     const nonce = query.get('nonce');
-    const claims = { iss: provider.issuer, aud: CLIENT.id, iat, exp: iat + 300, nonce, ...user, ...provider.twist };
+    const claims = {
+      iss: provider.issuer,
+      aud: OPENID_TEST_CLIENT.id,
+      iat,
+      exp: iat + 300,
+      nonce,
+      ...user,
+      ...provider.twist,
+    };
     const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
     const signed = `${encode({ alg: 'RS256', kid: 'one' })}.${encode(claims)}`;
     return `${signed}.${sign('sha256', Buffer.from(signed), privateKey).toString('base64url')}`;
@@ -55,7 +63,7 @@ export async function openIdProvider(): Promise<OpenIdProviderServer> {
     const isGood =
       code?.query.get('code_challenge') === challenge &&
       code.query.get('redirect_uri') === form.get('redirect_uri') &&
-      form.get('client_secret') === CLIENT.secret;
+      form.get('client_secret') === OPENID_TEST_CLIENT.secret;
     if (!code || !isGood) return { error: 'invalid_grant' };
     return { access_token: 'unused', token_type: 'bearer', id_token: idToken(code) };
   };

@@ -23,7 +23,7 @@ const FAULTS = `(async () => {
  * Checks the current view in dark mode at phone size and in light mode at desktop size. Takes screenshots and returns
  * the problems.
  */
-export async function faultsOfView(browser: TestBrowser, view: string): Promise<string[]> {
+export async function findDashboardViewProblems(browser: TestBrowser, view: string): Promise<string[]> {
   const { page } = browser;
   if (await page.evaluate('window.axe === undefined')) await page.evaluate(AXE);
   const faults: string[] = [];
@@ -37,7 +37,7 @@ export async function faultsOfView(browser: TestBrowser, view: string): Promise<
 }
 
 /** Opens a dashboard view from the navigation, using the keyboard. */
-export async function goTo(page: Page, title: string): Promise<void> {
+export async function openDashboardView(page: Page, title: string): Promise<void> {
   await page.getByRole('navigation').getByRole('link', { name: title }).press('Enter');
   await page.locator('nav [aria-current]', { hasText: title }).waitFor();
 }

@@ -1,22 +1,22 @@
 /** Helpers that find where a user's data is stored in a simulated network. */
-import type { PlacementReport } from '../../node/commands/user-placement.js';
+import type { UserDataPlacementReport } from '../../node/commands/user-placement.js';
 import { getDatasetContent } from '../../protocol/account/records.js';
-import type { Scene } from '../sim/mutations/scene.js';
+import type { SimScenarioDriver } from '../sim/mutations/scenario.js';
 import type { NodeMachine } from '../sim/node-machine.js';
-import type { User } from '../sim/user.js';
+import type { SimUser } from '../sim/user.js';
 
-export const REPOSITORY = 'repository';
+export const REPOSITORY_HOLDER_NAME = 'repository';
 
-function holders({ world }: Scene) {
+function holders({ world }: SimScenarioDriver) {
   const nodes = world.nodes
     .filter((node) => node.isServing)
     .map(({ name, parts }) => ({ name, log: parts.log, blobs: parts.blobs }));
   const { accounts, blobs } = world.coordinator.parts.repository;
-  return [...nodes, { name: REPOSITORY, log: accounts, blobs }];
+  return [...nodes, { name: REPOSITORY_HOLDER_NAME, log: accounts, blobs }];
 }
 
 /** Returns the names of the running holders that have any of the user's log entries. */
-export async function holdersOfLog(scene: Scene, { account = '' }: User): Promise<string[]> {
+export async function listAccountLogHolders(scene: SimScenarioDriver, { account = '' }: SimUser): Promise<string[]> {
   const names: string[] = [];
   for (const { name, log } of holders(scene)) {
     if (Object.keys(await scene.world.until(log.vector(account))).length > 0) names.push(name);
@@ -24,14 +24,18 @@ export async function holdersOfLog(scene: Scene, { account = '' }: User): Promis
   return names.sort();
 }
 
-export function holdersOfFile(scene: Scene, { blob }: { blob: string }): string[] {
+export function listFileHolders(scene: SimScenarioDriver, { blob }: { blob: string }): string[] {
   return holders(scene)
     .flatMap(({ name, blobs }) => (blobs.has(blob) ? [name] : []))
     .sort();
 }
 
 /** Uploads a file and allows three seconds for replication. */
-export async function storeFile(scene: Scene, user: User, text: string): Promise<{ dataset: string; blob: string }> {
+export async function storeFile(
+  scene: SimScenarioDriver,
+  user: SimUser,
+  text: string,
+): Promise<{ dataset: string; blob: string }> {
   const dataset = await scene.dataset(user, text);
   const view = await scene.world.until(user.ask('reads the upload', ({ log }, account) => log.view(account)));
   const record = view.get('dataset', dataset);
@@ -41,17 +45,19 @@ export async function storeFile(scene: Scene, user: User, text: string): Promise
   return { dataset, blob };
 }
 
-export async function localOnly(
-  { world }: Scene,
+export async function runLocalOnlyCommand(
+  { world }: SimScenarioDriver,
   node: NodeMachine,
-  user: User,
+  user: SimUser,
   isOn?: boolean,
-): Promise<PlacementReport> {
-  return (await world.until(node.command('user-local-only', { login: user.name, localOnly: isOn }))) as PlacementReport;
+): Promise<UserDataPlacementReport> {
+  return (await world.until(
+    node.command('user-local-only', { login: user.name, localOnly: isOn }),
+  )) as UserDataPlacementReport;
 }
 
 /** Returns a function that sends the user's API requests to a node, or by default to the network address. */
-export async function requestsOf({ world, web }: Scene, user: User) {
+export async function createSimApiClient({ world, web }: SimScenarioDriver, user: SimUser) {
   if (web === undefined) throw new Error('this script needs hasWeb');
   const key = await world.until(
     user.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account)),

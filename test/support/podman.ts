@@ -13,8 +13,8 @@ const run = promisify(execFile);
 /** Podman lowers its own limit of processes to this, and cannot raise it again in a container. */
 const PROCESSES_MAX = 32_768;
 
-export const IMAGE = 'localhost/galaxy-test/busybox:1';
-export const BUSYBOX = '/bin/busybox';
+export const TEST_CONTAINER_IMAGE = 'localhost/galaxy-test/busybox:1';
+export const BUSYBOX_PATH = '/bin/busybox';
 
 export interface TestPodman {
   /** Environment variables for running the `podman` command. */
@@ -62,12 +62,12 @@ export async function openPodman(folder: string): Promise<TestPodman> {
   const root = join(folder, 'root');
   unpackImage(root);
   await run('tar', ['-C', root, '-cf', join(folder, 'root.tar'), '.']);
-  await podman('import', '--quiet', join(folder, 'root.tar'), IMAGE);
+  await podman('import', '--quiet', join(folder, 'root.tar'), TEST_CONTAINER_IMAGE);
   return {
     environment,
     containers: async () => (await podman('ps', '--all', '--format={{.Names}}')).split('\n').filter(Boolean),
     async tag(name) {
-      await podman('tag', IMAGE, name);
+      await podman('tag', TEST_CONTAINER_IMAGE, name);
     },
     async remove() {
       await podman('rm', '--all', '--force').catch(() => {});
@@ -80,7 +80,7 @@ export async function openPodman(folder: string): Promise<TestPodman> {
 export function unpackImage(root: string): void {
   for (const name of ['bin', 'tmp', 'etc', 'proc', 'dev', 'sys', 'var/tmp'])
     mkdirSync(join(root, name), { recursive: true });
-  cpSync(BUSYBOX, join(root, 'bin', 'busybox'));
+  cpSync(BUSYBOX_PATH, join(root, 'bin', 'busybox'));
   for (const name of ['sh', 'cat', 'cp', 'echo', 'env', 'id', 'ln', 'ls', 'nc', 'sleep', 'touch', 'tr', 'wc']) {
     symlinkSync('busybox', join(root, 'bin', name));
   }

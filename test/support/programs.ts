@@ -19,8 +19,8 @@ export function programPath(name: string): string | undefined {
   return undefined;
 }
 
-/** Returns an `it` that is skipped outside CI if a program is missing: `itWith('chromium')('title', …)`. */
-export function itWith(...programs: string[]) {
+/** Returns an `it` that is skipped outside CI if a program is missing: `itWithPrograms('chromium')('title', …)`. */
+export function itWithPrograms(...programs: string[]) {
   const missing = programs.filter((name) => programPath(name) === undefined);
   return it.skipIf(missing.length > 0 && process.env.CI !== 'true');
 }

@@ -4,7 +4,7 @@ import { createServer, request as send } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 
-export class RoundRobin {
+export class RoundRobinProxy {
   url = '';
   machines: string[] = [];
   /** Total size of all request and response bodies. */

@@ -7,8 +7,8 @@ import { S3mini } from 's3mini';
 import { programPath } from './programs.js';
 import { eventually } from './stand-alone.js';
 
-export const WEED = programPath('weed');
-export const CREDENTIALS = { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: 'galaxy-secret' };
+export const SEAWEEDFS_PATH = programPath('weed');
+export const S3_TEST_CREDENTIALS = { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: 'galaxy-secret' };
 
 export interface S3Server {
   endpoint: string;
@@ -18,7 +18,7 @@ export interface S3Server {
 export async function startS3(folder: string, port?: number): Promise<S3Server> {
   mkdirSync(folder, { recursive: true });
   const config = join(folder, 's3.json');
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = CREDENTIALS;
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = S3_TEST_CREDENTIALS;
   const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
   writeFileSync(config, JSON.stringify({ identities: [{ name: 'galaxy', credentials, actions: ['Admin'] }] }));
   const [master, volume, filer, s3 = 0] = await Promise.all([freePort(), freePort(), freePort(), port ?? freePort()]);
@@ -30,9 +30,13 @@ export async function startS3(folder: string, port?: number): Promise<S3Server> 
     '-volume.max=20',
     '-master.volumeSizeLimitMB=64',
   ];
-  const child: ChildProcess = spawn(WEED as string, ['server', '-s3', `-s3.config=${config}`, ...where, ...ports], {
-    stdio: 'ignore',
-  });
+  const child: ChildProcess = spawn(
+    SEAWEEDFS_PATH as string,
+    ['server', '-s3', `-s3.config=${config}`, ...where, ...ports],
+    {
+      stdio: 'ignore',
+    },
+  );
   const endpoint = `http://127.0.0.1:${s3}`;
   const client = new S3mini({ accessKeyId, secretAccessKey, endpoint: `${endpoint}/galaxy`, region: 'us-east-1' });
   await eventually('the S3 server has a bucket', async () => (await client.createBucket()) || client.bucketExists());

@@ -1,10 +1,10 @@
 /** An HTTP client for simulator scenarios that set `hasWeb`. */
-import type { Scene } from '../sim/mutations/scene.js';
+import type { SimScenarioDriver } from '../sim/mutations/scenario.js';
 import type { NodeMachine } from '../sim/node-machine.js';
-import type { User } from '../sim/user.js';
+import type { SimUser } from '../sim/user.js';
 
 /** Returns a function that sends a request with the user's API key. `tookMs` is in simulated time. */
-export async function apiOf({ world, web }: Scene, user: User) {
+export async function createTimedSimApiClient({ world, web }: SimScenarioDriver, user: SimUser) {
   if (web === undefined) throw new Error('this script needs hasWeb');
   const key = await world.until(
     user.ask('creates an API key', ({ accounts }, account) => accounts.keys.create(account)),

@@ -8,12 +8,12 @@ import { type CoordinatorCore, createCoordinatorCore } from '../../coordinator/a
 import type { PeerLoad } from '../../coordinator/members/peer.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
-import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { UsageReportRunner } from '../../protocol/ops/usage/report.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import { loadConfig } from '../../protocol/runtime/config/config.js';
 import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { ServiceLifecycleManager } from '../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost } from '../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
@@ -35,7 +35,9 @@ export class SimulatedNetwork {
     readonly stop: () => Promise<void>,
   ) {}
 
-  static async start(given: { options?: Partial<CoordinatorOptions>; reports?: Reports; clock?: Clock } = {}) {
+  static async start(
+    given: { options?: Partial<CoordinatorOptions>; reports?: UsageReportRunner; clock?: Clock } = {},
+  ) {
     const scratch = scratchFolder('galaxy-simulated-');
     const options: CoordinatorOptions = {
       ...loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} }),
@@ -54,7 +56,7 @@ export class SimulatedNetwork {
     const folder = DataFolder.create(join(scratch.path, 'coordinator'), about);
     const storeFolder = folder.file('store');
     const opened = await levelStoreFactory.open(storeFolder);
-    const lifecycle = new Lifecycle({ log });
+    const lifecycle = new ServiceLifecycleManager({ log });
     lifecycle.add('store', { stop: () => opened.close() });
     const core = await createCoordinatorCore(options, {
       ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },

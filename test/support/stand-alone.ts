@@ -4,9 +4,9 @@ import { PROCESS_HANG_MS } from './deadlines.js';
 import { type ProgramReadyInfo, runProgram, type SpawnedProgram } from './processes.js';
 
 /** The `--set` value that makes password hashing cheap. A separate test covers the real cost. */
-export const CHEAP_PASSWORDS = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
+export const CHEAP_HASHING_SETTING = 'passwordHashing={"memoryKiB":64,"iterations":1,"parallelism":1}';
 
-export interface StandAloneOptions {
+export interface StandaloneTestNodeOptions {
   folder: string;
   /** Listen address, as HOST or HOST:PORT. Each test file uses its own host, because cookies ignore ports. */
   listen: string;
@@ -14,35 +14,37 @@ export interface StandAloneOptions {
   environment?: Record<string, string>;
 }
 
-export interface StandAlone {
+export interface StandaloneTestNode {
   program: SpawnedProgram;
   ready: ProgramReadyInfo;
   url: string;
 }
 
-export async function startStandAlone(options: StandAloneOptions): Promise<StandAlone> {
-  const program = runProgram('galaxy-node', startArguments(options), { environment: options.environment ?? {} });
+export async function startStandaloneTestNode(options: StandaloneTestNodeOptions): Promise<StandaloneTestNode> {
+  const program = runProgram('galaxy-node', buildNodeStartArguments(options), {
+    environment: options.environment ?? {},
+  });
   const ready = await program.ready;
   return { program, ready, url: ready.url };
 }
 
-export function startArguments({ folder, listen, more = [] }: StandAloneOptions): string[] {
+export function buildNodeStartArguments({ folder, listen, more = [] }: StandaloneTestNodeOptions): string[] {
   const address = listen.includes(':') ? listen : `${listen}:0`;
   return [
     ...['start', '--init', '--json', '--data', folder, '--listen', address],
-    ...['--log-level', 'warn', '--set', CHEAP_PASSWORDS, ...more],
+    ...['--log-level', 'warn', '--set', CHEAP_HASHING_SETTING, ...more],
   ];
 }
 
 /** Signs up a user at a node, and returns the client and the current history's id. */
-export async function newVisitor(url: string, name: string): Promise<{ visitor: SimulatedUser; history: string }> {
+export async function signUpTestUser(url: string, name: string): Promise<{ visitor: SimulatedUser; history: string }> {
   const visitor = new SimulatedUser(url);
-  await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
+  await visitor.signUp(`${name}@example.org`, name, getTestPassword(name));
   const { id } = await visitor.currentHistory();
   return { visitor, history: id };
 }
 
-export function passwordOf(name: string): string {
+export function getTestPassword(name: string): string {
   return `the password of ${name}`;
 }
 

@@ -4,17 +4,17 @@ import { type DemoNetwork, runJsonCommand } from '../../bin/demo/network.js';
 import { runProgram, runProgramToExit, type SpawnedProgram } from '../../bin/demo/processes.js';
 import { eventually } from '../../bin/demo/waits.js';
 import type { CoordinatorStatus } from '../../coordinator/app/status.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../protocol/runtime/control.js';
 
 const ADDRESS = '127.0.1.2';
 
-export async function coordinatorStatus(folder: string): Promise<CoordinatorStatus> {
-  return (await callControl(folder, 'status', {})) as CoordinatorStatus;
+export async function fetchCoordinatorStatus(folder: string): Promise<CoordinatorStatus> {
+  return (await sendControlCommand(folder, 'status', {})) as CoordinatorStatus;
 }
 
-export function untilStandbyFollows(activeFolder: string): Promise<void> {
+export function waitForStandbyCatchUp(activeFolder: string): Promise<void> {
   return eventually('the standby has caught up', 90_000, async () => {
-    const { standby } = await coordinatorStatus(activeFolder);
+    const { standby } = await fetchCoordinatorStatus(activeFolder);
     const isCurrent = standby?.isConnected === true && standby.directoryLagMs === 0 && standby.repositoryLagMs === 0;
     return isCurrent && standby.role === 'active' && standby.etcd?.holdsLease !== false;
   });
@@ -50,6 +50,6 @@ export async function startStandby(
     },
   );
   await program.ready;
-  await untilStandbyFollows(network.folderOf(active));
+  await waitForStandbyCatchUp(network.folderOf(active));
   return program;
 }

@@ -10,7 +10,7 @@ export interface TarEntry {
   link?: string;
 }
 
-export function tar(entries: TarEntry[], ending = Buffer.alloc(1024)): Buffer {
+export function buildTarArchive(entries: TarEntry[], ending = Buffer.alloc(1024)): Buffer {
   const blocks = entries.flatMap(({ path, text = '', type = '0', prefix = '', size, link = '' }) => {
     const body = Buffer.from(text);
     const header = Buffer.alloc(512);

@@ -8,11 +8,12 @@ export interface FormField {
 }
 
 /** Returns the ids of the datasets that a form field offers. `path` is `field`, or `conditional, case, field`. */
-export function offered(fields: readonly FormField[], ...path: string[]): string[] {
+export function listOfferedDatasetIds(fields: readonly FormField[], ...path: string[]): string[] {
   const [name, choice, ...rest] = path;
   const field = fields.find((one) => one.name === name);
   if (field === undefined) throw new Error(`the form has no field ${name}`);
-  if (choice !== undefined) return offered(field.cases?.find(({ value }) => value === choice)?.inputs ?? [], ...rest);
+  if (choice !== undefined)
+    return listOfferedDatasetIds(field.cases?.find(({ value }) => value === choice)?.inputs ?? [], ...rest);
   const { hda: datasets = [] } = field.options as { hda?: { id: string }[] };
   return datasets.map(({ id }) => id).sort();
 }

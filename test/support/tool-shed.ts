@@ -10,12 +10,12 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { tar } from './tar.js';
+import { buildTarArchive } from './tar.js';
 
-export type Files = Record<string, string>;
+export type ShedRepositoryFiles = Record<string, string>;
 
-export interface Published {
-  files: Files;
+export interface FakeShedRevision {
+  files: ShedRepositoryFiles;
   /**
    * Dependencies, as `OWNER/NAME` or `[SHED, OWNER/NAME]`. Each refers to a first revision, which may be published
    * later.
@@ -28,15 +28,15 @@ export interface Published {
   archive?: Buffer | null;
 }
 
-type StoredRevision = Published & { revision: string; isReplaced?: boolean };
+type StoredRevision = FakeShedRevision & { revision: string; isReplaced?: boolean };
 
 const HG_ENVIRONMENT = { PATH: process.env.PATH ?? '', HGPLAIN: '1', HGRCPATH: '', HGUSER: 'author' };
 
-export function revisionOf(repository: string, number = 0): string {
+export function getFakeRevisionHash(repository: string, number = 0): string {
   return createHash('sha1').update(`${repository} ${number}`).digest('hex').slice(0, 12);
 }
 
-export class ToolShed {
+export class FakeToolShed {
   /** Paths of all requests received. */
   readonly asked: string[] = [];
   /** Hook that is awaited before an archive is sent. */
@@ -45,8 +45,8 @@ export class ToolShed {
   private readonly served = new Map<string, { child: ChildProcess; port: string }>();
   private readonly server = createServer((incoming, response) => void this.handle(incoming, response));
 
-  static async start(): Promise<ToolShed> {
-    const shed = new ToolShed();
+  static async start(): Promise<FakeToolShed> {
+    const shed = new FakeToolShed();
     await once(shed.server.listen(0, '127.0.0.1'), 'listening');
     return shed;
   }
@@ -60,9 +60,9 @@ export class ToolShed {
   }
 
   /** Publishes a new revision of `OWNER/NAME`, and returns its hash. */
-  publish(repository: string, published: Published, given?: string): string {
+  publish(repository: string, published: FakeShedRevision, given?: string): string {
     const held = this.repositories.get(repository) ?? [];
-    const revision = given ?? revisionOf(repository, held.length);
+    const revision = given ?? getFakeRevisionHash(repository, held.length);
     const last = held.at(-1);
     if (last && published.replaces) last.isReplaced = true;
     this.repositories.set(repository, [...held, { ...published, revision }]);
@@ -70,7 +70,7 @@ export class ToolShed {
   }
 
   /** Publishes a repository that is available only through `hg clone`. Files ending in `.sh` are executable. */
-  async publishByMercurial(repository: string, files: Files, folder: string): Promise<string> {
+  async publishByMercurial(repository: string, files: ShedRepositoryFiles, folder: string): Promise<string> {
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       writeFileSync(join(folder, path), text);
@@ -130,7 +130,7 @@ export class ToolShed {
     const key = [this.url, name, owner, revision, 'False', 'False'].join('__ESEP__');
     const needs = (held.needs ?? []).map((need) => {
       const [shed, other] = typeof need === 'string' ? [this.url, need] : need;
-      return [shed, ...other.split('/').reverse(), revisionOf(other), 'False', 'False'];
+      return [shed, ...other.split('/').reverse(), getFakeRevisionHash(other), 'False', 'False'];
     });
     const byKey = needs.length === 0 ? null : { root_key: key, description: 'What it needs', [key]: needs };
     const tools = Object.values(files).flatMap((text) => {
@@ -148,11 +148,11 @@ export class ToolShed {
 function archiveOf(repository: string, { revision, files }: StoredRevision): Buffer {
   const root = `${repository.split('/')[1]}-${revision}`;
   const all = { '.hg_archival.txt': `node: ${revision.padEnd(40, '0')}\n`, ...files };
-  return gzipSync(tar(Object.entries(all).map(([path, text]) => ({ path: `${root}/${path}`, text }))));
+  return gzipSync(buildTarArchive(Object.entries(all).map(([path, text]) => ({ path: `${root}/${path}`, text }))));
 }
 
 /** Builds a wrapper for a tool that outputs its own id and version. */
-export function wrapperOf(id: string, version: string, more = ''): string {
+export function buildEchoToolWrapper(id: string, version: string, more = ''): string {
   return `<tool id="${id}" name="${id}" version="${version}" profile="22.05">${more}
   <command>echo ${id} ${version} > '$out'</command>
   <outputs><data name="out" format="txt"/></outputs>

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { openOfflineStoreSnapshot, splitStoreRowKey } from '../../protocol/runtime/store/store-snapshots.js';
 
-export function tracesInFiles(folder: string, texts: readonly string[]): string[] {
+export function findTextsInFiles(folder: string, texts: readonly string[]): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true }).flatMap((entry) => {
     if (!entry.isFile()) return [];
     const path = join(entry.parentPath, entry.name);
@@ -12,8 +12,8 @@ export function tracesInFiles(folder: string, texts: readonly string[]): string[
   });
 }
 
-export async function tracesIn(folder: string, texts: readonly string[]): Promise<string[]> {
-  const traces = tracesInFiles(folder, texts);
+export async function findTextsInDataFolder(folder: string, texts: readonly string[]): Promise<string[]> {
+  const traces = findTextsInFiles(folder, texts);
   // Opening a store rewrites files, so a copy is opened.
   const copy = `${folder}.store-copy`;
   cpSync(join(folder, 'store'), copy, { recursive: true });

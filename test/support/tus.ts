@@ -42,7 +42,11 @@ export async function tusOffset(visitor: SimulatedUser, upload: string): Promise
 }
 
 /** Creates a dataset from a completed upload, and returns its id. */
-export async function fetchUpload(visitor: SimulatedUser, history: string, upload: string): Promise<string> {
+export async function createDatasetFromUpload(
+  visitor: SimulatedUser,
+  history: string,
+  upload: string,
+): Promise<string> {
   const element = {
     src: 'files',
     name: 'resumed',

@@ -6,15 +6,15 @@ import { PROCESS_HANG_MS } from './deadlines.js';
 
 const DONE = 'the block has ended\n';
 
-export interface Step {
+export interface TutorialStep {
   commands: string;
   /** The output that the page shows for the commands. Empty if they print nothing. */
   shown: string;
 }
 
 /** Parses a page's `sh` blocks and their `text` output. Throws on any other block, so that no command goes untested. */
-export function stepsOf(page: string): Step[] {
-  const steps: Step[] = [];
+export function parseTutorialSteps(page: string): TutorialStep[] {
+  const steps: TutorialStep[] = [];
   for (const [, kind, text = ''] of page.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)) {
     const last = steps.at(-1);
     if (kind === 'sh') steps.push({ commands: text, shown: '' });
@@ -28,7 +28,7 @@ export function stepsOf(page: string): Step[] {
  * Whether actual output matches the documented output. `…` matches part of a line, or alone any number of lines. Runs
  * of spaces are equivalent.
  */
-export function matches(shown: string, printed: string): boolean {
+export function matchesDocumentedOutput(shown: string, printed: string): boolean {
   const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&').replace(/ +/g, ' +');
   const lines = shown.split('\n').slice(0, -1);
   const pattern = lines.map((line) =>
@@ -38,7 +38,7 @@ export function matches(shown: string, printed: string): boolean {
 }
 
 /** A bash process that exits at the first failing command. All its children share its process group. */
-export class Shell {
+export class TutorialShell {
   private readonly child: ChildProcessWithoutNullStreams;
   private readonly exited: Promise<unknown>;
   private printed = '';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { readZipFiles } from '../../node/formats/archives/zip.js';
 
 /** Returns the text of each file in a zip archive, by path. */
-export async function textsInZip(zip: Buffer): Promise<Record<string, string>> {
+export async function readZipTexts(zip: Buffer): Promise<Record<string, string>> {
   const folder = await mkdtemp(join(tmpdir(), 'zip-'));
   const file = join(folder, 'some.zip');
   await writeFile(file, zip);

@@ -16,7 +16,7 @@ export type CompletionCandidates =
   | { is: 'words' | 'settings'; words: CompletionWord[] }
   | { is: 'files' | 'folders' | 'text' };
 
-export interface FlagInfo {
+export interface CliFlagInfo {
   /** The flag as shown in the help, such as `--data <folder>`. */
   term: string;
   names: string[];
@@ -25,30 +25,30 @@ export interface FlagInfo {
   value: CompletionCandidates | undefined;
 }
 
-export interface ArgumentInfo {
+export interface CliArgumentInfo {
   term: string;
   about: string;
   isRepeated: boolean;
   value: CompletionCandidates;
 }
 
-export interface CommandInfo {
+export interface CliCommandInfo {
   /** The words that invoke the command, starting with the program name. */
   path: string[];
   usage: string;
   about: string;
   /** Help text printed after the flags, such as notes and examples. */
   more: string;
-  flags: FlagInfo[];
-  arguments: ArgumentInfo[];
-  commands: CommandInfo[];
+  flags: CliFlagInfo[];
+  arguments: CliArgumentInfo[];
+  commands: CliCommandInfo[];
 }
 
 export function buildCommandTree(
   command: Command,
   specs: OptionSpecs,
   parentPath: readonly string[] = [],
-): CommandInfo {
+): CliCommandInfo {
   const help = command.createHelp();
   const path = [...parentPath, command.name()];
   // Omit secret options, which are never accepted on the command line.
@@ -82,7 +82,7 @@ export function buildCommandTree(
 }
 
 /** Returns the command and all of its descendants. */
-export function flattenCommandTree(tree: CommandInfo): CommandInfo[] {
+export function flattenCommandTree(tree: CliCommandInfo): CliCommandInfo[] {
   return [tree, ...tree.commands.flatMap(flattenCommandTree)];
 }
 

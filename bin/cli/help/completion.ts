@@ -6,7 +6,7 @@
  * and `COMMAND:rest` for a variadic argument. The first argument of a command group is a subcommand.
  */
 import {
-  type CommandInfo,
+  type CliCommandInfo,
   type CompletionCandidates,
   type CompletionWord,
   flattenCommandTree,
@@ -27,11 +27,11 @@ interface CompletionTable {
   commands: string[];
 }
 
-export function renderCompletionScript(shell: CompletionShell, tree: CommandInfo): string {
+export function renderCompletionScript(shell: CompletionShell, tree: CliCommandInfo): string {
   return { bash, zsh, fish }[shell](buildTable(tree));
 }
 
-function buildTable(tree: CommandInfo): CompletionTable {
+function buildTable(tree: CliCommandInfo): CompletionTable {
   const rows = new Map<string, CompletionTable['rows'][number]>();
   const commands = flattenCommandTree(tree);
   for (const command of commands) {
@@ -51,7 +51,7 @@ function buildTable(tree: CommandInfo): CompletionTable {
   };
 }
 
-function listPositions(command: CommandInfo): [string, CompletionCandidates][] {
+function listPositions(command: CliCommandInfo): [string, CompletionCandidates][] {
   const flags = command.flags.flatMap(({ names, about }) => names.map((word) => ({ word, about })));
   const places: [string, CompletionCandidates][] = [['flags', { is: 'words', words: flags }]];
   for (const { names, value } of command.flags) {

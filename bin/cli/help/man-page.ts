@@ -1,17 +1,17 @@
 /** Renders a program's manual page in man(7) roff, with every command and configuration option. */
 import { type OptionSpecs, toEnvironmentVariableName } from '../../../protocol/runtime/config/config.js';
-import type { OptionSource } from '../options.js';
-import { type CommandInfo, flattenCommandTree } from './command-tree.js';
+import type { ProgramConfigSpec } from '../options.js';
+import { type CliCommandInfo, flattenCommandTree } from './command-tree.js';
 
 export interface ManPageInfo {
   version: string;
-  source: OptionSource<OptionSpecs>;
+  source: ProgramConfigSpec<OptionSpecs>;
   /** Entries of the FILES section: descriptions by path. */
   files: Record<string, string>;
   seeAlso: string;
 }
 
-export function renderManPage(tree: CommandInfo, { version, source, files, seeAlso }: ManPageInfo): string {
+export function renderManPage(tree: CliCommandInfo, { version, source, files, seeAlso }: ManPageInfo): string {
   const program = tree.path.join(' ');
   const commands = flattenCommandTree(tree).slice(1);
   return `${[
@@ -49,11 +49,11 @@ export function renderManPage(tree: CommandInfo, { version, source, files, seeAl
   ].join('\n')}\n`;
 }
 
-function synopsis({ path, usage }: CommandInfo): string {
+function synopsis({ path, usage }: CliCommandInfo): string {
   return `\\fB${escapeRoff(path.join(' '))}\\fR ${escapeRoff(usage)}`;
 }
 
-function renderCommand(command: CommandInfo): string[] {
+function renderCommand(command: CliCommandInfo): string[] {
   const flags = command.flags.filter(({ names }) => command.path.length === 1 || !names.includes('--help'));
   return [
     escapeRoff(command.about),

@@ -5,9 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { callControl } from '../../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { DemoChapter, DemoContext } from '../context.js';
-import { BASEL_INSTITUTION, type RunningNode } from '../network.js';
+import { BASEL_INSTITUTION, type RunningDemoNode } from '../network.js';
 import { SimulatedUser } from '../simulated-user.js';
 import { assertEqual, eventually, rejectAfterTimeout } from '../waits.js';
 
@@ -112,7 +112,7 @@ export const bundlesChapter: DemoChapter = {
   },
 };
 
-async function addToolAndGenome(node: RunningNode, folder: string): Promise<void> {
+async function addToolAndGenome(node: RunningDemoNode, folder: string): Promise<void> {
   const [tool, genome] = [join(folder, 'motif_count'), join(folder, 'isolate.fa')];
   await mkdir(tool, { recursive: true });
   await writeFile(join(tool, 'motif_count.xml'), TOOL);
@@ -122,9 +122,9 @@ async function addToolAndGenome(node: RunningNode, folder: string): Promise<void
 }
 
 /** The node's administrator puts the user into a group that has a quota and the only access to a library. */
-async function grantRights(node: RunningNode, account: string): Promise<void> {
+async function grantRights(node: RunningDemoNode, account: string): Promise<void> {
   const login = { email: 'admin@basel.example.org', username: 'basel-admin', password: randomUUID() };
-  await callControl(node.folder, 'user-create', { ...login, admin: true });
+  await sendControlCommand(node.folder, 'user-create', { ...login, admin: true });
   const admin = new SimulatedUser(node.ready.url);
   await admin.signIn(login.email, login.password);
   const post = <T = { id: string }>(path: string, json: object) =>

@@ -1,7 +1,7 @@
 /** Chapter 10: a member serves corrupt content for a blob. */
 import { join } from 'node:path';
 import type { DemoChapter, DemoContext } from '../context.js';
-import { CorruptingPeer } from '../corrupting-peer.js';
+import { CorruptDataDemoPeer } from '../corrupting-peer.js';
 import { hashBlobFiles, listBlobFiles, removeBlob } from '../hashes.js';
 import { runJsonCommand } from '../network.js';
 import { assertEqual, eventually } from '../waits.js';
@@ -30,7 +30,7 @@ export const corruptDataChapter: DemoChapter = {
         await removeBlob(home.folder, sha256);
         const node = await network.startNode(id, home.place, ['--log-level', 'info']);
         const invitation = await network.invite(CORRUPTING_MEMBER.name, undefined);
-        const corruptingPeer = await CorruptingPeer.join(
+        const corruptingPeer = await CorruptDataDemoPeer.join(
           join(scene.folder, 'liar'),
           CORRUPTING_MEMBER.address,
           invitation,

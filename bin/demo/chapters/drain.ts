@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { DEMO_ACCOUNT, type DemoChapter, type DemoContext } from '../context.js';
 import {
   countSuccessfulJobs,
+  DEMO_JOBS_BEFORE_LONG_JOB,
+  DEMO_JOBS_BEFORE_PAUSE_STEP,
+  DEMO_LONG_JOB_SECONDS,
   DEMO_WORKFLOW_JOB_COUNT,
-  JOBS_BEFORE_LONG_JOB,
-  JOBS_BEFORE_PAUSE,
-  LONG_JOB_SECONDS,
   listDemoWorkflowJobs,
   startDemoWorkflow,
 } from '../long-workflow.js';
@@ -22,7 +22,7 @@ export const drainChapter: DemoChapter = {
   step: '4 drain',
   title: 'The home node leaves',
   telling: () =>
-    `A workflow of ${DEMO_WORKFLOW_JOB_COUNT} jobs is half done, and its next job takes ${LONG_JOB_SECONDS} s. Uppsala is taken out of service with one command, \`galaxy-node drain\`. It hands over its users, finishes the job, replicates all its data to enough verified holders, gets a signed receipt and exits. The user and the workflow move to another node automatically. Uppsala's data folder is then moved away to prove that nothing is missing.`,
+    `A workflow of ${DEMO_WORKFLOW_JOB_COUNT} jobs is half done, and its next job takes ${DEMO_LONG_JOB_SECONDS} s. Uppsala is taken out of service with one command, \`galaxy-node drain\`. It hands over its users, finishes the job, replicates all its data to enough verified holders, gets a signed receipt and exits. The user and the workflow move to another node automatically. Uppsala's data folder is then moved away to prove that nothing is missing.`,
   look: ({ network }) => [
     `${network.networkUrl}/  sign in as ${DEMO_ACCOUNT.email} with the password ${DEMO_ACCOUNT.password}`,
     '  and leave the page open during this chapter and the next: it moves to the new node automatically',
@@ -35,14 +35,14 @@ export const drainChapter: DemoChapter = {
     const contents = async () => (await visitor.contents(scene.history)).map(({ id, hid }) => `${hid}:${id}`);
     await scene.check(
       drainChapter,
-      `a workflow of ${DEMO_WORKFLOW_JOB_COUNT} jobs is half done; a ${LONG_JOB_SECONDS} s job runs`,
+      `a workflow of ${DEMO_WORKFLOW_JOB_COUNT} jobs is half done; a ${DEMO_LONG_JOB_SECONDS} s job runs`,
       async () => {
         scene.invocation = await startDemoWorkflow(scene);
         await eventually("half of the workflow's jobs have finished", HALF_MS, async () => {
           const jobs = await listDemoWorkflowJobs(scene);
-          return jobs.length === JOBS_BEFORE_PAUSE && jobs[JOBS_BEFORE_LONG_JOB]?.state === 'running';
+          return jobs.length === DEMO_JOBS_BEFORE_PAUSE_STEP && jobs[DEMO_JOBS_BEFORE_LONG_JOB]?.state === 'running';
         });
-        assertEqual(await countSuccessfulJobs(scene), JOBS_BEFORE_LONG_JOB, 'finished jobs');
+        assertEqual(await countSuccessfulJobs(scene), DEMO_JOBS_BEFORE_LONG_JOB, 'finished jobs');
       },
     );
     const before = await contents().catch(() => []);
@@ -88,7 +88,7 @@ export const drainChapter: DemoChapter = {
       'the long job finished exactly once, and the workflow reached its pause step',
       async () => {
         await eventually('the jobs before the pause step have finished', 60_000, async () => {
-          return (await countSuccessfulJobs(scene)) === JOBS_BEFORE_PAUSE;
+          return (await countSuccessfulJobs(scene)) === DEMO_JOBS_BEFORE_PAUSE_STEP;
         });
         const jobs = await visitor.api<{ id: string; state: string; tool_id: string }[]>(
           `/api/jobs?history_id=${scene.history}`,
@@ -96,7 +96,7 @@ export const drainChapter: DemoChapter = {
         const ours = jobs.filter(({ tool_id }) => tool_id === 'cat_data_and_sleep');
         assertEqual(ours.map(({ state }) => state).join(), 'ok', 'the states of the long jobs');
         const workflowJobs = await listDemoWorkflowJobs(scene);
-        const [before, after] = [JOBS_BEFORE_LONG_JOB - 1, JOBS_BEFORE_LONG_JOB].map(
+        const [before, after] = [DEMO_JOBS_BEFORE_LONG_JOB - 1, DEMO_JOBS_BEFORE_LONG_JOB].map(
           (job) => workflowJobs[job]?.output ?? '',
         );
         const { sha256 } = await visitor.download(after ?? '');

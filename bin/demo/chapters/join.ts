@@ -4,7 +4,7 @@
  */
 
 import type { DemoChapter, DemoContext } from '../context.js';
-import { COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from '../network.js';
+import { DEMO_COORDINATOR_ADDRESS, DEMO_INSTITUTIONS } from '../network.js';
 
 const SERVE_MS = 90_000;
 
@@ -12,7 +12,7 @@ export const joinChapter: DemoChapter = {
   step: '1 join',
   title: 'Three institutions join',
   telling: () =>
-    `A coordinator starts (at ${COORDINATOR_ADDRESS}): a lightweight server that tracks the network's members and each user's home node. Then three Galaxy nodes start, each as a separate process with its own folder and address: ${Object.values(
+    `A coordinator starts (at ${DEMO_COORDINATOR_ADDRESS}): a lightweight server that tracks the network's members and each user's home node. Then three Galaxy nodes start, each as a separate process with its own folder and address: ${Object.values(
       DEMO_INSTITUTIONS,
     )
       .map(({ name }) => name)

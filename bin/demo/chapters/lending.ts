@@ -1,7 +1,7 @@
 /** Chapter 11: one job runs locally and another in a slot lent by a peer. Both survive a restart of their nodes. */
-import { callControl } from '../../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { DemoChapter, DemoContext } from '../context.js';
-import type { RunningNode } from '../network.js';
+import type { RunningDemoNode } from '../network.js';
 import { assertEqual, eventually } from '../waits.js';
 
 const BORROWER_FLAGS = ['--set', 'jobs.slots=1', '--set', 'jobs.offload=true'];
@@ -30,7 +30,7 @@ export const lendingChapter: DemoChapter = {
     const [otherId, { ready: other, place }] = network.nodeAt(scene.other().ready.url);
     const upgrade = (id: string) => restartNode(scene, id, id === homeId ? BORROWER_FLAGS : LENDER_FLAGS);
     const explain = async (job: string) =>
-      (await callControl(network.node(homeId).folder, 'job-explain', { job })) as JobExplanation;
+      (await sendControlCommand(network.node(homeId).folder, 'job-explain', { job })) as JobExplanation;
     const jobs: { job: string; output: string; executor: string }[] = [];
     let sha256 = '';
     await scene.check(lendingChapter, `the second job runs at ${place.name} instead of waiting`, async () => {
@@ -70,7 +70,7 @@ export const lendingChapter: DemoChapter = {
   },
 };
 
-async function restartNode({ network }: DemoContext, id: string, options: string[]): Promise<RunningNode> {
+async function restartNode({ network }: DemoContext, id: string, options: string[]): Promise<RunningDemoNode> {
   const node = network.node(id);
   await node.command('stop');
   await node.program.exited;

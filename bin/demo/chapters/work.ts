@@ -1,7 +1,7 @@
 /** Chapter 2: a user signs up, uploads files and runs tools, and the data is replicated until it is safe. */
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { DEMO_ACCOUNT, type DemoChapter, type DemoContext, RANDOM_FILE_BYTES } from '../context.js';
+import { DEMO_ACCOUNT, DEMO_RANDOM_FILE_BYTES, type DemoChapter, type DemoContext } from '../context.js';
 import { hashBlobFiles, sha256OfFile, writeRandomFile } from '../hashes.js';
 import type { DatasetSummary } from '../simulated-user.js';
 import { assertEqual } from '../waits.js';
@@ -31,7 +31,7 @@ export const userWorkChapter: DemoChapter = {
     const uploads: DatasetSummary[] = [];
     await scene.check(userWorkChapter, 'the user uploads a genome, reads and 200 MB of random bytes', async (count) => {
       const data = join(packageRoot(), 'test', 'data');
-      await writeRandomFile(scene.randomFile, RANDOM_FILE_BYTES);
+      await writeRandomFile(scene.randomFile, DEMO_RANDOM_FILE_BYTES);
       for (const [file, name, ext] of [
         [join(data, 'lambda_virus.fa.gz'), 'lambda genome', 'fasta.gz'],
         [join(data, 'reads_1.fq.gz'), 'reads', 'fastqsanger.gz'],

@@ -4,8 +4,8 @@ import type { DemoChapter, DemoContext } from '../context.js';
 import {
   assertDemoWorkflowResult,
   countSuccessfulJobs,
+  DEMO_JOBS_BEFORE_PAUSE_STEP,
   DEMO_WORKFLOW_JOB_COUNT,
-  JOBS_BEFORE_PAUSE,
   resumeDemoWorkflow,
 } from '../long-workflow.js';
 import { assertEqual, eventually } from '../waits.js';
@@ -16,16 +16,16 @@ export const workflowChapter: DemoChapter = {
   step: '6 workflow',
   title: 'The workflow finishes',
   telling: (scene) =>
-    `The workflow started at Uppsala, which has left, and continued at ${scene.dead?.place.name}, which has crashed. ${JOBS_BEFORE_PAUSE} of its ${DEMO_WORKFLOW_JOB_COUNT} jobs have finished, and it is waiting at a pause step. The user resumes it at ${scene.home()[1].place.name}. Every job must finish exactly once.`,
+    `The workflow started at Uppsala, which has left, and continued at ${scene.dead?.place.name}, which has crashed. ${DEMO_JOBS_BEFORE_PAUSE_STEP} of its ${DEMO_WORKFLOW_JOB_COUNT} jobs have finished, and it is waiting at a pause step. The user resumes it at ${scene.home()[1].place.name}. Every job must finish exactly once.`,
   look: (scene) => [`${scene.home()[1].ready.url}/workflows/invocations/${scene.invocation}  the page of the workflow`],
 
   async play(scene: DemoContext): Promise<void> {
     const { place } = scene.home()[1];
     await scene.check(
       workflowChapter,
-      `the invocation is shown at ${place.name}, with ${JOBS_BEFORE_PAUSE} finished jobs`,
+      `the invocation is shown at ${place.name}, with ${DEMO_JOBS_BEFORE_PAUSE_STEP} finished jobs`,
       async () => {
-        assertEqual(await countSuccessfulJobs(scene), JOBS_BEFORE_PAUSE, 'finished jobs');
+        assertEqual(await countSuccessfulJobs(scene), DEMO_JOBS_BEFORE_PAUSE_STEP, 'finished jobs');
       },
     );
     await scene.check(

@@ -8,7 +8,7 @@ import { buildTrsDescriptorUrl, trsDescriptorSchema } from '../../../node/workfl
 import { WORKFLOW_BYTES_MAX } from '../../../node/workflows/versions.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { workflowCommandErrors } from './errors.js';
 
 const DOWNLOAD_MS = 5 * 60_000;
@@ -19,7 +19,7 @@ const DOWNLOAD_MS = 5 * 60_000;
  */
 export async function downloadWorkflow(address: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
   const isInRegistry = address.includes('/ga4gh/trs/v2/tools/');
-  const text = await within(clock, DOWNLOAD_MS, signal, async (limit) => {
+  const text = await runWithTimeout(clock, DOWNLOAD_MS, signal, async (limit) => {
     const url = isInRegistry ? buildTrsDescriptorUrl(address) : address;
     const body = await fetchText(
       { clock },

@@ -1,6 +1,6 @@
 /**
  * Validates `--input NAME=VALUE` arguments and plans the uploads, before anything is sent. All file access goes through
- * `InputFileSystem`.
+ * `WorkflowInputFileSystem`.
  */
 import { basename, join } from 'node:path';
 import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
@@ -11,7 +11,7 @@ import { validateWorkflowInputValue } from '../../../node/workflows/invocations/
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { workflowCommandErrors } from './errors.js';
 
-export interface InputFileSystem {
+export interface WorkflowInputFileSystem {
   kindOf(path: string): 'file' | 'folder' | undefined;
   /** Returns the sorted names of a folder's entries. */
   list(folder: string): string[];
@@ -24,7 +24,7 @@ export interface PlannedCollectionElement {
 }
 
 /** A validated workflow input: a value, a file or a collection. `step` is the index of the input step. */
-export type PlannedInput =
+export type PlannedWorkflowInput =
   | { step: number; kind: 'value'; value: JsonValue }
   | { step: number; kind: 'file'; path: string; datatype?: string }
   | {
@@ -53,9 +53,9 @@ const NAMES_SHOWN_MAX = 50;
 export function planWorkflowInputs(
   definition: WorkflowDefinition,
   given: readonly string[],
-  disk: InputFileSystem,
+  disk: WorkflowInputFileSystem,
   datatypes: readonly string[] = [],
-): PlannedInput[] {
+): PlannedWorkflowInput[] {
   const inputs = listInputSteps(definition);
   const values = new Map<Input, string[]>();
   for (const text of given) {
@@ -115,7 +115,7 @@ function namesOf(inputs: readonly Input[]): string {
   return inputs.length > NAMES_SHOWN_MAX ? `${names.join(', ')}, …` : names.join(', ');
 }
 
-function planInput({ index, step, name }: Input, texts: string[], disk: InputFileSystem): PlannedInput {
+function planInput({ index, step, name }: Input, texts: string[], disk: WorkflowInputFileSystem): PlannedWorkflowInput {
   const invalid = (reason: string) => workflowCommandErrors('bad-input', { name, reason });
   if (step.type === 'parameter_input') {
     const value = texts.length > 1 ? texts : (texts[0] as string);

@@ -5,9 +5,9 @@
 
 import {
   formatCondaOutcomes,
-  formatInstallReport,
-  installPrograms,
-  type NodeFolder,
+  formatShedInstallReport,
+  installToolCondaEnvironments,
+  type NodeOptionsAndDataFolder,
 } from '../../../node/commands/tool-admin/shed-offline.js';
 import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import {
@@ -24,20 +24,20 @@ import { sanitiseListForDisplay } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatColumns } from '../../cli/columns.js';
-import { type CommonFlags, printResult } from '../../cli/options.js';
+import { type CommonCliFlags, printResult } from '../../cli/options.js';
 import { promptConfirmation } from '../../cli/prompt.js';
 import { createDownloadProgress, openShedInstaller, reloadToolsIfRunning } from '../shed-commands.js';
 
-export interface WorkflowInstallFlags extends CommonFlags {
+export interface WorkflowInstallFlags extends CommonCliFlags {
   yes?: boolean;
   shed?: string;
   programs: boolean;
 }
 
 /** Installs a workflow's tools and programs. Returns exit code 1 if any is still missing or an environment failed. */
-export async function installWorkflow(
+export async function runWorkflowToolsInstallCommand(
   definition: WorkflowDefinition,
-  place: NodeFolder,
+  place: NodeOptionsAndDataFolder,
   flags: WorkflowInstallFlags,
   signal: AbortSignal,
 ): Promise<number> {
@@ -60,7 +60,12 @@ export async function installWorkflow(
   const install = async () => ({
     outcomes: await installWorkflowTools(installer, planned, progress),
     environments: flags.programs
-      ? await installPrograms(systemClock, place, (now) => getInstalledWorkflowTools(definition, now), progress)
+      ? await installToolCondaEnvironments(
+          systemClock,
+          place,
+          (now) => getInstalledWorkflowTools(definition, now),
+          progress,
+        )
       : [],
   });
   const { outcomes, environments } = await install().finally(() => reloadToolsIfRunning(folder));
@@ -69,7 +74,7 @@ export async function installWorkflow(
   const isInstalled = isExact && readiness.missingTools.length + readiness.missingPrograms.length === 0;
   const ready = isInstalled && readiness.missingData.length === 0;
   const lines = [
-    ...formatInstallReport({ outcomes, tools: [], lacking: [] }),
+    ...formatShedInstallReport({ outcomes, tools: [], lacking: [] }),
     ...formatCondaOutcomes(environments),
     ...formatWorkflowReadiness(readiness, isExact),
   ];

@@ -10,7 +10,7 @@ import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import type { ApiClient } from '../api-client.js';
 import type { InvocationResponse } from './progress.js';
 
-export interface SavedOutput {
+export interface SavedWorkflowOutput {
   output: string;
   id: string;
   state: string;
@@ -53,9 +53,9 @@ export async function saveOutputs(
   folder: string,
   onProgress: (done: number, total: number, name: string) => void,
   signal: AbortSignal,
-): Promise<SavedOutput[]> {
+): Promise<SavedWorkflowOutput[]> {
   const paths = new UniquePathAllocator();
-  const saved: SavedOutput[] = [];
+  const saved: SavedWorkflowOutput[] = [];
   const save = async (output: string, parent: string, name: string, id: string, state: string, extension: string) => {
     signal.throwIfAborted();
     const isSkipped = extension === NULL_TYPE && (await client.dataset(id)).misc_blurb === 'skipped';

@@ -4,17 +4,17 @@
  */
 import { mkdirSync, readdirSync } from 'node:fs';
 import { basename } from 'node:path';
-import type { CommandSession } from '../../../node/commands/workflows.js';
+import type { CliUserSession } from '../../../node/commands/workflows.js';
 import { deriveUuidFromText } from '../../../node/formats/uuid.js';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
 import { serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { callControl } from '../../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import type { ProgressBar } from '../../cli/progress.js';
 import { ApiClient, RequestFailed } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
-import type { PlannedCollectionElement, PlannedInput } from './inputs.js';
-import { type SavedOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
+import type { PlannedCollectionElement, PlannedWorkflowInput } from './inputs.js';
+import { type SavedWorkflowOutput, saveOutputs, selectOutputsToSave } from './outputs.js';
 import {
   computeRunProgress,
   findLastErrorLine,
@@ -26,7 +26,7 @@ import {
 
 export interface WorkflowRunRequest {
   definition: WorkflowDefinition;
-  inputs: readonly PlannedInput[];
+  inputs: readonly PlannedWorkflowInput[];
   user: string | undefined;
   history: string | undefined;
   /** The folder in which the workflow's outputs are saved, if any. */
@@ -41,7 +41,7 @@ export interface WorkflowRunResult {
   state: string;
   /** URL of the invocation's page. */
   url: string;
-  outputs: SavedOutput[];
+  outputs: SavedWorkflowOutput[];
   values: Record<string, unknown>;
   /** Messages that explain why the run failed. */
   problems: string[];
@@ -69,7 +69,7 @@ export async function runWorkflow(
   signal: AbortSignal,
 ): Promise<WorkflowRunResult> {
   if (wish.output !== undefined) requireEmpty(wish.output);
-  const session = (await callControl(folder, 'session', { login: wish.user ?? null })) as CommandSession;
+  const session = (await sendControlCommand(folder, 'session', { login: wish.user ?? null })) as CliUserSession;
   const client = new ApiClient(session.url);
   client.useSession(session.token);
   try {
@@ -243,7 +243,7 @@ class WorkflowRunner {
     }
   }
 
-  private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<SavedOutput[]> {
+  private async downloadOutputs(invocation: InvocationResponse, folder: string): Promise<SavedWorkflowOutput[]> {
     const bar = this.reporter.bar('writing', 'steps');
     const wanted = selectOutputsToSave(this.request.definition, invocation);
     try {

@@ -1,6 +1,6 @@
 /** Places names beside the map's markers, so that none covers a marker or another name, or leaves the map. */
 
-export interface Box {
+export interface MapBoundingBox {
   x: number;
   y: number;
   width: number;
@@ -14,7 +14,7 @@ export interface MarkerLabelOptions {
 }
 
 /** A positioned label. `x` and `y` are the middle of the text's left edge, relative to the marker. */
-export interface Label {
+export interface PositionedMapLabel {
   text: string;
   x: number;
   y: number;
@@ -40,7 +40,7 @@ function shortened(name: string): string {
  * Returns a marker's candidate labels, best first: both names of a pair, then the first name with a count of the
  * others.
  */
-export function labelTexts(names: readonly string[], isMapCrowded: boolean): string[] {
+export function listMarkerLabelCandidates(names: readonly string[], isMapCrowded: boolean): string[] {
   const brief = names.slice(0, 2).map((name) => shortened(name.replace(/^(The )?University of | University$/, '')));
   const others = names.length > 1 ? ` +${names.length - 1}` : '';
   const pair = names.length === 2 ? [brief.join(', ')] : [];
@@ -48,20 +48,20 @@ export function labelTexts(names: readonly string[], isMapCrowded: boolean): str
   return [...new Set([...pair, ...full, `${brief[0]}${others}`])];
 }
 
-function overlap(a: Box, b: Box): boolean {
+function overlap(a: MapBoundingBox, b: MapBoundingBox): boolean {
   return a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
 }
 
 /** Positions the labels without overlap, earlier markers first. A marker with no free side gets no label. */
 export function placeLabels(
   markers: readonly MarkerLabelOptions[],
-  map: { width: number; height: number; covered: readonly Box[] },
+  map: { width: number; height: number; covered: readonly MapBoundingBox[] },
   widthOf: (text: string) => number,
-): (Label | undefined)[] {
+): (PositionedMapLabel | undefined)[] {
   const size = 2 * MARKER_PX;
   const taken = markers.map(({ at: [x, y] }) => ({ x: x - MARKER_PX, y: y - MARKER_PX, width: size, height: size }));
   taken.push(...map.covered);
-  const isInside = ({ x, y, width, height }: Box) =>
+  const isInside = ({ x, y, width, height }: MapBoundingBox) =>
     x >= 0 && y >= 0 && x + width <= map.width && y + height <= map.height;
   const row = MARKER_PX + LINE_PX / 2;
   return markers.map(({ at, texts }) => {

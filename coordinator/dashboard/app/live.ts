@@ -5,7 +5,7 @@
  */
 import { ref, shallowRef } from 'vue';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import type { DashboardFeedUpdate, NetworkSummary, NodeRow, TrafficFlow } from '../../watch/views.js';
+import type { DashboardFeedUpdate, DashboardNodeRow, NetworkSummary, VisitorTrafficFlow } from '../../watch/views.js';
 import { clock } from './clock.js';
 import { sendApiRequest } from './session.js';
 
@@ -13,9 +13,9 @@ import { sendApiRequest } from './session.js';
 const SILENCE_MS = 10_000;
 const RETRY_MS = { first: 500, most: 5000 };
 
-export const nodes = shallowRef<ReadonlyMap<string, NodeRow>>(new Map());
+export const nodes = shallowRef<ReadonlyMap<string, DashboardNodeRow>>(new Map());
 export const summary = shallowRef<NetworkSummary>();
-export const ways = shallowRef<readonly TrafficFlow[]>([]);
+export const ways = shallowRef<readonly VisitorTrafficFlow[]>([]);
 /** The coordinator's time at the last update. */
 export const now = ref(0);
 /** The connection error to display, or an empty string while updates are arriving. */
@@ -25,7 +25,7 @@ function apply(update: DashboardFeedUpdate): void {
   if (update.isWhole || update.nodes.length + update.gone.length > 0) {
     const next = new Map(update.isWhole ? [] : nodes.value);
     for (const changed of update.nodes)
-      next.set(changed.peerId, { ...next.get(changed.peerId), ...changed } as NodeRow);
+      next.set(changed.peerId, { ...next.get(changed.peerId), ...changed } as DashboardNodeRow);
     for (const peer of update.gone) next.delete(peer);
     nodes.value = next;
   }
@@ -59,7 +59,7 @@ async function listen(stopped: AbortSignal, onUpdate: () => void): Promise<void>
 }
 
 /** Follows the event stream, reconnecting with backoff until `stopped` is aborted. */
-export async function followFeed(stopped: AbortSignal): Promise<void> {
+export async function subscribeToDashboardFeed(stopped: AbortSignal): Promise<void> {
   let pauseMs = RETRY_MS.first;
   while (!stopped.aborted) {
     await listen(stopped, () => {

@@ -3,11 +3,11 @@
 import { computed, nextTick, ref, useTemplateRef, watch, watchEffect } from 'vue';
 import { useAction } from './asking.js';
 import icon from './icon.svg';
-import { connectionError, followFeed, nodes, now, summary } from './live.js';
+import { connectionError, nodes, now, subscribeToDashboardFeed, summary } from './live.js';
 import ProblemNote from './parts/problem-note.vue';
 import StateMark from './parts/state-mark.vue';
 import { key, signIn, signOut } from './session.js';
-import { getNodeStatus, NODE_STATUS_STYLES, SHAPES } from './standing.js';
+import { getNodeStatus, NODE_STATUS_STYLES, STATUS_ICON_PATHS } from './standing.js';
 import EventsView from './views/events-view.vue';
 import GameDayView from './views/game-day-view.vue';
 import InvitationsView from './views/invitations-view.vue';
@@ -58,7 +58,7 @@ watch(
   (session, _before, onCleanup) => {
     if (session === null) return;
     const stop = new AbortController();
-    void followFeed(stop.signal);
+    void subscribeToDashboardFeed(stop.signal);
     onCleanup(() => stop.abort());
   },
   { immediate: true },
@@ -102,7 +102,7 @@ watchEffect(() => {
         <img :src="icon" alt="" width="32" height="32">
         <div>
           <strong>{{ summary?.network ?? 'Galaxy' }}</strong>
-          <StateMark v-if="connectionError" :mark="{ label: 'Not live', tone: 'warn', shape: SHAPES.up }" />
+          <StateMark v-if="connectionError" :mark="{ label: 'Not live', tone: 'warn', shape: STATUS_ICON_PATHS.up }" />
           <StateMark v-else-if="summary" :mark="{ ...NODE_STATUS_STYLES.serving, label: 'Live' }" />
         </div>
       </div>

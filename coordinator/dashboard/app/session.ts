@@ -3,7 +3,7 @@
  * which they cannot read from another tab.
  */
 import { ref } from 'vue';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { OperatorSignInResponse } from '../../watch/views.js';
 import { clock } from './clock.js';
 
@@ -42,7 +42,7 @@ export async function sendApiRequest(
 }
 
 export function requestJson<T>(method: string, path: string, body?: object): Promise<T> {
-  return within(clock, REQUEST_TIMEOUT_MS, undefined, async (signal) =>
+  return runWithTimeout(clock, REQUEST_TIMEOUT_MS, undefined, async (signal) =>
     (await sendApiRequest(method, path, body, signal)).json(),
   );
 }

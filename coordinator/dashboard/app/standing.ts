@@ -2,7 +2,7 @@
  * Combines a node's state and presence into one display status. Each has its own shape, so that nothing depends on
  * colour alone.
  */
-import type { NetworkEvent, NodeRow } from '../../watch/views.js';
+import type { DashboardNodeRow, NetworkEvent } from '../../watch/views.js';
 
 export interface StatusBadge {
   label: string;
@@ -11,7 +11,7 @@ export interface StatusBadge {
   shape: string;
 }
 
-export const SHAPES = {
+export const STATUS_ICON_PATHS = {
   dot: 'M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0z',
   ring: 'M-5.5 0a5.5 5.5 0 1 0 11 0a5.5 5.5 0 1 0-11 0zM-3 0a3 3 0 1 1 6 0a3 3 0 1 1-6 0z',
   up: 'M0-6 6.5 5.5h-13z',
@@ -26,20 +26,20 @@ export const SHAPES = {
 
 /** Label, colour and shape of each node status, most severe first. */
 export const NODE_STATUS_STYLES = {
-  dead: { label: 'Dead', tone: 'bad', shape: SHAPES.cross },
-  silent: { label: 'Not responding', tone: 'warn', shape: SHAPES.up },
-  troubled: { label: 'Has a problem', tone: 'warn', shape: SHAPES.diamond },
-  draining: { label: 'Draining', tone: 'warn', shape: SHAPES.down },
-  away: { label: 'Away', tone: 'plain', shape: SHAPES.pause },
-  starting: { label: 'Starting', tone: 'plain', shape: SHAPES.ring },
-  serving: { label: 'Serving', tone: 'good', shape: SHAPES.dot },
-  drained: { label: 'Drained', tone: 'plain', shape: SHAPES.dash },
-  revoked: { label: 'Revoked', tone: 'plain', shape: SHAPES.square },
+  dead: { label: 'Dead', tone: 'bad', shape: STATUS_ICON_PATHS.cross },
+  silent: { label: 'Not responding', tone: 'warn', shape: STATUS_ICON_PATHS.up },
+  troubled: { label: 'Has a problem', tone: 'warn', shape: STATUS_ICON_PATHS.diamond },
+  draining: { label: 'Draining', tone: 'warn', shape: STATUS_ICON_PATHS.down },
+  away: { label: 'Away', tone: 'plain', shape: STATUS_ICON_PATHS.pause },
+  starting: { label: 'Starting', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
+  serving: { label: 'Serving', tone: 'good', shape: STATUS_ICON_PATHS.dot },
+  drained: { label: 'Drained', tone: 'plain', shape: STATUS_ICON_PATHS.dash },
+  revoked: { label: 'Revoked', tone: 'plain', shape: STATUS_ICON_PATHS.square },
 } satisfies Record<string, StatusBadge>;
 export type NodeDisplayStatus = keyof typeof NODE_STATUS_STYLES;
 export const STATUSES_BY_SEVERITY = Object.keys(NODE_STATUS_STYLES) as NodeDisplayStatus[];
 
-export function getNodeStatus({ state, presence, awayUntilMs, problem }: NodeRow): NodeDisplayStatus {
+export function getNodeStatus({ state, presence, awayUntilMs, problem }: DashboardNodeRow): NodeDisplayStatus {
   if (state === 'revoked' || state === 'drained') return state;
   if (awayUntilMs !== null) return 'away';
   if (state === 'joined') return 'starting';
@@ -50,14 +50,14 @@ export function getNodeStatus({ state, presence, awayUntilMs, problem }: NodeRow
 }
 
 /** Returns the reason why the node is not serving normally, or an empty string. */
-export function getStatusReason(node: NodeRow): string {
+export function getStatusReason(node: DashboardNodeRow): string {
   if (node.state === 'revoked') return '';
   return node.problem ?? (node.presence === 'alive' ? '' : node.reason);
 }
 
-export const TONE_SHAPES: Record<StatusBadge['tone'], string> = {
-  good: SHAPES.dot,
-  plain: SHAPES.ring,
-  warn: SHAPES.up,
-  bad: SHAPES.cross,
+export const STATUS_ICON_PATH_BY_TONE: Record<StatusBadge['tone'], string> = {
+  good: STATUS_ICON_PATHS.dot,
+  plain: STATUS_ICON_PATHS.ring,
+  warn: STATUS_ICON_PATHS.up,
+  bad: STATUS_ICON_PATHS.cross,
 };

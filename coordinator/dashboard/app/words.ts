@@ -1,11 +1,11 @@
 /** Number and time formatting for the dashboard. Times are in the browser's time zone. */
 
-import type { ReportInfo } from '../../../protocol/ops/usage/report.js';
+import type { UsageReportInfo } from '../../../protocol/ops/usage/report.js';
 import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
 import type { MapCoordinates } from '../../watch/views.js';
 
 export { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-export type Unit = ReportInfo['plot']['unit'];
+export type PlotUnit = UsageReportInfo['plot']['unit'];
 
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
@@ -18,7 +18,7 @@ export const formatDateTime = (ms: number) => `${formatDay(ms)}, ${formatTimeOfD
 export const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 export const columnTitle = (name: string) => capitalise(name.replaceAll('_', ' '));
 
-export function formatWithUnit(value: number, unit: Unit): string {
+export function formatWithUnit(value: number, unit: PlotUnit): string {
   if (unit === 'bytes') return formatBytes(value);
   if (unit === 'seconds') return value < 90 ? `${formatCount(value)} s` : formatDuration(value * 1000);
   return unit === 'percent' ? `${formatCount(value)} %` : formatCount(value);

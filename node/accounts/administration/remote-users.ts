@@ -3,11 +3,11 @@
  * changes are sent to the home node. See docs/design/decisions/079-administrators.md.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { UserAction } from '../../../protocol/calls/administration.js';
+import type { AdminActionOnUser } from '../../../protocol/calls/administration.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hashApiKey } from '../auth/api-keys.js';
-import type { Directory } from '../directory.js';
+import type { UserDirectory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
 export interface UserHomeClient {
@@ -19,21 +19,21 @@ export interface UserHomeClient {
   /** Updates the log copies of all the institution's remote users, and returns a predicate that identifies them. */
   fetchAll(): Promise<(account: string) => boolean>;
   /** Sends an action to the user's home node, and resolves with the result after updating the local log copy. */
-  send(account: string, action: UserAction): Promise<unknown>;
+  send(account: string, action: AdminActionOnUser): Promise<unknown>;
   /** Moves the account to this node, and resolves once this node serves it. */
   recall(account: string): Promise<void>;
 }
 
-export interface RemoteUsersDeps {
+export interface RemoteUserAdministrationDeps {
   accountLog: Pick<AccountLog, 'view'>;
   leases: LeaseSource;
-  directory: Pick<Directory, 'byKeyHash'>;
+  directory: Pick<UserDirectory, 'byKeyHash'>;
   /** Returns the client for users' home nodes. Undefined while the node is standalone or stopped. */
   userHomes?: () => UserHomeClient | undefined;
 }
 
-export class RemoteUsers {
-  constructor(private readonly deps: RemoteUsersDeps) {}
+export class RemoteUserAdministration {
+  constructor(private readonly deps: RemoteUserAdministrationDeps) {}
 
   async has(account: string): Promise<boolean> {
     if (this.deps.leases.current(account) !== undefined) return false;
@@ -53,7 +53,7 @@ export class RemoteUsers {
     return this.deps.userHomes?.()?.fetchAll() ?? (() => false);
   }
 
-  send(account: string, action: UserAction): Promise<unknown> {
+  send(account: string, action: AdminActionOnUser): Promise<unknown> {
     return this.homes().send(account, action);
   }
 

@@ -1,5 +1,9 @@
 /** Carries out an administrator's action on an account, at this node or at the account's home. */
-import { type UserAction, type UserActionResult, userActionResults } from '../../../protocol/calls/administration.js';
+import {
+  type AdminActionOnUser,
+  type AdminActionResult,
+  adminActionResultSchemas,
+} from '../../../protocol/calls/administration.js';
 import { validateWireMessage } from '../../../protocol/wire/rpc.js';
 import type { Accounts } from '../accounts.js';
 import type { AuditLog } from '../audit-log.js';
@@ -8,10 +12,10 @@ import type { PasswordResetLinks } from '../auth/password-links.js';
 import { accountErrors } from '../errors.js';
 import type { Notifications } from '../notifications/notifications.js';
 import { type PurgeUserDeps, purgeUser } from '../purge-user.js';
-import type { RemoteUsers } from './remote-users.js';
+import type { RemoteUserAdministration } from './remote-users.js';
 
 /** Services for administrative actions on users. Callers may omit those that their action does not need. */
-export interface UserActionDeps {
+export interface AdminActionOnUserDeps {
   accounts: Accounts;
   histories?: PurgeUserDeps['histories'] | undefined;
   passwords?: Pick<PasswordResetLinks, 'issue'>;
@@ -22,24 +26,24 @@ export interface UserActionDeps {
  * Runs an administrative action on the user's home node. `actor` is the requesting account, if any.
  * @throws the action's errors, `accounts/other-institution`
  */
-export async function runUserAction<A extends UserAction>(
-  deps: UserActionDeps,
+export async function runAdminActionOnUser<A extends AdminActionOnUser>(
+  deps: AdminActionOnUserDeps,
   account: string,
   action: A,
   actor?: string,
-): Promise<UserActionResult<A>> {
+): Promise<AdminActionResult<A>> {
   const { remote } = deps.accounts;
-  if (await remote.has(account)) return sendUserActionToHome(remote, account, action);
+  if (await remote.has(account)) return sendAdminActionToHome(remote, account, action);
   const act = actor !== account && (await remote.isGuest(account)) ? runOnHostedUser : runLocally;
-  return (await act(deps, account, action)) as UserActionResult<A>;
+  return (await act(deps, account, action)) as AdminActionResult<A>;
 }
 
 /** Runs an action on another institution's user. The hosting node may only notify the user or block access. */
 async function runOnHostedUser(
-  deps: UserActionDeps,
+  deps: AdminActionOnUserDeps,
   account: string,
-  action: UserAction,
-): Promise<UserActionResult<UserAction>> {
+  action: AdminActionOnUser,
+): Promise<AdminActionResult<AdminActionOnUser>> {
   if (action.type === 'disable') {
     await deps.accounts.administration.setGuestDeleted(account, action.disabled);
     return {};
@@ -50,19 +54,19 @@ async function runOnHostedUser(
   return runLocally(deps, account, action);
 }
 
-export async function sendUserActionToHome<A extends UserAction>(
-  remote: Pick<RemoteUsers, 'send'>,
+export async function sendAdminActionToHome<A extends AdminActionOnUser>(
+  remote: Pick<RemoteUserAdministration, 'send'>,
   account: string,
   action: A,
-): Promise<UserActionResult<A>> {
+): Promise<AdminActionResult<A>> {
   return validateWireMessage(
     'account',
-    userActionResults[action.type],
+    adminActionResultSchemas[action.type],
     await remote.send(account, action),
-  ) as UserActionResult<A>;
+  ) as AdminActionResult<A>;
 }
 
-interface HomeDeps extends UserActionDeps {
+interface HomeDeps extends AdminActionOnUserDeps {
   homes: { whenHere: WaitForLocalAccount };
   audit: Pick<AuditLog, 'record'>;
   institutionOf(account: string): Promise<string | undefined>;
@@ -72,12 +76,12 @@ interface HomeDeps extends UserActionDeps {
  * Handles a user action sent by another node. `institution` comes from the calling node's credential.
  * @throws `accounts/other-institution`
  */
-export async function handleRemoteUserAction(
+export async function handleRemoteAdminAction(
   deps: HomeDeps,
   institution: string | undefined,
   account: string,
-  action: UserAction,
-): Promise<UserActionResult<UserAction>> {
+  action: AdminActionOnUser,
+): Promise<AdminActionResult<AdminActionOnUser>> {
   await deps.homes.whenHere(account);
   if (institution === undefined || institution !== (await deps.institutionOf(account)))
     throw accountErrors('other-institution');
@@ -86,10 +90,10 @@ export async function handleRemoteUserAction(
 }
 
 async function runLocally(
-  { accounts, histories, passwords, notifications }: UserActionDeps,
+  { accounts, histories, passwords, notifications }: AdminActionOnUserDeps,
   account: string,
-  action: UserAction,
-): Promise<UserActionResult<UserAction>> {
+  action: AdminActionOnUser,
+): Promise<AdminActionResult<AdminActionOnUser>> {
   switch (action.type) {
     case 'disable':
       await accounts.setDeleted(account, action.disabled);

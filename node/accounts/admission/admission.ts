@@ -10,12 +10,12 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { AuditLog } from '../audit-log.js';
 import {
-  type AdmissionRequest,
-  type AdmissionRules,
   type EmailAddressSource,
   getAdmissionError,
-  needsVerification,
+  needsEmailVerification,
   OPEN_ADMISSION_RULES,
+  type UserAdmissionRequest,
+  type UserAdmissionRules,
 } from './policy.js';
 
 export const RESERVED_PREFERENCE_PREFIX = 'admission:';
@@ -36,11 +36,11 @@ export class UserAdmission {
   /** `rules` is read at each decision, because options change while the node runs. */
   constructor(
     private readonly deps: UserAdmissionDeps,
-    readonly rules: AdmissionRules = OPEN_ADMISSION_RULES,
+    readonly rules: UserAdmissionRules = OPEN_ADMISSION_RULES,
   ) {}
 
   /** Throws if the admission policy rejects the request. `account` is omitted for a sign-up. */
-  require(request: AdmissionRequest, account?: string): void {
+  require(request: UserAdmissionRequest, account?: string): void {
     const rejection = getAdmissionError(this.rulesFor(account), request);
     if (rejection !== undefined) throw rejection;
   }
@@ -51,7 +51,7 @@ export class UserAdmission {
 
   /** The entries that must be written together with a new account. */
   draftsForNew(account: string, source: EmailAddressSource): DraftEntry[] {
-    return needsVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
+    return needsEmailVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
   }
 
   awaitsVerification(record: WithPreferences): boolean {
@@ -76,7 +76,7 @@ export class UserAdmission {
    * Returns the rules for an account. Other institutions' users are exempt, since they have no identity at this
    * institution's provider and no address in its domains.
    */
-  private rulesFor(account: string | undefined): AdmissionRules {
+  private rulesFor(account: string | undefined): UserAdmissionRules {
     return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : OPEN_ADMISSION_RULES;
   }
 

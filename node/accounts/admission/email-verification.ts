@@ -12,16 +12,16 @@ import type { Accounts } from '../accounts.js';
 import type { SecretCipher } from '../auth/api-keys.js';
 import { SignInThrottle } from '../auth/attempts.js';
 import { accountErrors } from '../errors.js';
-import type { Mail } from '../mail/mail.js';
+import type { OutgoingMailQueue } from '../mail/mail.js';
 
-export const ACTIVATE_PATH = '/user/activate';
+export const EMAIL_VERIFICATION_PATH = '/user/activate';
 const LINK_LIFETIME_HOURS = 24;
 
 const linkContent = z.object({ email: z.string(), currentEmail: z.string(), until: z.number() });
 
 export interface EmailVerificationDeps {
   accounts: Pick<Accounts, 'record' | 'administration' | 'rename' | 'byLogin' | 'admission'>;
-  mail: Pick<Mail, 'send'>;
+  mail: Pick<OutgoingMailQueue, 'send'>;
   sealer: Pick<SecretCipher, 'seal' | 'open'>;
   url: () => string;
   clock: Clock;
@@ -51,7 +51,7 @@ export class EmailVerification {
     const text = [
       `This address was entered for an account at ${site}.`,
       `To confirm your address, open this link within ${LINK_LIFETIME_HOURS} hours and sign in if prompted:`,
-      `${site}${ACTIVATE_PATH}?token=${token}`,
+      `${site}${EMAIL_VERIFICATION_PATH}?token=${token}`,
       'If you did not request this, ignore this message.',
     ].join('\n\n');
     // Do not persist the e-mail, because the address may be a stranger's. The user can request another link.

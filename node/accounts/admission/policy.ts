@@ -5,7 +5,7 @@ import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { accountErrors } from '../errors.js';
 
 /** The options of a node that the policy reads. */
-export interface AdmissionRules {
+export interface UserAdmissionRules {
   allowRegistration: boolean;
   'accounts.providerOnly': boolean;
   'accounts.emailDomains': readonly string[] | null;
@@ -14,7 +14,7 @@ export interface AdmissionRules {
   'mail.server': string | null;
 }
 
-export const OPEN_ADMISSION_RULES: AdmissionRules = {
+export const OPEN_ADMISSION_RULES: UserAdmissionRules = {
   allowRegistration: true,
   'accounts.providerOnly': false,
   'accounts.emailDomains': null,
@@ -26,17 +26,17 @@ export const OPEN_ADMISSION_RULES: AdmissionRules = {
 /** The source of an e-mail address. A `verifying-provider` also stated that it has verified the address. */
 export type EmailAddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
 
-export type AdmissionRequest =
+export type UserAdmissionRequest =
   | { action: 'sign-up' | 'change-email'; email: string; source: EmailAddressSource }
   | { action: 'use-password' | 'unlink-identity' };
 
-export const emailDomain = z
+export const emailDomainSchema = z
   .string()
   .max(255)
   .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
 
 /** Returns the error with which the rules reject a request, or undefined. Administrators may assign any address. */
-export function getAdmissionError(rules: AdmissionRules, request: AdmissionRequest): DomainError | undefined {
+export function getAdmissionError(rules: UserAdmissionRules, request: UserAdmissionRequest): DomainError | undefined {
   const providerOnly = rules['accounts.providerOnly'];
   if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
   const { action, email, source } = request;
@@ -49,14 +49,14 @@ export function getAdmissionError(rules: AdmissionRules, request: AdmissionReque
 }
 
 /** Whether an address must be confirmed with a mailed link. */
-export function needsVerification(rules: AdmissionRules, source: EmailAddressSource): boolean {
+export function needsEmailVerification(rules: UserAdmissionRules, source: EmailAddressSource): boolean {
   if (!rules['accounts.verifyEmail'] || rules['mail.server'] === null) return false;
   // Some providers let users type any address, which matters when the address decides who is admitted.
   return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
 }
 
 /** Whether any admission rule is set that anonymous use would bypass. */
-export function hasAdmissionRestrictions(rules: AdmissionRules): boolean {
+export function hasAdmissionRestrictions(rules: UserAdmissionRules): boolean {
   return (
     rules['accounts.providerOnly'] || rules['accounts.emailDomains'] !== null || rules['accounts.termsUrl'] !== null
   );
@@ -66,7 +66,7 @@ export function hasAdmissionRestrictions(rules: AdmissionRules): boolean {
  * Rejects options with which no user could sign in.
  * @throws `accounts/no-provider`
  */
-export function checkAdmissionOptions(options: AdmissionRules & { 'openid.providers': readonly unknown[] }): void {
+export function checkAdmissionOptions(options: UserAdmissionRules & { 'openid.providers': readonly unknown[] }): void {
   if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
 }
 

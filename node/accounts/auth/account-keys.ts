@@ -8,16 +8,16 @@ import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import type { Directory } from '../directory.js';
+import type { UserDirectory } from '../directory.js';
 import { accountOfApiKey, hashApiKey, newApiKey, type SecretCipher } from './api-keys.js';
 
 /** Waits until this node serves the account. Throws if the account is served by another node. */
 export type WaitForLocalAccount = (account: string) => Promise<void>;
 
-export interface AccountKeysDeps {
+export interface AccountApiKeysDeps {
   accountLog: AccountLog;
   leases: LeaseSource;
-  directory: Pick<Directory, 'putKey' | 'byKeyHash'>;
+  directory: Pick<UserDirectory, 'putKey' | 'byKeyHash'>;
   ids: { next(): string };
   clock: Clock;
   random: Random;
@@ -29,12 +29,12 @@ export interface AccountKeysDeps {
 const KNOWN_KEYS_MAX = 10_000;
 const KEYS_PER_ACCOUNT_MAX = 50;
 
-export class AccountKeys {
+export class AccountApiKeys {
   /** Cache from key hash to account. Validity is still checked against the account view on every use. */
   private readonly known = new Map<string, string>();
   private readonly mutex = new KeyedMutex();
 
-  constructor(private readonly deps: AccountKeysDeps) {}
+  constructor(private readonly deps: AccountApiKeysDeps) {}
 
   /**
    * Adds an API key, revoking the oldest if the account is at its limit. `authorize` runs after any revocation in

@@ -3,7 +3,7 @@
  * Failures count per pair of login and IP address, so that an attacker cannot lock a user out, and per address with a
  * higher limit. An IPv6 address counts as its /64.
  */
-import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
+import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { FailedAttemptAllowance } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
 
@@ -78,6 +78,6 @@ export class SignInThrottle {
 }
 
 function keysOf(login: string, address: string): { ofLogin: string; ofAddress: string } {
-  const client = getClientNetworkKey(address);
+  const client = getClientIpOrSubnet(address);
   return { ofLogin: `login ${login.trim().toLowerCase()} ${client}`, ofAddress: `address ${client}` };
 }

@@ -4,15 +4,15 @@
  * relinking an identity uses the next hash in its sequence.
  */
 import { createHash } from 'node:crypto';
-import type { IdentityRecord } from '../../../protocol/account/kinds/identity.js';
+import type { OpenIdIdentityRecord } from '../../../protocol/account/kinds/identity.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { type Directory, withTakeoverRetry } from '../directory.js';
+import { retryOnCoordinatorFailover, type UserDirectory } from '../directory.js';
 import { accountErrors } from '../errors.js';
 
-export interface Identity {
+export interface OpenIdIdentity {
   provider: string;
   issuer: string;
   subject: string;
@@ -27,16 +27,16 @@ export class LinkedIdentities {
   constructor(
     private readonly deps: {
       accountLog: Pick<AccountLog, 'append' | 'view'>;
-      directory: Pick<Directory, 'retryDuringTakeover' | 'putKey' | 'byKeyHash'>;
+      directory: Pick<UserDirectory, 'retryDuringTakeover' | 'putKey' | 'byKeyHash'>;
       ids: { next(): string };
       clock: Clock;
     },
   ) {}
 
   /** Returns the id of the account that the identity is linked to, on any home node. */
-  async accountOf(identity: Pick<Identity, 'issuer' | 'subject'>): Promise<string | undefined> {
+  async accountOf(identity: Pick<OpenIdIdentity, 'issuer' | 'subject'>): Promise<string | undefined> {
     for (let link = 0; link < LINKS_MAX; link += 1) {
-      const found = await withTakeoverRetry(this.deps.directory, () =>
+      const found = await retryOnCoordinatorFailover(this.deps.directory, () =>
         this.deps.directory.byKeyHash(hashOf(identity, link)),
       );
       // Relinking an identity registers the next hash in a sequence, so search further only if this hash was revoked.
@@ -46,7 +46,7 @@ export class LinkedIdentities {
   }
 
   /** Whether the identity is linked to the account according to the account log, which is authoritative. */
-  async opens(account: string, identity: Pick<Identity, 'issuer' | 'subject'>): Promise<boolean> {
+  async opens(account: string, identity: Pick<OpenIdIdentity, 'issuer' | 'subject'>): Promise<boolean> {
     const hashes = new Set(Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link)));
     return listLinkedIdentities(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
   }
@@ -59,7 +59,7 @@ export class LinkedIdentities {
    * Links an identity to the account.
    * @throws `accounts/identity-taken`, `accounts/identity-worn`
    */
-  async link(account: string, identity: Identity): Promise<void> {
+  async link(account: string, identity: OpenIdIdentity): Promise<void> {
     const owner = await this.accountOf(identity);
     if (owner === account && (await this.opens(account, identity))) return;
     if (owner !== undefined && owner !== account) throw accountErrors('identity-taken');
@@ -94,11 +94,11 @@ export class LinkedIdentities {
   }
 }
 
-export function listLinkedIdentities(view: AccountView): IdentityRecord[] {
+export function listLinkedIdentities(view: AccountView): OpenIdIdentityRecord[] {
   return [...view.list('identity')].filter(({ revoked }) => !revoked);
 }
 
-function hashOf({ issuer, subject }: Pick<Identity, 'issuer' | 'subject'>, link: number): string {
+function hashOf({ issuer, subject }: Pick<OpenIdIdentity, 'issuer' | 'subject'>, link: number): string {
   return createHash('sha256')
     .update(`${PREFIX}${JSON.stringify([issuer, subject, link])}`)
     .digest('hex');

@@ -5,7 +5,7 @@
 import type { Random } from '../../../protocol/runtime/random.js';
 import { SecretCipher } from './api-keys.js';
 
-export class KeyRing {
+export class ApiKeyEncryptionKeys {
   private network: SecretCipher | undefined;
 
   constructor(

@@ -5,11 +5,11 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { PasswordAttemptLimiter } from '../../../protocol/runtime/waiting/password-attempt-limiter.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
-import type { Directory, DirectoryAccount, VerifiedSignIn } from '../directory.js';
+import type { DirectoryAccount, UserDirectory, VerifiedSignIn } from '../directory.js';
 import { accountErrors } from '../errors.js';
 import { LocalLoginIndex } from '../homed-names.js';
 import { SignInThrottle } from './attempts.js';
-import { type PasswordHasher, type PasswordOptions, Passwords } from './passwords.js';
+import { type PasswordHasher, type PasswordHashingOptions, Passwords } from './passwords.js';
 
 /**
  * Maximum number of concurrent password checks, and separately of concurrent hashings of new passwords. Both together
@@ -20,7 +20,7 @@ const WAITING_MAX = 1024;
 const WAIT_MS = 60_000;
 
 export interface LoginVerifierDeps {
-  directory: Pick<Directory, 'signIn'>;
+  directory: Pick<UserDirectory, 'signIn'>;
   accountLog: AccountLog;
   leases: LeaseSource;
   signer: Signer;
@@ -40,7 +40,7 @@ export class LoginVerifier {
 
   constructor(
     private readonly deps: LoginVerifierDeps,
-    hashing: PasswordOptions,
+    hashing: PasswordHashingOptions,
   ) {
     this.passwords = new Passwords(hashing, deps.hasher);
     this.attempts = new SignInThrottle(deps);

@@ -14,7 +14,7 @@ import type { Signer } from '../../../protocol/trust/identity.js';
 import { signToken, verifySignedToken } from '../../../protocol/trust/signed.js';
 import type { Accounts, SignInResult } from '../accounts.js';
 import { accountErrors } from '../errors.js';
-import type { Mail } from '../mail/mail.js';
+import type { OutgoingMailQueue } from '../mail/mail.js';
 import { canSignForAccount, type SessionIssuers } from './session.js';
 
 const KIND = 'new-password';
@@ -39,7 +39,7 @@ export interface RemotePasswordReset {
 export interface PasswordResetLinksDeps {
   accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
     Partial<Pick<Accounts, 'admission'>>;
-  mail: Pick<Mail, 'isOn' | 'send'>;
+  mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   leases: LeaseSource;
   signer: Signer;
   trust: () => SessionIssuers;

@@ -15,7 +15,7 @@ export interface PasswordHasher {
   verify(passwordHash: string, password: string): Promise<boolean>;
 }
 
-export interface PasswordOptions {
+export interface PasswordHashingOptions {
   memoryKiB: number;
   iterations: number;
   parallelism: number;
@@ -26,7 +26,7 @@ export class Passwords {
   private dummyHash: Promise<string> | undefined;
 
   constructor(
-    private readonly options: PasswordOptions,
+    private readonly options: PasswordHashingOptions,
     private readonly hasher: PasswordHasher = { hash, verify },
   ) {}
 

@@ -1,6 +1,7 @@
 /**
- * Remembers which sharing links a caller has opened. A browser keeps them in a sealed cookie, which every node of the network
- * can open and which needs no account. Scripts rarely keep cookies, so the node remembers their links until it restarts.
+ * Remembers which sharing links a caller has opened. A browser keeps them in a sealed cookie, which every node of the
+ * network can open and which needs no account. Scripts rarely keep cookies, so the node remembers their links until it
+ * restarts.
  */
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { SecretCipher } from './api-keys.js';

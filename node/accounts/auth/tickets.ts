@@ -6,7 +6,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Store, StoreOp } from '../../../protocol/runtime/store/store.js';
 import { trustErrors } from '../../../protocol/trust/errors.js';
-import { checkTicket, type Ticket } from '../../../protocol/trust/ticket.js';
+import { type SignInTicket, verifySignInTicket } from '../../../protocol/trust/ticket.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../protocol/wire/limits.js';
 import { accountErrors } from '../errors.js';
 
@@ -40,9 +40,9 @@ export class SignInTicketRedeemer implements LifecycleService {
    * Redeems a ticket. It must be unused, unexpired, issued for this node and bound to the browser's nonce.
    * @throws `trust/ticket-refused`, `accounts/busy`, store errors
    */
-  async accept(token: string, nonce: string | undefined): Promise<Ticket> {
+  async accept(token: string, nonce: string | undefined): Promise<SignInTicket> {
     const { clock, peerId, coordinator, store } = this.deps;
-    const ticket = checkTicket(token, {
+    const ticket = verifySignInTicket(token, {
       issuedBy: (signer) => signer === coordinator(),
       node: peerId,
       nonce,

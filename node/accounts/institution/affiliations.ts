@@ -5,7 +5,7 @@ import type { MemberList } from '../../../protocol/trust/members.js';
 import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 
-export interface AffiliationsDeps {
+export interface UserAffiliationsDeps {
   /** This node's PeerId. */
   self: string;
   membership: {
@@ -20,10 +20,10 @@ export interface AffiliationsDeps {
 
 const LEARNED_MAX = 100_000;
 
-export class Affiliations {
+export class UserAffiliations {
   private readonly learned = new Map<string, string>();
 
-  constructor(private readonly deps: AffiliationsDeps) {}
+  constructor(private readonly deps: UserAffiliationsDeps) {}
 
   /** PeerId of the node at which the user signed up. */
   nodeOf(account: string): string | undefined {

@@ -5,9 +5,9 @@ import type { Signer } from '../../../protocol/trust/identity.js';
 import { institutionLogId, isStandaloneLog, standaloneLogId } from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
 import { accountErrors } from '../errors.js';
-import type { AffiliationsDeps } from './affiliations.js';
+import type { UserAffiliationsDeps } from './affiliations.js';
 
-export class InstitutionLease implements LeaseSource {
+export class InstitutionLogLeaseSource implements LeaseSource {
   readonly standaloneId: string;
   /**
    * Whether the institution log that this node wrote while standalone has been copied into the log of the institution
@@ -22,7 +22,7 @@ export class InstitutionLease implements LeaseSource {
   private lease: WriteLease | undefined;
   private named: { name: string; id: string } | undefined;
 
-  constructor(private readonly deps: { signer: Signer; clock: Clock; membership: AffiliationsDeps['membership'] }) {
+  constructor(private readonly deps: { signer: Signer; clock: Clock; membership: UserAffiliationsDeps['membership'] }) {
     this.standaloneId = standaloneLogId(deps.signer.peerId);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the institutions whose
- * users it hosts or whose data its users read. See docs/design/decisions/078-institution-log.md.
+ * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the
+ * institutions whose users it hosts or whose data its users read. See docs/design/decisions/078-institution-log.md.
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -8,12 +8,12 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { institutionLogId, isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { Affiliations, type AffiliationsDeps } from './affiliations.js';
-import type { InstitutionLease } from './institution-lease.js';
-import { retireStandaloneLog, type StandaloneLogDeps } from './standalone-log.js';
+import { UserAffiliations, type UserAffiliationsDeps } from './affiliations.js';
+import type { InstitutionLogLeaseSource } from './institution-lease.js';
+import { migrateStandaloneInstitutionLog, type StandaloneLogDeps } from './standalone-log.js';
 
 /** Fetches entries of an institution's log from other members. */
-export interface InstitutionFetcher {
+export interface InstitutionLogFetcher {
   /** Refreshes the local copy of the log unless it is recent. Waits only briefly and never rejects. */
   refresh(id: string, maxAgeMs?: number): Promise<void>;
   /** Whether holders have been unreachable for so long that the local copy of the log must not grant access to data. */
@@ -22,15 +22,15 @@ export interface InstitutionFetcher {
   hasUpgradedNode(id: string): boolean;
 }
 
-export interface InstitutionLogsDeps extends StandaloneLogDeps, Omit<AffiliationsDeps, 'log'> {
+export interface InstitutionLogsDeps extends StandaloneLogDeps, Omit<UserAffiliationsDeps, 'log'> {
   logger: Logger;
 }
 
 export class InstitutionLogs implements LifecycleService {
-  readonly affiliations: Affiliations;
-  readonly lease: InstitutionLease;
+  readonly affiliations: UserAffiliations;
+  readonly lease: InstitutionLogLeaseSource;
   /** Fetches institution logs from other members. Undefined until the network client has started. */
-  fetcher: InstitutionFetcher | undefined;
+  fetcher: InstitutionLogFetcher | undefined;
   private ownId: string;
   private joining: Promise<void> = Promise.resolve();
   private readonly views = new Map<string, AccountView>();
@@ -39,7 +39,7 @@ export class InstitutionLogs implements LifecycleService {
   private unsubscribe: (() => void) | undefined;
 
   constructor(private readonly deps: InstitutionLogsDeps) {
-    this.affiliations = new Affiliations(deps);
+    this.affiliations = new UserAffiliations(deps);
     this.lease = deps.lease;
     this.ownId = deps.lease.id;
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -57,9 +57,11 @@ export class InstitutionLogs implements LifecycleService {
     await this.background.stop();
   }
 
-  /** Switches to the log of the institution that the node has joined. Reads use the standalone log until that is done. */
+  /**
+   * Switches to the log of the institution that the node has joined. Reads use the standalone log until that is done.
+   */
   join(): Promise<void> {
-    this.joining = retireStandaloneLog(this.deps).then(async () => {
+    this.joining = migrateStandaloneInstitutionLog(this.deps).then(async () => {
       await this.load(this.lease.id);
       this.ownId = this.lease.id;
     });
@@ -71,7 +73,9 @@ export class InstitutionLogs implements LifecycleService {
     return this.ownId;
   }
 
-  /** The name of the institution at which a user signed up. Undefined at a standalone node, and if it is not known here. */
+  /**
+   * The name of the institution at which a user signed up. Undefined at a standalone node, and if it is not known here.
+   */
   nameOf(account: string): string | undefined {
     return this.affiliations.institutionOfNode(this.affiliations.nodeOf(account));
   }

@@ -2,13 +2,18 @@
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { InstitutionLogs } from './institutions.js';
-import { type InstitutionRights, RIGHTS_KINDS, type RightsChange, type RightsStore } from './rights.js';
-import { buildRightsEntries, readRightsFromRecords } from './rights-entries.js';
-import { importLegacyRightsRows } from './rights-migration.js';
+import {
+  ROLE_GROUP_QUOTA_KINDS,
+  type RoleGroupQuotaChange,
+  type RoleGroupQuotaSnapshot,
+  type RoleGroupQuotaStore,
+} from './rights.js';
+import { buildRoleGroupQuotaEntries, readRoleGroupQuotaRecords } from './rights-entries.js';
+import { importLegacyRoleGroupQuotaRows } from './rights-migration.js';
 
-export class LogBackedRightsStore implements RightsStore {
+export class LogBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
   /** Cached roles, groups and quotas by log id. A snapshot is rebuilt on first use after a change. */
-  private readonly snapshots = new Map<string, InstitutionRights>();
+  private readonly snapshots = new Map<string, RoleGroupQuotaSnapshot>();
   private readonly writing = new Semaphore(1);
   private started: Promise<void> | undefined;
 
@@ -21,26 +26,27 @@ export class LogBackedRightsStore implements RightsStore {
   }
 
   start(): Promise<void> {
-    this.started ??= importLegacyRightsRows(this.deps);
+    this.started ??= importLegacyRoleGroupQuotaRows(this.deps);
     return this.started;
   }
 
-  own(): InstitutionRights {
+  own(): RoleGroupQuotaSnapshot {
     const rights = this.snapshot(this.deps.institutions.id);
     if (rights === undefined) throw new Error("the institution's log was read before it was started");
     return rights;
   }
 
-  of(account: string): InstitutionRights | undefined {
+  of(account: string): RoleGroupQuotaSnapshot | undefined {
     const { institutions } = this.deps;
     const id = institutions.idOf(account);
     const rights = this.snapshot(id);
-    if (id === undefined || rights === undefined || RIGHTS_KINDS.some((kind) => rights[kind].size > 0)) return rights;
+    if (id === undefined || rights === undefined || ROLE_GROUP_QUOTA_KINDS.some((kind) => rights[kind].size > 0))
+      return rights;
     // An institution that still runs 0.2.0 has written no log, which must not read as "no quota".
     return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 
-  defining(role: string, owner: string): InstitutionRights | undefined {
+  defining(role: string, owner: string): RoleGroupQuotaSnapshot | undefined {
     return this.snapshot(this.deps.institutions.idDefining(role, owner));
   }
 
@@ -48,18 +54,21 @@ export class LogBackedRightsStore implements RightsStore {
     return this.deps.institutions.affiliations.nodeOf(account);
   }
 
-  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void> {
+  update(decide: (own: RoleGroupQuotaSnapshot) => RoleGroupQuotaChange[]): Promise<void> {
     return this.writing.run(async () => {
       const changes = decide(this.own());
       if (changes.length === 0) return;
-      await this.deps.institutions.append((view) => changes.flatMap((change) => buildRightsEntries(view, change)));
+      await this.deps.institutions.append((view) =>
+        changes.flatMap((change) => buildRoleGroupQuotaEntries(view, change)),
+      );
     });
   }
 
-  private snapshot(id: string | undefined): InstitutionRights | undefined {
+  private snapshot(id: string | undefined): RoleGroupQuotaSnapshot | undefined {
     const view = id === undefined ? undefined : this.deps.institutions.loaded(id);
     if (view === undefined) return undefined;
-    const rights = this.snapshots.get(view.account) ?? readRightsFromRecords((kind) => view.list(kind), this.deps.self);
+    const rights =
+      this.snapshots.get(view.account) ?? readRoleGroupQuotaRecords((kind) => view.list(kind), this.deps.self);
     this.snapshots.set(view.account, rights);
     return rights;
   }

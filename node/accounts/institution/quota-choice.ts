@@ -1,18 +1,22 @@
 /**
  * Decides which of an institution's quotas apply to a user. All functions are pure.
  *
- * Quotas that were imported from different nodes never applied together, and are not combined now: an administrator who gave a
- * user 10 GB more at each of two nodes did not mean 20 GB.
+ * Quotas that were imported from different nodes never applied together, and are not combined now: an administrator who
+ * gave a user 10 GB more at each of two nodes did not mean 20 GB.
  */
 import type { RoleGroupOrQuota } from './rights.js';
 
 type Quota = RoleGroupOrQuota<'quota'>;
-export type UserKind = NonNullable<Quota['defaultFor']>;
+export type DefaultQuotaUserKind = NonNullable<Quota['defaultFor']>;
 
 /**
  * Picks the default quota: the one imported from `node`, else the institution's own, else the smallest other import.
  */
-export function defaultQuota(active: readonly Quota[], kind: UserKind, node: string | undefined): Quota | undefined {
+export function defaultQuota(
+  active: readonly Quota[],
+  kind: DefaultQuotaUserKind,
+  node: string | undefined,
+): Quota | undefined {
   const rank = ({ importedFrom }: Quota) => (!importedFrom ? 1 : importedFrom === node ? 0 : 2);
   const bytes = ({ amount }: Quota) => amount ?? Number.MAX_VALUE;
   return active
@@ -27,7 +31,7 @@ export function defaultQuota(active: readonly Quota[], kind: UserKind, node: str
  */
 export function applicableQuotas(
   { active, given }: { active: readonly Quota[]; given: readonly Quota[] },
-  kind: UserKind,
+  kind: DefaultQuotaUserKind,
   { origin, self }: { origin: string | undefined; self: string | undefined },
 ): { quotas: Quota[]; byDefault: Quota | undefined } {
   const candidates = [origin, self, defaultQuota(active, kind, origin)?.importedFrom];

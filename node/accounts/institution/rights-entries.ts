@@ -1,32 +1,36 @@
-/** Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are pure. */
+/**
+ * Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are
+ * pure.
+ */
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
-import { MEMBER_FIELDS, type MemberPositions } from '../../../protocol/account/kinds/rights.js';
+import { type ListPositionsByMemberId, MEMBERSHIP_LIST_FIELDS } from '../../../protocol/account/kinds/rights.js';
 import type { AccountView, RecordsByKind } from '../../../protocol/account/records.js';
 import {
-  buildRightsSnapshot,
-  type InstitutionRights,
-  RIGHTS_SCHEMAS,
-  type RightsChange,
+  buildRoleGroupQuotaSnapshot,
+  ROLE_GROUP_QUOTA_SCHEMAS,
   type RoleGroupOrQuota,
+  type RoleGroupQuotaChange,
+  type RoleGroupQuotaSnapshot,
 } from './rights.js';
 
-export const RIGHTS_RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
+export const ROLE_GROUP_QUOTA_RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
 const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quota: 'quota.saved' };
-export type RightsRecordKind = (typeof RIGHTS_RECORD_KINDS)[keyof typeof RIGHTS_RECORD_KINDS];
+export type RoleGroupQuotaRecordKind =
+  (typeof ROLE_GROUP_QUOTA_RECORD_KINDS)[keyof typeof ROLE_GROUP_QUOTA_RECORD_KINDS];
 
-type MemberFields = { [F in (typeof MEMBER_FIELDS)[number]]?: MemberPositions };
+type MemberFields = { [F in (typeof MEMBERSHIP_LIST_FIELDS)[number]]?: ListPositionsByMemberId };
 
 /** Maximum number of member changes per log entry, which keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
 
-export function isRightsEntry(type: string): boolean {
+export function isRoleGroupQuotaEntry(type: string): boolean {
   return Object.values(ENTRY_TYPES).includes(type);
 }
 
 /** Builds the log entries for a change to a role, group or quota. They contain only the changed fields. */
-export function buildRightsEntries(
+export function buildRoleGroupQuotaEntries(
   view: Pick<AccountView, 'get'>,
-  { kind, id, before, after }: RightsChange,
+  { kind, id, before, after }: RoleGroupQuotaChange,
 ): DraftEntry[] {
   const draft = (fields: JsonObject) => ({ type: ENTRY_TYPES[kind], payload: { ...fields, id } });
   if (after === undefined) return [draft({ purged: true })];
@@ -35,7 +39,7 @@ export function buildRightsEntries(
   const members: DraftEntry[] = [];
   for (const [field, value] of Object.entries(after)) {
     if (Array.isArray(value)) {
-      const record: MemberFields | undefined = view.get(RIGHTS_RECORD_KINDS[kind], id);
+      const record: MemberFields | undefined = view.get(ROLE_GROUP_QUOTA_RECORD_KINDS[kind], id);
       const stored = record?.[field as keyof MemberFields] ?? {};
       const changes = memberChanges(stored, new Set(old[field] as string[] | undefined), new Set(value));
       while (changes.length > 0)
@@ -47,7 +51,7 @@ export function buildRightsEntries(
   return Object.keys(fields).length > 0 ? [draft(fields), ...members] : members;
 }
 
-function memberChanges(stored: MemberPositions, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+function memberChanges(stored: ListPositionsByMemberId, before: ReadonlySet<string>, after: ReadonlySet<string>) {
   const next = Object.values(stored).reduce((end, position) => Math.max(end, position + 1), 0);
   const removed = [...before].filter((id) => !after.has(id));
   const added = [...after].filter((id) => !before.has(id));
@@ -55,23 +59,23 @@ function memberChanges(stored: MemberPositions, before: ReadonlySet<string>, aft
 }
 
 /** Builds the roles, groups and quotas from a log's records, with names as displayed on the node `self`. */
-export function readRightsFromRecords(
-  list: (kind: RightsRecordKind) => Iterable<RecordsByKind[RightsRecordKind]>,
+export function readRoleGroupQuotaRecords(
+  list: (kind: RoleGroupQuotaRecordKind) => Iterable<RecordsByKind[RoleGroupQuotaRecordKind]>,
   self: string,
-): InstitutionRights {
-  return buildRightsSnapshot((kind) => {
-    const records = [...list(RIGHTS_RECORD_KINDS[kind])].filter(({ purged }) => !purged);
+): RoleGroupQuotaSnapshot {
+  return buildRoleGroupQuotaSnapshot((kind) => {
+    const records = [...list(ROLE_GROUP_QUOTA_RECORD_KINDS[kind])].filter(({ purged }) => !purged);
     return withDistinctNames(
-      records.map((record) => RIGHTS_SCHEMAS[kind].parse({ ...record, ...memberLists(record) })),
+      records.map((record) => ROLE_GROUP_QUOTA_SCHEMAS[kind].parse({ ...record, ...memberLists(record) })),
       self,
     );
   });
 }
 
 function memberLists(record: MemberFields) {
-  const inOrder = (members: MemberPositions) =>
+  const inOrder = (members: ListPositionsByMemberId) =>
     Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
-  return Object.fromEntries(MEMBER_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
+  return Object.fromEntries(MEMBERSHIP_LIST_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
 }
 
 /**

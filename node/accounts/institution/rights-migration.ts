@@ -1,8 +1,9 @@
 /**
  * Moves roles, groups and quotas between the rows of 0.2.0 and the institution's log.
  *
- * `upgrade --undo` leaves the log in place, and writes each row twice. The second copy is a baseline: the next upgrade imports
- * only what changed under the older version, and so does not revert what other nodes of the institution did meanwhile.
+ * `upgrade --undo` leaves the log in place, and writes each row twice. The second copy is a baseline: the next upgrade
+ * imports only what changed under the older version, and so does not revert what other nodes of the institution did
+ * meanwhile.
  */
 import type { StoredRecord } from '../../../protocol/account/patch.js';
 import type { RecordsByKind } from '../../../protocol/account/records.js';
@@ -13,18 +14,18 @@ import type { InstitutionLogs } from './institutions.js';
 import { defaultQuota } from './quota-choice.js';
 import {
   getPersonalQuotaName,
-  type InstitutionRights,
   PERSONAL_QUOTA_DESCRIPTION,
-  RIGHTS_KINDS,
+  ROLE_GROUP_QUOTA_KINDS,
   type RoleGroupOrQuota,
+  type RoleGroupQuotaSnapshot,
 } from './rights.js';
 import {
-  buildRightsEntries,
-  RIGHTS_RECORD_KINDS,
-  type RightsRecordKind,
-  readRightsFromRecords,
+  buildRoleGroupQuotaEntries,
+  ROLE_GROUP_QUOTA_RECORD_KINDS,
+  type RoleGroupQuotaRecordKind,
+  readRoleGroupQuotaRecords,
 } from './rights-entries.js';
-import { readRightsRows, toRightsStoreOp } from './row-rights.js';
+import { readRoleGroupQuotaRows, toRoleGroupQuotaStoreOp } from './row-rights.js';
 
 const BASELINE = 'exported.';
 /** Maximum length of an imported text field. Three such fields fit a log entry even if every character is escaped. */
@@ -34,14 +35,14 @@ const TEXT_LENGTH_MAX = 3000;
  * Atomically moves roles, groups and quotas from store rows into the institution's log. Runs at each start, because
  * only a running node can sign entries.
  */
-export async function importLegacyRightsRows(deps: {
+export async function importLegacyRoleGroupQuotaRows(deps: {
   self: string;
   store: Store;
   institutions: Pick<InstitutionLogs, 'append'>;
 }): Promise<void> {
-  const rows = await readRightsRows(deps.store);
-  const baseline = await readRightsRows(deps.store, BASELINE);
-  const changes = RIGHTS_KINDS.flatMap((kind) =>
+  const rows = await readRoleGroupQuotaRows(deps.store);
+  const baseline = await readRoleGroupQuotaRows(deps.store, BASELINE);
+  const changes = ROLE_GROUP_QUOTA_KINDS.flatMap((kind) =>
     [...new Set([...rows[kind].keys(), ...baseline[kind].keys()])].map((id) => {
       const [before, after] = [baseline, rows].map((rights) => imported(rights[kind].get(id), deps.self));
       return { kind, id, before, after };
@@ -49,11 +50,11 @@ export async function importLegacyRightsRows(deps: {
   );
   if (changes.length === 0) return;
   const also = changes.flatMap(({ kind, id }) => [
-    toRightsStoreOp({ kind, id }),
-    toRightsStoreOp({ kind, id }, BASELINE),
+    toRoleGroupQuotaStoreOp({ kind, id }),
+    toRoleGroupQuotaStoreOp({ kind, id }, BASELINE),
   ]);
   await deps.institutions.append((view) => ({
-    drafts: changes.flatMap((change) => buildRightsEntries(view, change)),
+    drafts: changes.flatMap((change) => buildRoleGroupQuotaEntries(view, change)),
     also,
   }));
 }
@@ -73,17 +74,21 @@ function imported(row: RoleGroupOrQuota | undefined, self: string): RoleGroupOrQ
 }
 
 /** Writes the roles, groups and quotas in these logs as store rows, for a downgrade of the node `self`. */
-export async function exportLegacyRightsRows(store: Store, logs: readonly string[], self: string): Promise<void> {
-  const baseline = await readRightsRows(store, BASELINE);
+export async function exportLegacyRoleGroupQuotaRows(
+  store: Store,
+  logs: readonly string[],
+  self: string,
+): Promise<void> {
+  const baseline = await readRoleGroupQuotaRows(store, BASELINE);
   // The node has not started since an earlier export, so the rows are newer than the log.
-  if (RIGHTS_KINDS.some((kind) => baseline[kind].size > 0)) return;
+  if (ROLE_GROUP_QUOTA_KINDS.some((kind) => baseline[kind].size > 0)) return;
   const rights = await storedRights(store, logs, self);
   const rows = { role: rights.role.values(), group: rights.group.values(), quota: quotasOfNode(rights, self) };
   const ops: StoreOp[] = [];
-  for (const kind of RIGHTS_KINDS) {
+  for (const kind of ROLE_GROUP_QUOTA_KINDS) {
     for (const { importedFrom: _, ...after } of rows[kind]) {
       const change = { kind, id: after.id, after };
-      ops.push(toRightsStoreOp(change), toRightsStoreOp(change, BASELINE));
+      ops.push(toRoleGroupQuotaStoreOp(change), toRoleGroupQuotaStoreOp(change, BASELINE));
     }
   }
   await store.commit(ops);
@@ -93,7 +98,7 @@ export async function exportLegacyRightsRows(store: Store, logs: readonly string
  * Selects the quotas to export. The older version would sum imports from several nodes, and allows one default per
  * kind.
  */
-function quotasOfNode(rights: InstitutionRights, self: string): RoleGroupOrQuota<'quota'>[] {
+function quotasOfNode(rights: RoleGroupQuotaSnapshot, self: string): RoleGroupOrQuota<'quota'>[] {
   const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);
   return [...rights.quota.values()].flatMap((quota) => {
     if (quota.defaultFor !== null && quota === defaultQuota(active, quota.defaultFor, self)) return [quota];
@@ -102,9 +107,11 @@ function quotasOfNode(rights: InstitutionRights, self: string): RoleGroupOrQuota
   });
 }
 
-async function storedRights(store: Store, logs: readonly string[], self: string): Promise<InstitutionRights> {
+async function storedRights(store: Store, logs: readonly string[], self: string): Promise<RoleGroupQuotaSnapshot> {
   const records = new Map<string, StoredRecord>();
-  for (const prefix of logs.flatMap((id) => Object.values(RIGHTS_RECORD_KINDS).map((kind) => `${id}/${kind}`))) {
+  for (const prefix of logs.flatMap((id) =>
+    Object.values(ROLE_GROUP_QUOTA_RECORD_KINDS).map((kind) => `${id}/${kind}`),
+  )) {
     for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, keyRangeUnder(prefix))) {
       const record = readJson(bytes) as StoredRecord;
       records.set(record.id, record);
@@ -112,5 +119,5 @@ async function storedRights(store: Store, logs: readonly string[], self: string)
   }
   const list = (kind: string): unknown[] =>
     [...records.values()].flatMap((one) => (one.kind === kind && toPlainRecord(one)) || []);
-  return readRightsFromRecords((kind) => list(kind) as RecordsByKind[RightsRecordKind][], self);
+  return readRoleGroupQuotaRecords((kind) => list(kind) as RecordsByKind[RoleGroupQuotaRecordKind][], self);
 }

@@ -13,50 +13,54 @@ const common = z.object({
   importedFrom: z.string().nullish(),
 });
 
-export const RIGHTS_SCHEMAS = {
+export const ROLE_GROUP_QUOTA_SCHEMAS = {
   role: common.extend({ description: z.string(), type: z.string() }),
   group: common.extend({ roles: members }),
   quota: common.extend({ ...quotaFieldsSchema.shape, groups: members }),
 };
 
-export const RIGHTS_KINDS = ['role', 'group', 'quota'] as const;
-export type RightsKind = (typeof RIGHTS_KINDS)[number];
-export type RoleGroupOrQuota<K extends RightsKind = RightsKind> = Readonly<z.output<(typeof RIGHTS_SCHEMAS)[K]>>;
+export const ROLE_GROUP_QUOTA_KINDS = ['role', 'group', 'quota'] as const;
+export type RoleGroupQuotaKind = (typeof ROLE_GROUP_QUOTA_KINDS)[number];
+export type RoleGroupOrQuota<K extends RoleGroupQuotaKind = RoleGroupQuotaKind> = Readonly<
+  z.output<(typeof ROLE_GROUP_QUOTA_SCHEMAS)[K]>
+>;
 
 /** An immutable snapshot of an institution's roles, groups and quotas, by id. */
-export type InstitutionRights = { readonly [K in RightsKind]: ReadonlyMap<string, RoleGroupOrQuota<K>> };
+export type RoleGroupQuotaSnapshot = { readonly [K in RoleGroupQuotaKind]: ReadonlyMap<string, RoleGroupOrQuota<K>> };
 
 /** A change to a role, group or quota. Omit `before` to create the record, or `after` to purge it. */
-export interface RightsChange {
-  kind: RightsKind;
+export interface RoleGroupQuotaChange {
+  kind: RoleGroupQuotaKind;
   id: string;
   before?: RoleGroupOrQuota | undefined;
   after?: RoleGroupOrQuota | undefined;
 }
 
-export interface RightsStore {
+export interface RoleGroupQuotaStore {
   /** This node's PeerId. A store without imported records needs none. */
   readonly self?: string;
   start(): Promise<void>;
   /** Returns the roles, groups and quotas of this node's institution. */
-  own(): InstitutionRights;
+  own(): RoleGroupQuotaSnapshot;
   /** Returns the roles, groups and quotas of an account's institution, or undefined if unknown on this node. */
-  of(account: string): InstitutionRights | undefined;
+  of(account: string): RoleGroupQuotaSnapshot | undefined;
   /** Returns the rights of the one institution that may define `role` in permissions on the data of `owner`. */
-  defining(role: string, owner: string): InstitutionRights | undefined;
+  defining(role: string, owner: string): RoleGroupQuotaSnapshot | undefined;
   /** PeerId of the node at which a user signed up. */
   nodeOf(account: string): string | undefined;
   /** Saves the changes atomically. `decide` sees all earlier changes at this node. */
-  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void>;
+  update(decide: (own: RoleGroupQuotaSnapshot) => RoleGroupQuotaChange[]): Promise<void>;
 }
 
-export function buildRightsSnapshot(recordsOf: (kind: RightsKind) => Iterable<RoleGroupOrQuota>): InstitutionRights {
-  const byId = <K extends RightsKind>(kind: K) =>
+export function buildRoleGroupQuotaSnapshot(
+  recordsOf: (kind: RoleGroupQuotaKind) => Iterable<RoleGroupOrQuota>,
+): RoleGroupQuotaSnapshot {
+  const byId = <K extends RoleGroupQuotaKind>(kind: K) =>
     new Map([...recordsOf(kind)].map((one) => [one.id, one as RoleGroupOrQuota<K>]));
   return { role: byId('role'), group: byId('group'), quota: byId('quota') };
 }
 
-export function listUserGroups(rights: InstitutionRights, account: string): RoleGroupOrQuota<'group'>[] {
+export function listUserGroups(rights: RoleGroupQuotaSnapshot, account: string): RoleGroupOrQuota<'group'>[] {
   return [...rights.group.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
 }
 
@@ -65,7 +69,11 @@ export function listByDeletedState<T extends RoleGroupOrQuota>(records: Readonly
   return [...records.values()].filter((one) => one.deleted === deleted).sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function buildUserRemovalChanges(rights: InstitutionRights, kind: RightsKind, account: string): RightsChange[] {
+export function buildUserRemovalChanges(
+  rights: RoleGroupQuotaSnapshot,
+  kind: RoleGroupQuotaKind,
+  account: string,
+): RoleGroupQuotaChange[] {
   return [...rights[kind].values()]
     .filter(({ users }) => users.includes(account))
     .map((before) => {

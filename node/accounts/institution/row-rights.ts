@@ -1,54 +1,57 @@
 /**
- * Roles, groups and quotas as rows of the node's store: id → JSON, in the namespaces `role`, `group` and `quota`. This is the
- * format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
+ * Roles, groups and quotas as rows of the node's store: id → JSON, in the namespaces `role`, `group` and `quota`. This
+ * is the format of 0.2.0. It also serves programs that construct `Roles` or `Quotas` without an institution's log.
  */
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
-  buildRightsSnapshot,
-  type InstitutionRights,
-  RIGHTS_KINDS,
-  RIGHTS_SCHEMAS,
-  type RightsChange,
-  type RightsKind,
-  type RightsStore,
+  buildRoleGroupQuotaSnapshot,
+  ROLE_GROUP_QUOTA_KINDS,
+  ROLE_GROUP_QUOTA_SCHEMAS,
   type RoleGroupOrQuota,
+  type RoleGroupQuotaChange,
+  type RoleGroupQuotaKind,
+  type RoleGroupQuotaSnapshot,
+  type RoleGroupQuotaStore,
 } from './rights.js';
 
 /** Reads all roles, groups and quotas from store rows. `prefix` is prepended to the three namespaces. */
-export async function readRightsRows(store: Pick<Store, 'iterate'>, prefix = ''): Promise<InstitutionRights> {
-  const rows: Record<RightsKind, RoleGroupOrQuota[]> = { role: [], group: [], quota: [] };
-  for (const kind of RIGHTS_KINDS) {
+export async function readRoleGroupQuotaRows(
+  store: Pick<Store, 'iterate'>,
+  prefix = '',
+): Promise<RoleGroupQuotaSnapshot> {
+  const rows: Record<RoleGroupQuotaKind, RoleGroupOrQuota[]> = { role: [], group: [], quota: [] };
+  for (const kind of ROLE_GROUP_QUOTA_KINDS) {
     for await (const [, value] of store.iterate(prefix + kind))
-      rows[kind].push(RIGHTS_SCHEMAS[kind].parse(readJson(value)));
+      rows[kind].push(ROLE_GROUP_QUOTA_SCHEMAS[kind].parse(readJson(value)));
   }
-  return buildRightsSnapshot((kind) => rows[kind]);
+  return buildRoleGroupQuotaSnapshot((kind) => rows[kind]);
 }
 
-export function toRightsStoreOp({ kind, id: key, after }: RightsChange, prefix = ''): StoreOp {
+export function toRoleGroupQuotaStoreOp({ kind, id: key, after }: RoleGroupQuotaChange, prefix = ''): StoreOp {
   const ns = prefix + kind;
   return after === undefined ? { ns, key, delete: true } : { ns, key, value: JSON.stringify(after) };
 }
 
-export class RowBackedRightsStore implements RightsStore {
-  private rights = buildRightsSnapshot(() => []);
+export class RowBackedRoleGroupQuotaStore implements RoleGroupQuotaStore {
+  private rights = buildRoleGroupQuotaSnapshot(() => []);
   private readonly writing = new Semaphore(1);
 
   constructor(private readonly store: Store) {}
 
   async start(): Promise<void> {
-    this.rights = await readRightsRows(this.store);
+    this.rights = await readRoleGroupQuotaRows(this.store);
   }
 
-  own(): InstitutionRights {
+  own(): RoleGroupQuotaSnapshot {
     return this.rights;
   }
 
-  of(): InstitutionRights {
+  of(): RoleGroupQuotaSnapshot {
     return this.rights;
   }
 
-  defining(): InstitutionRights {
+  defining(): RoleGroupQuotaSnapshot {
     return this.rights;
   }
 
@@ -56,10 +59,10 @@ export class RowBackedRightsStore implements RightsStore {
     return undefined;
   }
 
-  update(decide: (own: InstitutionRights) => RightsChange[]): Promise<void> {
+  update(decide: (own: RoleGroupQuotaSnapshot) => RoleGroupQuotaChange[]): Promise<void> {
     return this.writing.run(async () => {
-      await this.store.commit(decide(this.rights).map((change) => toRightsStoreOp(change)));
-      this.rights = await readRightsRows(this.store);
+      await this.store.commit(decide(this.rights).map((change) => toRoleGroupQuotaStoreOp(change)));
+      this.rights = await readRoleGroupQuotaRows(this.store);
     });
   }
 }

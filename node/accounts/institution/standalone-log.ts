@@ -1,6 +1,6 @@
 /**
- * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have to be
- * written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
+ * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have
+ * to be written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
  */
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import { deleteDerivedLogRows } from '../../../protocol/erasure/log-rows.js';
@@ -8,24 +8,27 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import type { InstitutionLease } from './institution-lease.js';
-import { isRightsEntry } from './rights-entries.js';
+import type { InstitutionLogLeaseSource } from './institution-lease.js';
+import { isRoleGroupQuotaEntry } from './rights-entries.js';
 
 const KEY = 'standalone-log';
 const ENTRIES_PER_BATCH = 200;
 
-/** The number of entries copied so far, then `copied`, then `retired`. Each value is committed with the work that it records. */
+/**
+ * The number of entries copied so far, then `copied`, then `retired`. Each value is committed with the work that it
+ * records.
+ */
 type Progress = number | 'copied' | 'retired';
 
 export interface StandaloneLogDeps {
   self: string;
   store: Store;
   log: AccountLog;
-  lease: InstitutionLease;
+  lease: InstitutionLogLeaseSource;
 }
 
 /** Copies the standalone log into the institution's log after joining, then retires it. Resumes after a crash. */
-export async function retireStandaloneLog(deps: StandaloneLogDeps): Promise<void> {
+export async function migrateStandaloneInstitutionLog(deps: StandaloneLogDeps): Promise<void> {
   const { store, log, lease } = deps;
   if (lease.id === lease.standaloneId) return;
   const progress = readJson<Progress>(await store.get(NODE_NAMESPACE.institution, KEY)) ?? 0;
@@ -47,7 +50,7 @@ async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Pr
   let count = 0;
   for await (const { type, payload } of entriesInOrder(log, lease.standaloneId)) {
     if (++count <= copied) continue;
-    drafts.push({ type, payload: isRightsEntry(type) ? { ...payload, importedFrom: self } : payload });
+    drafts.push({ type, payload: isRoleGroupQuotaEntry(type) ? { ...payload, importedFrom: self } : payload });
     if (drafts.length === ENTRIES_PER_BATCH) await write(count);
   }
   if (count > 0) await write('copied');

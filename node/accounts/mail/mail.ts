@@ -50,7 +50,7 @@ export interface MailTransport {
 export const QUEUED_EMAILS_MAX = 1000;
 const RETRY = { firstMs: 30_000, mostMs: 3_600_000 };
 
-export class Mail implements LifecycleService {
+export class OutgoingMailQueue implements LifecycleService {
   private readonly waiting = new Map<string, { letter: MailMessage; tries: number; due: number }>();
   private readonly background: BackgroundTasks;
   private wake: (() => void) | undefined;

@@ -5,7 +5,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import { broadcastContent, isCurrentlyPublished, notificationVariantSchema } from './schemas.js';
+import { broadcastContentSchema, isCurrentlyPublished, notificationVariantSchema } from './schemas.js';
 
 export const broadcastErrors = defineErrors('broadcasts', {
   'not-found': { kind: 'not-found', say: 'There is no broadcast with id {id}.', mend: '' },
@@ -20,18 +20,18 @@ const row = z.object({
   id: z.string(),
   source: z.string().max(255),
   variant: notificationVariantSchema,
-  content: broadcastContent,
+  content: broadcastContentSchema,
   createdAt: z.number(),
   updatedAt: z.number(),
   publishedAt: z.number(),
   expiresAt: z.number().nullable(),
 });
-export type Broadcast = Readonly<z.output<typeof row>>;
+export type BroadcastNotification = Readonly<z.output<typeof row>>;
 
 const BROADCASTS_MAX = 1000;
 
-export class Broadcasts implements LifecycleService {
-  private readonly all = new Map<string, Broadcast>();
+export class BroadcastNotifications implements LifecycleService {
+  private readonly all = new Map<string, BroadcastNotification>();
 
   constructor(
     private readonly deps: { store: Pick<Store, 'commit' | 'iterate'>; ids: { next(): string }; clock: Clock },
@@ -45,7 +45,7 @@ export class Broadcasts implements LifecycleService {
   }
 
   /** Lists broadcasts, newest first. `waiting` includes scheduled and expired ones. */
-  list({ waiting }: { waiting: boolean }): Broadcast[] {
+  list({ waiting }: { waiting: boolean }): BroadcastNotification[] {
     const now = this.deps.clock.now();
     return [...this.all.values()]
       .filter((one) => waiting || isCurrentlyPublished(one, now))
@@ -56,7 +56,7 @@ export class Broadcasts implements LifecycleService {
    * Returns a broadcast by id.
    * @throws `broadcasts/not-found`
    */
-  get(id: string, options: { waiting: boolean }): Broadcast {
+  get(id: string, options: { waiting: boolean }): BroadcastNotification {
     const found = this.list(options).find((one) => one.id === id);
     if (found === undefined) throw broadcastErrors('not-found', { id });
     return found;
@@ -66,7 +66,7 @@ export class Broadcasts implements LifecycleService {
    * Creates a broadcast, evicting the oldest expired one at the limit.
    * @throws `broadcasts/too-many`
    */
-  async create(fields: Omit<Broadcast, 'id' | 'createdAt' | 'updatedAt'>): Promise<Broadcast> {
+  async create(fields: Omit<BroadcastNotification, 'id' | 'createdAt' | 'updatedAt'>): Promise<BroadcastNotification> {
     const now = this.deps.clock.now();
     if (this.all.size >= BROADCASTS_MAX) {
       const expired = [...this.all.values()].filter(({ expiresAt }) => expiresAt !== null && expiresAt <= now);
@@ -82,11 +82,11 @@ export class Broadcasts implements LifecycleService {
    * Updates a broadcast.
    * @throws `broadcasts/not-found`
    */
-  async change(id: string, change: Partial<Omit<Broadcast, 'id'>>): Promise<Broadcast> {
+  async change(id: string, change: Partial<Omit<BroadcastNotification, 'id'>>): Promise<BroadcastNotification> {
     return this.put({ ...this.get(id, { waiting: true }), ...change, updatedAt: this.deps.clock.now() });
   }
 
-  private async put(one: Broadcast): Promise<Broadcast> {
+  private async put(one: BroadcastNotification): Promise<BroadcastNotification> {
     await this.deps.store.commit([{ ns: NODE_NAMESPACE.broadcasts, key: one.id, value: JSON.stringify(one) }]);
     this.all.set(one.id, one);
     return one;

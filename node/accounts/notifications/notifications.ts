@@ -9,7 +9,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Accounts } from '../accounts.js';
-import type { Mail } from '../mail/mail.js';
+import type { OutgoingMailQueue } from '../mail/mail.js';
 import {
   isCurrentlyPublished,
   NOTIFICATION_CATEGORIES,
@@ -36,7 +36,7 @@ export class Notifications {
     private readonly deps: {
       accounts: Pick<Accounts, 'viewOf' | 'isHome' | 'setPreferences'>;
       accountLog: Pick<AccountLog, 'append'>;
-      mail: Pick<Mail, 'isOn' | 'send'>;
+      mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
       url: () => string;
       ids: { next(): string };
       clock: Clock;

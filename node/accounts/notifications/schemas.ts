@@ -4,8 +4,12 @@ import { z } from 'zod';
 const subject = z.string().trim().min(1).max(1024);
 const text = z.string().trim().min(1).max(16_384);
 export const notificationVariantSchema = z.enum(['info', 'warning', 'urgent']);
-export const messageContent = z.object({ category: z.literal('message').default('message'), subject, message: text });
-export const broadcastContent = z.object({
+export const messageNotificationSchema = z.object({
+  category: z.literal('message').default('message'),
+  subject,
+  message: text,
+});
+export const broadcastContentSchema = z.object({
   category: z.literal('broadcast').default('broadcast'),
   subject,
   message: text,

@@ -50,7 +50,7 @@ const TIMEOUT_SECONDS = 15;
 /** Maximum age of an ID token forwarded by another node. */
 const FORWARDED_TOKEN_AGE_MS_MAX = 120_000;
 
-export class OpenId {
+export class OpenIdClient {
   private readonly known = new Map<string, Promise<client.Configuration>>();
 
   constructor(

@@ -7,7 +7,7 @@ function isSafeIssuer(text: string): boolean {
   return protocol === 'https:' || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
-export const openIdProviders = z
+export const openIdProvidersSchema = z
   .array(
     z.strictObject({
       id: z.string().regex(/^[a-z0-9][a-z0-9_-]{0,63}$/, 'must be lower-case letters, numbers, "-" and "_"'),
@@ -25,4 +25,4 @@ export const openIdProviders = z
   )
   .max(50)
   .refine((list) => new Set(list.map(({ id }) => id)).size === list.length, 'contains a duplicate id');
-export type OpenIdProvider = z.output<typeof openIdProviders>[number];
+export type OpenIdProvider = z.output<typeof openIdProvidersSchema>[number];

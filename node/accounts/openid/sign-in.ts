@@ -17,7 +17,7 @@ import type { SecretCipher } from '../auth/api-keys.js';
 import type { LinkedIdentities } from '../auth/identities.js';
 import type { DirectoryAccount } from '../directory.js';
 import { accountErrors } from '../errors.js';
-import { type OpenId, type OpenIdClaims, openIdErrors, openIdFlowSchema } from './openid.js';
+import { type OpenIdClaims, type OpenIdClient, openIdErrors, openIdFlowSchema } from './openid.js';
 
 /** Time allowed for signing in at the provider, and again for confirming a new account. */
 const STATE_LIFETIME_MS = 10 * 60_000;
@@ -58,7 +58,7 @@ export interface RemoteOpenIdSignIn {
 export class OpenIdSignIn {
   constructor(
     private readonly deps: {
-      openId: OpenId;
+      openId: OpenIdClient;
       identities: LinkedIdentities;
       accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
         Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;

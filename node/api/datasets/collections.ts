@@ -8,20 +8,20 @@ import type { CollectionElementInfo } from '../../data/collections/collections.j
 import {
   COLLECTION_ELEMENTS_MAX,
   COLLECTION_LEVELS_MAX,
-  type NewElement,
+  type NewCollectionElement,
 } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
-import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
+import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import type { CollectionInfo } from '../../data/datasets/item-info.js';
 import type { LibraryFolderWithView } from '../../data/libraries/libraries.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingParams } from '../http/queries.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { collectionElement, collectionSummary } from '../serializers/collection.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
 
@@ -59,7 +59,7 @@ export const newCollectionSchema = z.object({
   copy_elements: booleanParam.optional(),
   hide_source_items: booleanParam.optional(),
   tags: requestTagsSchema.optional(),
-  column_definitions: columnDefinitionsSchema.nullish(),
+  column_definitions: sampleSheetColumnsSchema.nullish(),
   rows: sampleSheet.shape.rows.nullish(),
 });
 
@@ -77,11 +77,15 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   const readable = (request: FastifyRequest) => getReadableCollection(deps, request);
 
   app.post('/api/dataset_collections', async (request) =>
-    createCollection(deps, requireAnyAccount(request), parse(newCollectionSchema, request.body)),
+    createCollection(
+      deps,
+      requireUserOrAnonymousAccount(request),
+      parseRequestInput(newCollectionSchema, request.body),
+    ),
   );
 
   app.get('/api/dataset_collections/:id', async (request) => {
-    const wanted = parse(showQuery, request.query);
+    const wanted = parseRequestInput(showQuery, request.query);
     const { view, facts } = await readable(request);
     return wanted.view === 'collection'
       ? collectionSummary(facts)
@@ -89,12 +93,12 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.put('/api/dataset_collections/:id', async (request) =>
-    updateCollection(deps, requireAnyAccount(request), entityIdParam(request.params), request.body),
+    updateCollection(deps, requireUserOrAnonymousAccount(request), entityIdParam(request.params), request.body),
   );
 
   // `:parent` is the id of a nested collection, or of the collection itself.
   app.get('/api/dataset_collections/:id/contents/:parent', async (request) => {
-    const { limit, offset = 0 } = parse(contentsQuery, request.query);
+    const { limit, offset = 0 } = parseRequestInput(contentsQuery, request.query);
     const { view, facts: whole } = await readable(request);
     const outer = whole.id;
     const parent = entityIdParam(request.params, 'parent');
@@ -119,7 +123,10 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
 
   // Lists the converters that apply to every element of the collection.
   app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
-    const { extensions } = await collections.read(requireAnyAccount(request).view, entityIdParam(request.params));
+    const { extensions } = await collections.read(
+      requireUserOrAnonymousAccount(request).view,
+      entityIdParam(request.params),
+    );
     const [first = [], ...others] = extensions.map((extension) =>
       (deps.toolbox.convertersOf?.(extension) ?? []).map((one) => ({ ...one, extension })),
     );
@@ -134,7 +141,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/dataset_collection_element/:id', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const found = collections.element(view, entityIdParam(request.params));
     return collectionElement(found.element, found.outer);
   });
@@ -153,11 +160,11 @@ const collectionChange = z.object({
  */
 export async function updateCollection(
   { collections }: Pick<ApiDeps, 'collections'>,
-  { account, view }: ReturnType<typeof requireAnyAccount>,
+  { account, view }: ReturnType<typeof requireUserOrAnonymousAccount>,
   id: string,
   body: unknown,
 ) {
-  const changes = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
+  const changes = Object.entries(parseRequestInput(collectionChange, body)).filter(([, value]) => value != null);
   const facts = await collections.update(account, id, Object.fromEntries(changes));
   return serializeCollectionLazily(collections, view, facts);
 }
@@ -171,13 +178,14 @@ export async function getReadableCollection(
   request: FastifyRequest,
 ): Promise<{ view: AccountView; facts: CollectionInfo }> {
   const id = entityIdParam(request.params);
-  const view = (await histories.items.collectionHolder(request.caller, id)) ?? requireAnyAccount(request).view;
+  const view =
+    (await histories.items.collectionHolder(request.caller, id)) ?? requireUserOrAnonymousAccount(request).view;
   return { view, facts: await collections.read(view, id) };
 }
 
 export async function createCollection(
   deps: Pick<ApiDeps, CreationUses>,
-  caller: ReturnType<typeof requireAnyAccount>,
+  caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   body: z.output<typeof newCollectionSchema>,
 ) {
   const { histories, collections, libraries } = deps;
@@ -202,7 +210,7 @@ export async function createCollection(
 /** Creates a collection in a library folder. As in Galaxy, it appears in no listing; only the response has its id. */
 export async function createLibraryCollection(
   { collections, libraries, datasets }: Pick<ApiDeps, 'collections' | 'libraries' | 'datasets'>,
-  caller: ReturnType<typeof requireAnyAccount>,
+  caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   place: LibraryFolderWithView,
   body: z.output<typeof newCollectionSchema>,
 ) {
@@ -273,11 +281,14 @@ function collectDatasetIds(elements: readonly ElementBody[], from: 'hda' | 'ldda
   return [...new Set(found)];
 }
 
-/** Converts a request element to a `NewElement`. `copies` maps dataset ids to the ids of copies to use instead. */
+/**
+ * Converts a request element to a `NewCollectionElement`. `copies` maps dataset ids to the ids of copies to use
+ * instead.
+ */
 function newElement(
   { name, src, id, tags, collection_type: type, element_identifiers: inner }: ElementBody,
   copies: ReadonlyMap<string, string>,
-): NewElement {
+): NewCollectionElement {
   const missing = (field: string) =>
     apiErrors('bad-parameter', { parameter: `element_identifiers ("${name}")`, reason: `is missing its ${field}` });
   switch (src) {

@@ -13,7 +13,7 @@ import { CONVERTER_INPUT, CONVERTER_OUTPUT } from '../../toolbox/conversions.js'
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { fieldSelectionParams } from '../http/queries.js';
-import { entityIdParam, parse } from '../http/validation.js';
+import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { datasetDetailed } from '../serializers/dataset.js';
 import { selectHistoryItemFields } from '../serializers/item-keys.js';
 
@@ -38,7 +38,7 @@ export const datasetConversionRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/converted/:ext', async (request) => {
     const { view, facts } = await source(request);
-    const wanted = parse(z.object(fieldSelectionParams), request.query);
+    const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const { ext } = request.params as { ext: string };
     // Derive the job id before any await, so that concurrent requests share one job.
     const job = nextJobId(view, facts.id, ext);

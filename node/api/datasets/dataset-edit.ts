@@ -9,10 +9,10 @@ import { computeAttributeChange, getEditableAttributes } from '../../data/datase
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { DatasetInfo } from '../../data/datasets/item-info.js';
-import { isAnonymousCaller, requireAnyAccount } from '../http/auth.js';
+import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 import { buildDatasetEditForms, CONVERSION_UNSUPPORTED_MESSAGE } from '../serializers/dataset-edit.js';
 import { listGenomeBuildOptions } from './genomes.js';
 import { buildPermissionInputs, parseSelectedRoles } from './permission-forms.js';
@@ -43,16 +43,16 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
   const { datasets, datatypes } = deps;
 
   app.get('/dataset/get_edit', async (request) => {
-    const { view } = requireAnyAccount(request);
-    const facts = requireEditable(datasets.get(view, parse(editQuery, request.query).dataset_id));
+    const { view } = requireUserOrAnonymousAccount(request);
+    const facts = requireEditable(datasets.get(view, parseRequestInput(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = buildPermissionInputs(deps.accounts, view, current);
     return buildDatasetEditForms(facts, datatypes, listGenomeBuildOptions(view, deps.tables), permissions);
   });
 
   app.put('/dataset/set_edit', async (request): Promise<EditResponse> => {
-    const caller = requireAnyAccount(request);
-    const form = parse(editBody, request.body);
+    const caller = requireUserOrAnonymousAccount(request);
+    const form = parseRequestInput(editBody, request.body);
     const facts = datasets.get(caller.view, form.dataset_id);
     try {
       return await edit(deps, caller, requireEditable(facts), form);
@@ -66,7 +66,7 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
 
 function edit(
   { accounts, histories, datasets, datatypes }: Pick<ApiDeps, Uses>,
-  caller: ReturnType<typeof requireAnyAccount>,
+  caller: ReturnType<typeof requireUserOrAnonymousAccount>,
   facts: DatasetInfo,
   form: Form,
 ) {
@@ -83,7 +83,7 @@ function edit(
       return success("The dataset's attributes were auto-detected from its content.");
     },
     async datatype() {
-      const { datatype } = parse(datatypeForm, form);
+      const { datatype } = parseRequestInput(datatypeForm, form);
       if (facts.content === undefined) {
         throw datasetErrors('not-ready', { name: facts.record.name, state: facts.state });
       }
@@ -108,7 +108,7 @@ function edit(
 
 /** Returns only the attributes that the form changed, because saved values override later auto-detection. */
 function attributesChange(facts: DatasetInfo, form: Form, datatypes: ApiDeps['datatypes']): DatasetChange {
-  const { name, info, annotation, dbkey } = parse(attributesForm, form);
+  const { name, info, annotation, dbkey } = parseRequestInput(attributesForm, form);
   const { change: metadata, problem } = computeAttributeChange(
     facts,
     getEditableAttributes(facts.extension, datatypes),

@@ -2,23 +2,23 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { HASH_NAMES } from '../../../protocol/account/entries.js';
+import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { HashFunction } from '../../data/datasets/checksums.js';
-import type { ContentsQuery } from '../../data/datasets/contents.js';
+import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import type { DatasetInfo } from '../../data/datasets/item-info.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
-import { RowReader } from '../../data/datasets/row-reader.js';
+import { DatasetRowReader } from '../../data/datasets/row-reader.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
 import { sendJsonString } from '../http/text.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { getDatatypeClassName } from '../libraries/library-datasets.js';
 import { datasetDetailed } from '../serializers/dataset.js';
@@ -74,7 +74,11 @@ const batchDeletion = z.object({
 const hashRequest = z.object({
   hash_function: z
     .enum(['MD5', 'SHA-1', 'SHA-256', 'SHA-512'])
-    .transform((name) => (Object.keys(HASH_NAMES) as HashFunction[]).find((one) => HASH_NAMES[one] === name))
+    .transform((name) =>
+      (Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as HashFunction[]).find(
+        (one) => GALAXY_HASH_ALGORITHM_NAMES[one] === name,
+      ),
+    )
     .nullish(),
   extra_files_path: z.string().max(4096).nullish(),
 });
@@ -87,7 +91,7 @@ type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'col
 
 export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
-  const rows = new RowReader();
+  const rows = new DatasetRowReader();
 
   const facts = async (request: FastifyRequest) => {
     const id = entityIdParam(request.params);
@@ -96,9 +100,9 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   };
 
   app.get('/api/datasets', async (request) => {
-    const { view, account } = requireAnyAccount(request);
-    const query = parse(listQuery, request.query);
-    const wanted: ContentsQuery = {
+    const { view, account } = requireUserOrAnonymousAccount(request);
+    const query = parseRequestInput(listQuery, request.query);
+    const wanted: HistoryContentsQuery = {
       ...(query.q ? { q: query.q } : {}),
       ...(query.qv ? { qv: query.qv } : {}),
       limit: query.limit ?? 500,
@@ -123,8 +127,8 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   });
 
   app.delete('/api/datasets', async (request) => {
-    const { account } = requireAnyAccount(request);
-    const body = parse(batchDeletion, request.body);
+    const { account } = requireUserOrAnonymousAccount(request);
+    const body = parseRequestInput(batchDeletion, request.body);
     const own = body.datasets.filter(({ src }) => src === 'hda').map(({ id }) => id);
     const result = await datasets.deleteAll(account, own, { purge: body.purge ?? false });
     // Never treat a library dataset's id as a history dataset's id, even if the two are equal.
@@ -142,7 +146,7 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   });
 
   app.get('/api/datasets/:id', async (request, reply) => {
-    const query = parse(showQuery, request.query);
+    const query = parseRequestInput(showQuery, request.query);
     if (query.hda_ldda === 'ldda') {
       const place = await libraries.dataset(request.caller, entityIdParam(request.params));
       const found = datasets.facts(place.view, place.dataset);
@@ -159,13 +163,19 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   });
 
   app.put('/api/datasets/:id', async (request) => {
-    const { account } = requireAnyAccount(request);
-    return updateDataset(deps, account, entityIdParam(request.params), parse(datasetUpdateSchema, request.body));
+    const { account } = requireUserOrAnonymousAccount(request);
+    return updateDataset(
+      deps,
+      account,
+      entityIdParam(request.params),
+      parseRequestInput(datasetUpdateSchema, request.body),
+    );
   });
 
   app.delete('/api/datasets/:id', async (request, reply) => {
-    const { account } = requireAnyAccount(request);
-    const purge = parse(deletion, request.query).purge ?? parse(deletion, request.body).purge ?? false;
+    const { account } = requireUserOrAnonymousAccount(request);
+    const purge =
+      parseRequestInput(deletion, request.query).purge ?? parseRequestInput(deletion, request.body).purge ?? false;
     const removed = await datasets.delete(account, entityIdParam(request.params), { purge });
     return reply.code(200).send(datasetDetailed(removed, datatypes, account));
   });
@@ -217,8 +227,8 @@ export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, dep
   });
 
   app.put('/api/datasets/:id/hash', async (request) => {
-    requireAnyAccount(request);
-    const { hash_function: name, extra_files_path: path } = parse(hashRequest, request.body);
+    requireUserOrAnonymousAccount(request);
+    const { hash_function: name, extra_files_path: path } = parseRequestInput(hashRequest, request.body);
     const { view, facts: found } = await facts(request);
     const hashOptions = { algorithm: name ?? 'md5', ...(path ? { path } : {}) };
     const task = await deps.checksums.ask(view, found, hashOptions, CHECKSUM_WAIT_MS);

@@ -8,7 +8,7 @@ import { compositeFiles } from '../../formats/datatypes/composite.js';
 import type { Datatype, Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, parse } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 
 type Schemas = components['schemas'];
 type Details = Schemas['DatatypeDetails'];
@@ -21,13 +21,13 @@ export function datatypeRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'dataty
   const { datatypes, toolbox } = deps;
 
   app.get('/api/datatypes', async (request): Promise<string[] | Details[]> => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const shown = listDatatypes(datatypes, query.upload_only);
     return query.extension_only ? shown.map((datatype) => datatype.extension) : shown.map(details);
   });
   app.get('/api/datatypes/mapping', async () => mapping(datatypes));
   app.get('/api/datatypes/types_and_mapping', async (request): Promise<Schemas['DatatypesCombinedMap']> => {
-    const query = parse(mappingQuery, request.query);
+    const query = parseRequestInput(mappingQuery, request.query);
     return {
       datatypes: listDatatypes(datatypes, query.upload_only).map((datatype) => datatype.extension),
       datatypes_mapping: mapping(datatypes),

@@ -11,8 +11,8 @@ import type { OpenDataset } from '../../data/datasets/datasets.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { toGalaxyErrorBody, toGalaxyErrorResponse } from '../http/errors.js';
-import { matchesIfNoneMatch, matchesIfRange, parseRange, type Range } from '../http/ranges.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { type HttpByteRange, matchesIfNoneMatch, matchesIfRange, parseRange } from '../http/ranges.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 
 const displayQuery = z.object({
@@ -72,7 +72,7 @@ export const datasetDisplayRoutes: Routes<Uses> = (app, deps) => {
   }
   // Legacy route that the client uses to display images and to page through tables.
   app.get('/dataset/display', (request, reply) => {
-    const { dataset_id: id } = parse(z.object({ dataset_id: entityId }), request.query);
+    const { dataset_id: id } = parseRequestInput(z.object({ dataset_id: entityId }), request.query);
     return sendDatasetContent(deps, request, reply, id);
   });
 };
@@ -85,7 +85,7 @@ export async function sendDatasetContent(
   id: string,
   named?: string,
 ): Promise<unknown> {
-  const query = parse(displayQuery, request.query);
+  const query = parseRequestInput(displayQuery, request.query);
   const file = named ?? query.filename;
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   const history = (request.params as { history?: string }).history;
@@ -113,7 +113,10 @@ export async function sendDatasetContent(
     }
   }
   const inline = !attached && INLINE.test(open.mimetype);
-  reply.header('content-disposition', getDatasetDisposition(open, inline ? 'inline' : 'attachment', query.to_ext));
+  reply.header(
+    'content-disposition',
+    getDatasetContentDisposition(open, inline ? 'inline' : 'attachment', query.to_ext),
+  );
   reply.header('accept-ranges', 'bytes');
   const etag = `"${open.file.blob}"`;
   reply.header('etag', etag);
@@ -134,14 +137,17 @@ export async function sendDatasetContent(
 }
 
 async function metadataFile(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-  const { metadata_file: file } = parse(z.object({ metadata_file: z.string().min(1).max(255) }), request.query);
+  const { metadata_file: file } = parseRequestInput(
+    z.object({ metadata_file: z.string().min(1).max(255) }),
+    request.query,
+  );
   const id = entityIdParam(request.params);
   const view = deps.datasets.held(await deps.histories.holderOf(request.caller, id), id);
   const history = (request.params as { history?: string }).history;
   if (history !== undefined) deps.datasets.get(view, id, entityIdParam(request.params, 'history'));
   const open = await deps.datasets.open(view, id, { file, signal: createDisconnectSignal(reply) });
   setSandboxHeaders(reply);
-  reply.header('content-disposition', getDatasetDisposition(open, 'attachment', undefined));
+  reply.header('content-disposition', getDatasetContentDisposition(open, 'attachment', undefined));
   return send(request, reply, open, open.mimetype, { start: 0, end: open.size }, 200);
 }
 
@@ -157,7 +163,7 @@ function send(
   reply: FastifyReply,
   open: OpenDataset,
   type: string,
-  range: Range,
+  range: HttpByteRange,
   status: number,
 ): unknown {
   reply
@@ -224,7 +230,7 @@ function contentType(mimetype: string, raw: boolean): string {
 }
 
 /** Builds a Content-Disposition header with Galaxy's download name, such as `Galaxy3-[name].ext`. */
-export function getDatasetDisposition(
+export function getDatasetContentDisposition(
   open: OpenDataset,
   kind: 'inline' | 'attachment',
   toExt: string | undefined,

@@ -4,7 +4,7 @@
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { HASH_NAMES } from '../../../protocol/account/entries.js';
+import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
@@ -14,7 +14,7 @@ import { GALAXY_VERSION } from '../../version.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 import { sendDatasetContent } from './display.js';
 
 type DrsObject = components['schemas']['DrsObject'];
@@ -78,7 +78,7 @@ async function resolveObject(
   if (kind === undefined) {
     throw apiErrors('bad-parameter', { parameter: 'object_id', reason: 'must be hda-ID or ldda-ID' });
   }
-  const wanted = parse(entityId, dataset);
+  const wanted = parseRequestInput(entityId, dataset);
   const view = datasets.held(await histories.holderOf(request.caller, wanted), wanted);
   const facts = datasets.get(view, wanted);
   // The prefix must match the dataset's location: `ldda` for a library, `hda` for a history.
@@ -114,7 +114,7 @@ async function show(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, reply: F
     created_time: new Date(record.createdAt).toISOString(),
     updated_time: new Date(facts.updatedAt).toISOString(),
     mime_type: deps.datatypes.get(facts.extension)?.mimetype ?? 'application/octet-stream',
-    checksums: known.map(({ algorithm, value }) => ({ type: HASH_NAMES[algorithm], checksum: value })),
+    checksums: known.map(({ algorithm, value }) => ({ type: GALAXY_HASH_ALGORITHM_NAMES[algorithm], checksum: value })),
     access_methods: [{ type: 'https', access_url: { url: `${url}/api/drs_download/${id}` } }],
   } satisfies DrsObject;
 }

@@ -18,7 +18,7 @@ import type { ToolContext } from '../../toolbox/tool.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { integerParam, parse } from '../http/validation.js';
+import { integerParam, parseRequestInput } from '../http/validation.js';
 import { createDisconnectSignal } from './display.js';
 
 /** Lists genome builds as [label, key] pairs, with the user's custom builds before the node's. */
@@ -63,13 +63,13 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
 
   app.get('/api/genomes/:id/indexes', async (request, reply) => {
     const { id, fasta } = installed(request);
-    parse(indexQuery, request.query);
+    parseRequestInput(indexQuery, request.query);
     return reply.type(PLAIN).send(await readFastaIndex(fasta).catch(missing(id)));
   });
 
   app.get('/api/genomes/:id/sequences', async (request, reply) => {
     const { id, fasta } = installed(request);
-    const { chrom, low, high = low + SEQUENCE_READ_BASES_MAX } = parse(sequenceQuery, request.query);
+    const { chrom, low, high = low + SEQUENCE_READ_BASES_MAX } = parseRequestInput(sequenceQuery, request.query);
     if (high < low || high - low > SEQUENCE_READ_BASES_MAX) {
       throw apiErrors('bad-parameter', {
         parameter: 'high',
@@ -89,7 +89,7 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
     const build = view && listCustomBuilds(view).find(({ key }) => key === id);
     if (view === undefined || build === undefined)
       throw apiErrors('no-such', { what: 'sequence data for the genome', id });
-    const { num, chrom } = parse(genomeQuery, query);
+    const { num, chrom } = parseRequestInput(genomeQuery, query);
     const all = await own.chromosomes(view.account, build, createDisconnectSignal(reply));
     const first = chrom
       ? Math.max(

@@ -3,15 +3,15 @@ import { z } from 'zod';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { toDeferredDownloadItem } from '../../jobs/submit/deferred.js';
 import { requireAccount } from '../http/auth.js';
-import type { Caller, Routes } from '../http/context.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import type { ApiCaller, Routes } from '../http/context.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ source: z.enum(['hda', 'ldda']), content: entityId });
 
 export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 'jobs'> = (app, deps) => {
   const { datasets, histories, libraries, jobs } = deps;
 
-  const found = async (caller: Caller, source: 'hda' | 'ldda', id: string) => {
+  const found = async (caller: ApiCaller, source: 'hda' | 'ldda', id: string) => {
     if (source === 'hda') return datasets.get(datasets.held(await histories.holderOf(caller, id), id), id);
     const { view, dataset } = await libraries.dataset(caller, id);
     return datasets.facts(view, dataset);
@@ -19,7 +19,7 @@ export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 
 
   /** Submits the fetch job and returns it as a task, whose state the client polls by the job id. */
   const materialize = async (
-    caller: Caller & { account: string },
+    caller: ApiCaller & { account: string },
     history: string,
     source: 'hda' | 'ldda',
     id: string,
@@ -41,7 +41,7 @@ export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 
 
   app.post('/api/histories/:id/materialize', async (request) => {
     const caller = requireAccount(request);
-    const { source, content } = parse(body, request.body);
+    const { source, content } = parseRequestInput(body, request.body);
     const history = await histories.target(caller.view, entityIdParam(request.params));
     return materialize(caller, history.id, source, content);
   });

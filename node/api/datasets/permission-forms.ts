@@ -4,7 +4,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from '../users/users.js';
 
@@ -18,7 +18,7 @@ const named = z.object({ id: entityId });
 export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { histories, accounts }) => {
   app.get('/history/permissions', async (request) => {
     const caller = requireAccount(request);
-    const record = await histories.changeable(caller, parse(named, request.query).id);
+    const record = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     return {
       title: `Change default dataset permissions for history '${record.name}'`,
       submit_title: 'Save Permissions',
@@ -27,7 +27,7 @@ export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { hi
   });
   app.put('/history/permissions', async (request) => {
     const caller = requireAccount(request);
-    const { id, name } = await histories.changeable(caller, parse(named, request.query).id);
+    const { id, name } = await histories.changeable(caller, parseRequestInput(named, request.query).id);
     await histories.update(caller.account, id, {
       newAccess: parseSelectedRoles(accounts, caller.view, request.body).access,
     });
@@ -83,7 +83,7 @@ export function buildPermissionInputs(
  * @throws `api/bad-parameter` for a role that the form did not offer
  */
 export function parseSelectedRoles(accounts: ApiDeps['accounts'], view: AccountView, form: unknown) {
-  const { DATASET_ACCESS: access, DATASET_MANAGE_PERMISSIONS: manage } = parse(permissionsForm, form);
+  const { DATASET_ACCESS: access, DATASET_MANAGE_PERMISSIONS: manage } = parseRequestInput(permissionsForm, form);
   const known = new Set(listSelectableRoles(accounts, view).map(({ id }) => id));
   for (const role of [...(access ?? []), ...(manage ?? [])]) {
     if (known.has(role)) continue;

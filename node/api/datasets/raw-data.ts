@@ -5,10 +5,10 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { createRowConverter, DATA_PROVIDERS } from '../../data/datasets/data-providers.js';
 import type { DatasetInfo } from '../../data/datasets/item-info.js';
-import { type RowReader, rowErrors } from '../../data/datasets/row-reader.js';
+import { type DatasetRowReader, datasetRowErrors } from '../../data/datasets/row-reader.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, parse } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 
 const COLUMNS_MAX = 10_000;
 const list = z
@@ -41,7 +41,7 @@ const UNSUPPORTED_PARAMETERS = ['filters', 'regex_list'] as const;
 
 export async function readRawDatasetRows(
   { datasets }: Pick<ApiDeps, 'datasets'>,
-  rows: RowReader,
+  rows: DatasetRowReader,
   view: AccountView,
   facts: DatasetInfo,
   request: FastifyRequest,
@@ -50,11 +50,11 @@ export async function readRawDatasetRows(
     if ((request.query as Record<string, unknown>)[parameter] === undefined) continue;
     throw apiErrors('bad-parameter', { parameter, reason: 'is not supported; filter the dataset with a tool instead' });
   }
-  const query = parse(rawQuery, request.query);
+  const query = parseRequestInput(rawQuery, request.query);
   const open = await datasets.open(view, facts.id);
   const { name } = facts.record;
   if (!/^(text\/|application\/(json|xml))/.test(open.mimetype)) {
-    throw rowErrors('no-text', { name, extension: facts.extension });
+    throw datasetRowErrors('no-text', { name, extension: facts.extension });
   }
   const shape = createRowConverter(query.provider, facts.metadata, {
     indices: query.indeces,

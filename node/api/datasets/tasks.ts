@@ -1,7 +1,7 @@
 /** Routes for polling the state and result of asynchronous tasks: /api/tasks. */
 import type { FastifyRequest } from 'fastify';
 import { getJobOutcomeMessage } from '../../data/datasets/item-info.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { sendJsonString } from '../http/text.js';
 import { entityIdParam } from '../http/validation.js';
@@ -15,7 +15,7 @@ interface Task {
 export const taskRoutes: Routes<'histories' | 'checksums'> = (app, { histories, checksums }) => {
   /** Looks up the task in the request path. As in Galaxy, an unknown id is reported as pending. */
   const taskOf = async (request: FastifyRequest): Promise<Task> => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const id = entityIdParam(request.params);
     const checksum = checksums.task(id);
     if (checksum) {

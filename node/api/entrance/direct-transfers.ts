@@ -1,12 +1,13 @@
 /**
- * Lets large downloads and resumable uploads bypass the proxy. The home decides, because it knows the size, so this works behind
- * the coordinator and behind every entrance. The client repeats its own `x-api-key` header, so no URL carries a credential.
+ * Lets large downloads and resumable uploads bypass the proxy. The home decides, because it knows the size, so this
+ * works behind the coordinator and behind every entrance. The client repeats its own `x-api-key` header, so no URL
+ * carries a credential.
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isLoopbackHost, isPublicAddress, parseAddress } from '../../../protocol/runtime/addresses.js';
-import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
-import { isDirectRequest } from '../http/administration.js';
+import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
+import { isUnproxiedRequest } from '../http/administration.js';
 import { isHttpsRequest, SHARING_LINKS_COOKIE } from '../http/auth.js';
 import type { ApiContext } from '../http/route-file.js';
 import type { ProxyRequestContext } from './forwarding.js';
@@ -28,11 +29,11 @@ export function getDirectTransferUrl(request: FastifyRequest, { options, server 
   if (server === undefined || url === undefined || bytesMin === null) return undefined;
   // An upload created at the network's host name counts as proxied, because later chunks may reach other machines.
   const isProxied =
-    !isDirectRequest(request) || (request.method === 'POST' && isAddressedToNetwork(request, { server }));
+    !isUnproxiedRequest(request) || (request.method === 'POST' && isAddressedToNetwork(request, { server }));
   if (!isProxied || (bytes ?? bytesMin) < bytesMin || !canFollow(request)) return undefined;
   const { protocol, hostname } = new URL(url);
   if (protocol !== 'https:' && isHttpsRequest(request, options.publicUrl)) return undefined;
-  const client = isDirectRequest(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
+  const client = isUnproxiedRequest(request) ? request.clientAddress : String(request.headers['x-forwarded-for']);
   return mayReach(client, hostname) ? url : undefined;
 }
 
@@ -45,7 +46,7 @@ export function redirectUploadChunk(
   account: string,
 ): boolean {
   const url = context.server.networkUrl?.();
-  const isChunk = request.routeOptions.url === `${UPLOAD_PATH}/:upload` && request.url.startsWith('/');
+  const isChunk = request.routeOptions.url === `${TUS_UPLOAD_URL_PATH}/:upload` && request.url.startsWith('/');
   if (url === undefined || !isChunk || !canFollow(request) || isAddressedToNetwork(request, context)) return false;
   if (!url.startsWith('https:') && isHttpsRequest(request, context.options.publicUrl)) return false;
   if (!routes?.mayUseNetworkName(account)) return false;

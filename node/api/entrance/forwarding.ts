@@ -12,7 +12,7 @@ import type { RequestProxyServices } from '../../network/failover/fallback-route
 import type { ProxyRoute, ProxyRouteQuery } from '../../network/failover/proxy-routes.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
-import { isDirectRequest } from '../http/administration.js';
+import { isUnproxiedRequest } from '../http/administration.js';
 import { isHttpsRequest, isStateChangingRequest } from '../http/auth.js';
 import { isPageLoad, recordHomeNodeUrl, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiContext } from '../http/route-file.js';
@@ -59,7 +59,7 @@ export async function forwardToHomeNode(
       if (route.homeUrl !== undefined) recordHomeNodeUrl(request, route.homeUrl);
       return false;
     }
-    if (!isDirectRequest(request)) {
+    if (!isUnproxiedRequest(request)) {
       // Never forward a request that came through the tunnel, to prevent loops. Both nodes look the home up again.
       guide.forget(user);
       throw accountHomeErrors('moved');

@@ -5,11 +5,11 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import {
-  type ArchivedDataset,
+  type DatasetWithArchivePath,
   getCollectionArchivePaths,
   iterateHistoryArchivePaths,
 } from '../../data/datasets/archive-paths.js';
-import type { ContentsQuery } from '../../data/datasets/contents.js';
+import type { HistoryContentsQuery } from '../../data/datasets/contents.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { streamZipArchive, type ZipMember } from '../../formats/archives/zip-writer.js';
 import { getReadableCollection } from '../datasets/collections.js';
@@ -17,7 +17,7 @@ import { createDisconnectSignal, formatContentDisposition } from '../datasets/di
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { filterParams, pagingParams } from '../http/queries.js';
-import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
 
@@ -29,7 +29,7 @@ const archiveQuery = z.object({
   dry_run: booleanParam.optional(),
 });
 
-export const archiveRoutes: Routes<Uses> = (app, deps) => {
+export const zipDownloadRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets } = deps;
 
   const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
@@ -48,12 +48,12 @@ export const archiveRoutes: Routes<Uses> = (app, deps) => {
   for (const path of ['', '/:filename.:format']) {
     app.get(`/api/histories/:history/contents/archive${path}`, async (request, reply) => {
       const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-      const query = parse(archiveQuery, { ...(request.query as object), ...namesIn(request) });
+      const query = parseRequestInput(archiveQuery, { ...(request.query as object), ...namesIn(request) });
       if (query.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
       await histories.catchUp(view, [record]);
       const { items } = await datasets.longPage(view, record.id, toContentsQuery(query));
       const name = query.filename || record.name;
-      const files: ArchivedDataset[] = [];
+      const files: DatasetWithArchivePath[] = [];
       const paths = iterateHistoryArchivePaths(view, items, (id) => datasets.get(view, id), name);
       await new EventLoopYielder('listing an archive').each(paths, (some) => {
         for (const file of filterReadable(deps, request, view, some)) files.push(file);
@@ -85,8 +85,8 @@ function filterReadable(
   { histories, datasets }: Pick<ApiDeps, Uses>,
   { caller }: Pick<FastifyRequest, 'caller'>,
   view: AccountView,
-  files: readonly ArchivedDataset[],
-): ArchivedDataset[] {
+  files: readonly DatasetWithArchivePath[],
+): DatasetWithArchivePath[] {
   return files.filter(({ id }) => histories.items.mayRead(caller, view, datasets.get(view, id).record));
 }
 
@@ -96,7 +96,13 @@ function namesIn({ params }: FastifyRequest): object {
 }
 
 /** Builds the contents query for an archive. Deleted and hidden items are excluded unless a filter mentions them. */
-function toContentsQuery({ q = [], qv = [], order, limit, offset }: z.output<typeof archiveQuery>): ContentsQuery {
+function toContentsQuery({
+  q = [],
+  qv = [],
+  order,
+  limit,
+  offset,
+}: z.output<typeof archiveQuery>): HistoryContentsQuery {
   const hasFilter = (field: string) => q.some((name) => name === field || name.startsWith(`${field}-`));
   return {
     q,
@@ -114,7 +120,7 @@ export function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
-  files: readonly (ArchivedDataset & { view?: AccountView })[],
+  files: readonly (DatasetWithArchivePath & { view?: AccountView })[],
   name: string,
 ): unknown {
   const signal = createDisconnectSignal(reply);

@@ -7,11 +7,11 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount, requireAnyAccount } from '../http/auth.js';
+import { requireAccount, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { fieldSelectionParams } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { entityIdParam, integerParam, parse } from '../http/validation.js';
+import { entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { serializeHistoryItem } from './contents.js';
 import { type HistoryImportDepKeys, loadModelStoreFromBody, modelStoreBodySchema } from './history-import.js';
 import {
@@ -36,10 +36,10 @@ export const historyItemArchiveRoutes: Routes<Uses> = (app, deps) => {
   const { histories, datasets, collections } = deps;
 
   app.post('/api/histories/:history/contents_from_store', async (request, reply) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
-    const body = parse(modelStoreBodySchema, request.body);
-    const wanted = parse(z.object(fieldSelectionParams), request.query);
+    const body = parseRequestInput(modelStoreBodySchema, request.body);
+    const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const store = await loadModelStoreFromBody(
       deps,
       caller,
@@ -61,14 +61,14 @@ export const historyItemArchiveRoutes: Routes<Uses> = (app, deps) => {
   // Galaxy lists exports to file sources here. File sources are read-only on this node, so the list is empty.
   app.get('/api/exports', async (request) => {
     requireAccount(request);
-    parse(exportsQuery, request.query);
+    parseRequestInput(exportsQuery, request.query);
     return [];
   });
 
   for (const [path, kind] of Object.entries(KINDS)) {
     const one = `/api/histories/:history/contents/${path}/:id`;
     const own = (request: FastifyRequest) => {
-      const { view } = requireAnyAccount(request);
+      const { view } = requireUserOrAnonymousAccount(request);
       const history = histories.own(view, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       return kind === 'dataset' ? datasets.get(view, id, history.id) : collections.get(view, id, history.id);

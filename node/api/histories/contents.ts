@@ -2,21 +2,21 @@
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { BulkOperation, ItemRef } from '../../data/datasets/bulk.js';
-import { type ContentsQuery, UPDATE_TIME_SLACK_MS } from '../../data/datasets/contents.js';
+import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
+import { type HistoryContentsQuery, UPDATE_TIME_SLACK_MS } from '../../data/datasets/contents.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import type { HistoryItemInfo } from '../../data/datasets/item-info.js';
-import type { OwnedHistory } from '../../data/sharing/owners.js';
+import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { createCollection, newCollectionSchema, updateCollection } from '../datasets/collections.js';
 import { datasetUpdateSchema, updateDataset } from '../datasets/datasets.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema, fieldSelectionParams, filterParams, pagingParams } from '../http/queries.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { booleanParam, entityId, entityIdParam, parse, parseEach } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput, parseRequestList } from '../http/validation.js';
 import { parseLibraryFolderId } from '../libraries/library-folders.js';
 import { datasetDetailed, serializeRestrictedDataset } from '../serializers/dataset.js';
 import { listDatasetExtraFiles } from '../serializers/dataset-details.js';
@@ -93,14 +93,14 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
     histories.readable(request.caller, entityIdParam(request.params, 'history'));
 
   /** Returns the dataset in the request path. Throws if it is restricted, even in a readable history. */
-  const openDataset = (request: FastifyRequest, view: OwnedHistory['view'], history: string) => {
+  const openDataset = (request: FastifyRequest, view: HistoryWithOwner['view'], history: string) => {
     const facts = datasets.get(view, entityIdParam(request.params), history);
     if (histories.items.mayRead(request.caller, view, facts.record)) return facts;
     throw datasetErrors('not-accessible');
   };
 
   const list = async (request: FastifyRequest, only: ContentType | undefined) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const { view, record } = await readable(request);
     await histories.catchUp(view, [record]);
     const found = await datasets.longPage(view, record.id, coreQuery(query, only));
@@ -131,15 +131,15 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
     });
 
     app.post(`/api/histories/:history/contents${path}`, async (request) => {
-      const caller = requireAnyAccount(request);
+      const caller = requireUserOrAnonymousAccount(request);
       const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
-      const body = parse(creation, request.body);
+      const body = parseRequestInput(creation, request.body);
       if ((only ?? body.type) === 'dataset_collection' && body.source !== 'hdca') {
-        const collection = parse(newCollectionSchema, request.body);
+        const collection = parseRequestInput(newCollectionSchema, request.body);
         return createCollection(deps, caller, { ...collection, history_id: history.id });
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
-        const original = parse(entityId, body.content);
+        const original = parseRequestInput(entityId, body.content);
         const view = (await histories.items.collectionHolder(caller, original)) ?? caller.view;
         const facts = await collections.copy(caller.account, original, {
           from: { view, mayRead: histories.items.readableBy(caller, view) },
@@ -160,7 +160,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
         );
       }
       if (body.source === 'library' || body.source === 'ldda') {
-        const place = await libraries.dataset(caller, parse(entityId, body.content));
+        const place = await libraries.dataset(caller, parseRequestInput(entityId, body.content));
         const [record] = await libraries.copyDatasets(caller, place, [place.dataset], history.id);
         const copy = datasets.get(caller.view, record?.id ?? '');
         return datasetDetailed(copy, deps.datatypes, caller.account);
@@ -168,7 +168,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
       if (body.source !== 'hda') {
         throw apiErrors('not-implemented', { method: 'POST', path: `contents from ${body.source}` });
       }
-      const id = parse(entityId, body.content);
+      const id = parseRequestInput(entityId, body.content);
       const source = datasets.held(await histories.holderOf(caller, id), id);
       const copy = await datasets.copy(
         caller.account,
@@ -182,15 +182,19 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
   }
 
   app.put('/api/histories/:history/contents/bulk', async (request) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
-    const body = parse(bulkBody, request.body);
-    const named = await parseEach(itemRef, body.items ?? [], 'items');
+    const body = parseRequestInput(bulkBody, request.body);
+    const named = await parseRequestList(itemRef, body.items ?? [], 'items');
     if (named.length === 0) await histories.catchUp(caller.view, [history]);
-    const items: ItemRef[] = named.length
+    const items: HistoryItemRef[] = named.length
       ? named.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
       : (
-          await datasets.longPage(caller.view, history.id, coreQuery(parse(listQuery, request.query), undefined))
+          await datasets.longPage(
+            caller.view,
+            history.id,
+            coreQuery(parseRequestInput(listQuery, request.query), undefined),
+          )
         ).refs();
     const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body));
     return {
@@ -205,11 +209,11 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
   for (const [path, fixed] of ITEM_PATHS) {
     const base = `/api/histories/:history/contents${path}/:id`;
     const typeIn = (request: FastifyRequest): ContentType =>
-      fixed ?? parse(z.object({ type: contentType.optional() }), request.query).type ?? 'dataset';
+      fixed ?? parseRequestInput(z.object({ type: contentType.optional() }), request.query).type ?? 'dataset';
 
     app.get(base, async (request) => {
       const { view, record } = await readable(request);
-      const wanted = parse(z.object(fieldSelectionParams), request.query);
+      const wanted = parseRequestInput(z.object(fieldSelectionParams), request.query);
       const item =
         typeIn(request) === 'dataset'
           ? openDataset(request, view, record.id)
@@ -218,22 +222,25 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
     });
 
     app.put(base, async (request) => {
-      const caller = requireAnyAccount(request);
+      const caller = requireUserOrAnonymousAccount(request);
       const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
       if (typeIn(request) === 'dataset') {
         datasets.get(caller.view, id, history.id);
-        return updateDataset(deps, caller.account, id, parse(datasetUpdateSchema, request.body));
+        return updateDataset(deps, caller.account, id, parseRequestInput(datasetUpdateSchema, request.body));
       }
       await collections.read(caller.view, id, history.id);
       return updateCollection(deps, caller, id, request.body);
     });
 
     app.delete(base, async (request) => {
-      const caller = requireAnyAccount(request);
+      const caller = requireUserOrAnonymousAccount(request);
       const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
       const id = entityIdParam(request.params);
-      const wanted = { ...parse(itemDeletion, request.query), ...parse(itemDeletion, request.body) };
+      const wanted = {
+        ...parseRequestInput(itemDeletion, request.query),
+        ...parseRequestInput(itemDeletion, request.body),
+      };
       const purge = wanted.purge ?? false;
       if (typeIn(request) === 'dataset') {
         datasets.get(caller.view, id, history.id);
@@ -247,7 +254,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
   }
 
   app.put('/api/histories/:history/contents/:id/validate', async (request) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const { id } = datasets.get(caller.view, entityIdParam(request.params), history);
     await datasets.detectMetadata(caller.account, id, { validates: true });
@@ -256,7 +263,7 @@ export const historyContentsRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/histories/:history/contents/:id/provenance', async (request) => {
     const { view, record } = await readable(request);
-    const { follow } = parse(z.object({ follow: booleanParam.optional() }), request.query);
+    const { follow } = parseRequestInput(z.object({ follow: booleanParam.optional() }), request.query);
     const { id, record: dataset } = openDataset(request, view, record.id);
     return serializeDatasetProvenance(
       await histories.items.provenanceFor(request.caller, view, dataset),
@@ -279,7 +286,7 @@ const ITEM_PATHS: readonly [string, ContentType | undefined][] = [
 
 export function serializeHistoryItem(
   deps: Pick<ApiDeps, 'collections' | 'datatypes'>,
-  view: OwnedHistory['view'],
+  view: HistoryWithOwner['view'],
   item: HistoryItemInfo,
   wanted: ResponseFieldSelection,
   full: boolean,
@@ -311,10 +318,14 @@ function datasetCount(item: HistoryItemInfo): number {
   return item.kind === 'dataset' ? 1 : Object.values(item.states).reduce((sum, count) => sum + count, 0);
 }
 
-function coreQuery(query: z.output<typeof listQuery>, only: ContentType | undefined): ContentsQuery {
+function coreQuery(query: z.output<typeof listQuery>, only: ContentType | undefined): HistoryContentsQuery {
   const { q, qv, order, limit, offset, ids, deleted, visible } = query;
   const named = [query.types ?? query.type ?? []].flat().flatMap((value) => value.split(','));
-  const types = only ? [only] : named.length > 0 ? named.map((type) => parse(contentType, type)) : undefined;
+  const types = only
+    ? [only]
+    : named.length > 0
+      ? named.map((type) => parseRequestInput(contentType, type))
+      : undefined;
   return {
     ...(q ? { q } : {}),
     ...(qv ? { qv } : {}),
@@ -328,11 +339,11 @@ function coreQuery(query: z.output<typeof listQuery>, only: ContentType | undefi
   };
 }
 
-function kindOf(type: ContentType): ItemRef['kind'] {
+function kindOf(type: ContentType): HistoryItemRef['kind'] {
   return type === 'dataset' ? 'dataset' : 'collection';
 }
 
-function bulkOperation({ operation, params }: z.output<typeof bulkBody>): BulkOperation {
+function bulkOperation({ operation, params }: z.output<typeof bulkBody>): HistoryItemBulkOperation {
   const missing = (parameter: string) =>
     apiErrors('bad-parameter', { parameter, reason: `is required for the ${operation} operation` });
   switch (operation) {

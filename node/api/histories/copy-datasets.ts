@@ -3,12 +3,12 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
-import type { ItemRef } from '../../data/datasets/bulk.js';
+import type { HistoryItemRef } from '../../data/datasets/bulk.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type CopyDatasetsPageData, renderCopyDatasetsPage } from './copy-datasets-page.js';
 
 type Uses = 'histories' | 'datasets' | 'collections';
@@ -40,20 +40,20 @@ const copyBody = z.object({
 export const copyDatasetsRoutes: Routes<Uses> = (app, deps) => {
   app.get('/dataset/copy_datasets', async (request, reply) => {
     const caller = requireAccount(request);
-    return show(deps, caller, reply, parse(shownQuery, request.query).source_history);
+    return show(deps, caller, reply, parseRequestInput(shownQuery, request.query).source_history);
   });
 
   app.post('/dataset/copy_datasets', async (request, reply) => {
     const caller = requireAccount(request);
-    const body = parse(form, request.body);
+    const body = parseRequestInput(form, request.body);
     return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body));
   });
 
   app.post('/api/histories/:id/copy_contents', async (request) => {
     const caller = requireAccount(request);
     const { id: source } = await deps.histories.changeable(caller, entityIdParam(request.params));
-    const body = parse(copyBody, request.body);
-    const items = body.source_content.map(({ id, type }): ItemRef => {
+    const body = parseRequestInput(copyBody, request.body);
+    const items = body.source_content.map(({ id, type }): HistoryItemRef => {
       const kind = /collection|hdca/.test(type) ? 'collection' : 'dataset';
       return { kind, id: (kind === 'dataset' ? deps.datasets : deps.collections).get(caller.view, id, source).id };
     });
@@ -71,7 +71,7 @@ async function copyAll(
   const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
   if (chosen.length === 0) return { text: 'Select the datasets or collections to copy.', isError: true };
   if (targets.length === 0 && !name) return { text: 'Choose a history to copy into.', isError: true };
-  const items = chosen.map((text): ItemRef => {
+  const items = chosen.map((text): HistoryItemRef => {
     const [kind, id = ''] = text.split('|');
     return { kind: kind === 'dataset' ? 'dataset' : 'collection', id };
   });
@@ -89,7 +89,7 @@ async function copyAll(
 }
 
 interface CopyRequest {
-  items: readonly ItemRef[];
+  items: readonly HistoryItemRef[];
   targets: readonly string[];
   /** Name of a new history to create as an additional target. */
   name?: string | null | undefined;

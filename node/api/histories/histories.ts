@@ -5,16 +5,16 @@ import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { HistoryChange, HistoryQuery } from '../../data/histories/histories.js';
 import { isQueryBySize } from '../../data/histories/selection.js';
-import type { OwnedHistory } from '../../data/sharing/owners.js';
+import type { HistoryWithOwner } from '../../data/sharing/owners.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccount, requireAdmin, requireAnyAccount } from '../http/auth.js';
+import { requireAccount, requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { readForm } from '../http/form-body.js';
 import { fieldSelectionParams, filterParams, pagingParams, purgeFlagSchema } from '../http/queries.js';
 import { getCallerFairShare } from '../http/request-share.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { historyDetailed, historySummary, historyWithoutStateIds } from '../serializers/history.js';
 import { includesStateIds } from '../serializers/history-response.js';
 import { type ResponseFieldSelection, selectResponseFields } from '../serializers/keys.js';
@@ -69,7 +69,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   const respond = createHistoryResponder(histories);
   const serializeAll = async (
     request: FastifyRequest,
-    found: readonly OwnedHistory[],
+    found: readonly HistoryWithOwner[],
     wanted: ResponseFieldSelection,
   ) => {
     await histories.catchUpAll(found);
@@ -112,7 +112,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   };
 
   app.get('/api/histories', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
     reply.header('total_matches', found.total);
@@ -120,7 +120,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   });
 
   app.get('/api/histories/published', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const found = await histories.published(coreQuery(query), request.caller);
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
@@ -128,7 +128,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
     const { account } = requireAccount(request);
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const found = await histories.sharedWith(account, coreQuery(query));
     reply.header('total_matches', found.total);
     return serializeAll(request, found.histories, query);
@@ -136,14 +136,14 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 
   app.get('/api/histories/deleted', async (request) => {
     const { view } = requireAccount(request);
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const found = await listOwnHistories(histories, view, { ...coreQuery(query), deleted: true });
     return serializeAll(request, found.histories, query);
   });
 
   app.get('/api/histories/archived', async (request) => {
     const { view } = requireAccount(request);
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
     return serializeAll(request, (await listOwnHistories(histories, view, archivedOnly)).histories, query);
@@ -159,7 +159,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   });
 
   app.post('/api/histories', async (request, reply) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const form = request.isMultipart() ? await readForm(request, deps.uploads) : undefined;
     const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
     if (form?.files.size || fields.archive_source || fields.archive_file) {
@@ -172,7 +172,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
         getCallerFairShare(request),
       );
     }
-    const body = parse(creation, fields);
+    const body = parseRequestInput(creation, fields);
     if (!body.history_id) requireAccount(request);
     const record = body.history_id
       ? await histories.copy(caller.account, await histories.readable(caller, body.history_id), {
@@ -187,7 +187,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
     const caller = requireAccount(request);
-    const fields = parse(modelStoreBodySchema, request.body);
+    const fields = parseRequestInput(modelStoreBodySchema, request.body);
     requireModelStoreSource(fields);
     return importHistoryArchive(
       deps,
@@ -210,14 +210,14 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
 
   app.put('/api/histories/batch/delete', async (request) => {
     const { account, view } = requireAccount(request);
-    const { ids, purge } = parse(batch, request.body);
+    const { ids, purge } = parseRequestInput(batch, request.body);
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
     return allDetailed(request, view, records);
   });
 
   app.put('/api/histories/batch/undelete', async (request) => {
     const { account, view } = requireAccount(request);
-    const records = await histories.undeleteAll(account, parse(batch, request.body).ids);
+    const records = await histories.undeleteAll(account, parseRequestInput(batch, request.body).ids);
     return allDetailed(request, view, records);
   });
 
@@ -228,15 +228,15 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   });
 
   app.get('/api/histories/:id', async (request, reply) => {
-    const query = parse(z.object(fieldSelectionParams), request.query);
+    const query = parseRequestInput(z.object(fieldSelectionParams), request.query);
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
     return respond(reply, view, record, query);
   });
 
   app.put('/api/histories/:id', async (request, reply) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    const body = parse(change, request.body);
+    const body = parseRequestInput(change, request.body);
     // Sharing requires a registered account, because sharing links contain the owner's public name.
     if (body.published || body.importable) requireAccount(request);
     const record = body.purged
@@ -246,9 +246,12 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   });
 
   app.delete('/api/histories/:id', async (request, reply) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    const purge = parse(purgeFlagSchema, request.query).purge ?? parse(purgeFlagSchema, request.body).purge ?? false;
+    const purge =
+      parseRequestInput(purgeFlagSchema, request.query).purge ??
+      parseRequestInput(purgeFlagSchema, request.body).purge ??
+      false;
     return respond(reply, caller.view, await histories.delete(caller.account, id, { purge }));
   });
 
@@ -265,7 +268,7 @@ export const historyRoutes: Routes<HistoryImportDepKeys> = (app, deps) => {
   });
 
   app.put('/api/histories/:id/set_as_current', async (request, reply) => {
-    const { account, view } = requireAnyAccount(request);
+    const { account, view } = requireUserOrAnonymousAccount(request);
     return respond(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
   });
 };
@@ -274,7 +277,7 @@ async function listOwnHistories(
   histories: ApiDeps['histories'],
   view: AccountView,
   query: HistoryQuery,
-): Promise<{ histories: OwnedHistory[]; total: number }> {
+): Promise<{ histories: HistoryWithOwner[]; total: number }> {
   if (isQueryBySize(query)) await histories.catchUp(view, view.list('history'));
   const { histories: records, total } = histories.list(view, query);
   return { histories: records.map((record) => ({ account: view.account, view, record })), total };

@@ -10,10 +10,10 @@ import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
 import { decodeExportId, type ExportRequest, encodeExportId } from '../../data/model-store/exports.js';
 import type { ReadPermissionCheck } from '../../data/provenance/lineage.js';
 import { type AccessRequester, getSharingLinkKey } from '../../data/sharing/access.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
-import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type InvocationArchiveDepKeys, sendInvocationExport } from '../workflows/invocation-archives.js';
 import { sendCollectionZip } from './archives.js';
 import { sendHistoryItemArchive } from './content-stores.js';
@@ -40,25 +40,25 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
   const { histories } = deps;
 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     return toPreparedDownload(encodeExportId({ of: 'history', history: id, ...parseArchiveRequest(request.body) }));
   });
 
   app.post('/api/histories/:id/write_store', async (request) => {
-    histories.own(requireAnyAccount(request).view, entityIdParam(request.params));
+    histories.own(requireUserOrAnonymousAccount(request).view, entityIdParam(request.params));
     return rejectFileSourceExport(request.body);
   });
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const { id } = deps.collections.record(view, entityIdParam(request.params));
     return toPreparedDownload(encodeExportId({ of: 'collection', collection: id }));
   });
 
   app.get('/api/short_term_storage/:id/ready', async (request) => {
-    const { view } = requireAnyAccount(request);
-    const wanted = decodeExportId(parse(requestId, request.params).id);
+    const { view } = requireUserOrAnonymousAccount(request);
+    const wanted = decodeExportId(parseRequestInput(requestId, request.params).id);
     if (wanted.of === 'history') histories.own(view, wanted.history);
     else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
     else if (wanted.of === 'collection') deps.collections.record(view, wanted.collection);
@@ -68,8 +68,8 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
   });
 
   app.get('/api/short_term_storage/:id', async (request, reply) => {
-    const { view } = requireAnyAccount(request);
-    return send(deps, request, reply, view, decodeExportId(parse(requestId, request.params).id));
+    const { view } = requireUserOrAnonymousAccount(request);
+    return send(deps, request, reply, view, decodeExportId(parseRequestInput(requestId, request.params).id));
   });
 
   const serializeExport = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
@@ -92,9 +92,12 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
 
   // Clients poll this route, without a body, until the export is ready. On this node it is ready immediately.
   app.put('/api/histories/:id/exports', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
-    const body = parse(exportBody, { ...(request.query as object), ...((request.body as object | null) ?? {}) });
+    const body = parseRequestInput(exportBody, {
+      ...(request.query as object),
+      ...((request.body as object | null) ?? {}),
+    });
     const last = histories.exports.last(view, history.id);
     const name =
       last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
@@ -104,7 +107,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
 
   // Archives are generated on download, so the default export is always ready for the client to offer.
   app.get('/api/histories/:id/exports', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const history = histories.own(view, entityIdParam(request.params));
     const last = histories.exports.last(view, history.id);
     return [serializeExport(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
@@ -112,7 +115,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
 
   app.get('/api/histories/:id/exports/:export', async (request, reply) => {
     const id = entityIdParam(request.params);
-    const { slug } = parse(linkQuery, request.query);
+    const { slug } = parseRequestInput(linkQuery, request.query);
     const links = new Set([...(request.caller.links ?? []), ...(slug ? [getSharingLinkKey({ id, slug })] : [])]);
     const reader: AccessRequester = { view: request.caller.view, admin: false, links, request: request.id };
     const { view } = await histories.readable(reader, id).catch((error) => {
@@ -121,7 +124,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveDepKeys | 'options' |
         ? historyErrors('not-found', { id })
         : error;
     });
-    const { export: name } = parse(exportParams, request.params);
+    const { export: name } = parseRequestInput(exportParams, request.params);
     const wanted = decodeExportId(
       name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name,
     );

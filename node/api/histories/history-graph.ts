@@ -1,10 +1,10 @@
 /** Route for a history's provenance graph: /api/histories/{id}/graph. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
-import { buildHistoryGraph, type GraphNode, type GraphNodeRef } from '../../data/histories/graph.js';
+import { buildHistoryGraph, type HistoryGraphNode, type HistoryGraphNodeRef } from '../../data/histories/graph.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { findToolForJob } from '../serializers/job.js';
 
 type Schemas = components['schemas'];
@@ -29,7 +29,7 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
 
   app.get('/api/histories/:id/graph', async ({ caller, params, query: rawQuery }) => {
     const { view, record } = await histories.readable(caller, entityIdParam(params));
-    const options = parse(query, rawQuery);
+    const options = parseRequestInput(query, rawQuery);
     const seed = pair('seed', options.seed_src, options.seed_id);
     const around = pair('seed_scope', options.seed_scope_src, options.seed_scope_id);
     const graph = await buildHistoryGraph(view, await datasets.allItems(view, record.id), {
@@ -54,13 +54,17 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
   });
 };
 
-function pair(name: string, src: GraphNodeRef['src'] | undefined, id: string | undefined): GraphNodeRef | undefined {
+function pair(
+  name: string,
+  src: HistoryGraphNodeRef['src'] | undefined,
+  id: string | undefined,
+): HistoryGraphNodeRef | undefined {
   if (src !== undefined && id !== undefined) return { src, id };
   if (src === undefined && id === undefined) return undefined;
   throw apiErrors('bad-parameter', { parameter: `${name}_${src ? 'id' : 'src'}`, reason: 'is missing' });
 }
 
-function serializeNode(toolbox: ApiDeps['toolbox'], node: GraphNode): Schemas['GraphNode'] {
+function serializeNode(toolbox: ApiDeps['toolbox'], node: HistoryGraphNode): Schemas['GraphNode'] {
   if ('job' in node) {
     return { ...node.ref, tool_id: node.job.tool, tool_name: findToolForJob(toolbox, node.job)?.name ?? null };
   }

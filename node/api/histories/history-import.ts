@@ -20,7 +20,7 @@ import type { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, releaseUploadedFiles } from '../http/form-body.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { jobSummary } from '../serializers/job.js';
 import { getCallerFileSources } from '../uploads/allowed-sources.js';
 import { uploadReferenceSchema } from '../uploads/fetch-request.js';
@@ -81,7 +81,10 @@ export async function importHistoryArchive(
   const { account, view } = caller;
   const store = await loadModelStoreFromForm(deps, caller, form, signal, { share, isNewHistory: true });
   const job = randomHex(deps.random, 8);
-  const { discarded_data: discarded } = parse(modelStoreBodySchema.pick({ discarded_data: true }), form.fields);
+  const { discarded_data: discarded } = parseRequestInput(
+    modelStoreBodySchema.pick({ discarded_data: true }),
+    form.fields,
+  );
   const history = await deps.histories.imports.asHistory(account, store, {
     job,
     node: deps.identity.peerId,
@@ -108,7 +111,7 @@ export async function loadModelStoreFromForm(
 ): Promise<ParsedModelStore> {
   try {
     await deps.accounts.usage.requireRoom(account);
-    const storeDict = parse(modelStoreBodySchema.pick({ store_dict: true }), fields).store_dict;
+    const storeDict = parseRequestInput(modelStoreBodySchema.pick({ store_dict: true }), fields).store_dict;
     if (storeDict && !fields.store_content_uri) return parseModelStoreObject(storeDict);
     const file = files.get('archive_file') ?? (await obtainArchiveFile(deps, account, fields, signal));
     files.set('archive_file', file);
@@ -139,10 +142,13 @@ async function obtainArchiveFile(
   const { uploads, options, clock } = deps;
   const sent = fields['archive_file|file_data'] ?? fields.archive_file;
   if (sent) {
-    const { session_id: session, name } = parse(uploadReferenceSchema, parseJsonField(sent, 'archive_file'));
+    const { session_id: session, name } = parseRequestInput(
+      uploadReferenceSchema,
+      parseJsonField(sent, 'archive_file'),
+    );
     return uploads.claim(account, session, name ?? undefined);
   }
-  const uri = parse(source, fields.archive_source ?? fields.store_content_uri);
+  const uri = parseRequestInput(source, fields.archive_source ?? fields.store_content_uri);
   if (!uri) throw apiErrors('bad-parameter', { parameter: 'archive_file', reason: 'is missing' });
   const planned = parseUrlUploadSource(uri);
   if (planned.kind !== 'url') return uploads.receive('history', bytesOf(planned));

@@ -7,9 +7,9 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { refreshJobIndex, selectJobs } from '../../data/datasets/job-queries.js';
 import { getJobState } from '../../data/datasets/job-state.js';
 import { parseTime } from '../../data/histories/query.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { historyWithoutStateIds } from '../serializers/history.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import { createHistoryResponder, getHistoryOwnerFlag } from './history-reply.js';
@@ -28,7 +28,7 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
   const respond = createHistoryResponder(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {
-    const { since } = parse(pollQuery, request.query);
+    const { since } = parseRequestInput(pollQuery, request.query);
     const { account, view, via } = request.caller;
     reply.type('application/json');
     // Without an account or anonymous access there is no history; the client shows its sign-in prompt.
@@ -52,21 +52,21 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
   });
 
   app.get('/history/create_new_current', async (request, reply) => {
-    const { account, view } = requireAnyAccount(request);
+    const { account, view } = requireUserOrAnonymousAccount(request);
     const record = await histories.createCurrent(account);
     return respond(reply, view, record);
   });
 
   app.get('/history/set_as_current', async (request, reply) => {
-    const { account, view } = requireAnyAccount(request);
-    const record = await histories.setCurrent(account, parse(chosen, request.query).id);
+    const { account, view } = requireUserOrAnonymousAccount(request);
+    const record = await histories.setCurrent(account, parseRequestInput(chosen, request.query).id);
     return respond(reply, view, record);
   });
 
   // "Resume Paused Jobs" in the history's menu calls this. A job stays paused while its input is still unusable.
   app.get('/history/resume_paused_jobs', async (request) => {
-    const { account, view } = requireAnyAccount(request);
-    parse(onlyCurrent, request.query);
+    const { account, view } = requireUserOrAnonymousAccount(request);
+    parseRequestInput(onlyCurrent, request.query);
     const { id: history } = await histories.current(account);
     await refreshJobIndex(view);
     const paused = () =>
@@ -87,14 +87,17 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
 
   // The pencil on a card of the histories list opens this form.
   app.get('/history/rename', async (request) => {
-    const { name } = await histories.changeable(requireAnyAccount(request), parse(chosen, request.query).id);
+    const { name } = await histories.changeable(
+      requireUserOrAnonymousAccount(request),
+      parseRequestInput(chosen, request.query).id,
+    );
     return { title: 'Rename history', inputs: [{ name: 'name', label: 'New name', type: 'text', value: name }] };
   });
 
   app.put('/history/rename', async (request) => {
-    const caller = requireAnyAccount(request);
-    const { id } = await histories.changeable(caller, parse(chosen, request.query).id);
-    const { name } = await histories.update(caller.account, id, parse(renamed, request.body));
+    const caller = requireUserOrAnonymousAccount(request);
+    const { id } = await histories.changeable(caller, parseRequestInput(chosen, request.query).id);
+    const { name } = await histories.update(caller.account, id, parseRequestInput(renamed, request.body));
     return { message: `The history was renamed to "${name}".`, status: 'success' };
   });
 };

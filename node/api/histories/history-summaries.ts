@@ -3,16 +3,16 @@
 import { z } from 'zod';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import type { BulkOperation, ItemRef } from '../../data/datasets/bulk.js';
+import type { HistoryItemBulkOperation, HistoryItemRef } from '../../data/datasets/bulk.js';
 import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
 import type { CollectionInfo } from '../../data/datasets/item-info.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { commaListSchema } from '../http/queries.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { historyItemSummary } from '../serializers/collection.js';
 import { summarizeInvocationJobs } from '../serializers/invocation.js';
 import { findToolForJob, getApiJobState } from '../serializers/job.js';
@@ -44,7 +44,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   // The client polls this route for every collection whose jobs are still running.
   app.get('/api/histories/:id/jobs_summary', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
-    const { ids = [], types = [] } = parse(summaryQuery, request.query);
+    const { ids = [], types = [] } = parseRequestInput(summaryQuery, request.query);
     if (types.length > 0 && types.length !== ids.length) {
       throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must have as many entries as ids' });
     }
@@ -92,13 +92,16 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.put('/api/histories/:id/contents', async (request) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params));
-    const { items, deleted, visible } = parse(batchBody, request.body);
+    const { items, deleted, visible } = parseRequestInput(batchBody, request.body);
     const refs = items.map(
-      ({ id, history_content_type: type }): ItemRef => ({ kind: type === 'dataset' ? 'dataset' : 'collection', id }),
+      ({ id, history_content_type: type }): HistoryItemRef => ({
+        kind: type === 'dataset' ? 'dataset' : 'collection',
+        id,
+      }),
     );
-    const operations: BulkOperation[] = [
+    const operations: HistoryItemBulkOperation[] = [
       ...(deleted === undefined ? [] : [{ operation: deleted ? 'delete' : 'undelete' } as const]),
       ...(visible === undefined ? [] : [{ operation: visible ? 'unhide' : 'hide' } as const]),
     ];
@@ -118,12 +121,12 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
 
   // The client changes a collection's genome build by copying it, because jobs may have used the original.
   app.post('/api/dataset_collections/:id/copy', async (request, reply) => {
-    const { account, view } = requireAnyAccount(request);
-    const { dbkey } = parse(copyBody, request.body);
+    const { account, view } = requireUserOrAnonymousAccount(request);
+    const { dbkey } = parseRequestInput(copyBody, request.body);
     const id = entityIdParam(request.params);
     const record = collections.record(view, id);
     const copy = await collections.copy(account, id, { history: record.history, copyElements: true });
-    const items: ItemRef[] = [{ kind: 'collection', id: copy.id }];
+    const items: HistoryItemRef[] = [{ kind: 'collection', id: copy.id }];
     await datasets.bulk(account, record.history, items, { operation: 'change_dbkey', dbkey });
     return reply.code(204).send();
   });

@@ -9,7 +9,7 @@ import { rememberSharingLink } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
 
@@ -29,7 +29,7 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
     { letter: 'w', things: () => deps.workflows.shown, what: 'workflow', page: 'workflow', list: 'workflows' },
   ]) {
     app.get(`/u/:user/${letter}/:slug`, async (request, reply) => {
-      const { user, slug } = parse(link, request.params);
+      const { user, slug } = parseRequestInput(link, request.params);
       const found = await things().byLink(request.caller, user, slug);
       if (found) {
         rememberSharingLink(request, reply, deps, getSharingLinkKey(found.record));
@@ -49,7 +49,7 @@ export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
 
   // Serves a shared workflow as JSON. The client's "Export" page shows this URL for importing into another Galaxy.
   app.get('/u/:user/w/:slug/json', async (request) => {
-    const { user, slug } = parse(link, request.params);
+    const { user, slug } = parseRequestInput(link, request.params);
     const found = await deps.workflows.shown.byLink(request.caller, user, slug);
     if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
     return serializeGaWorkflow(deps.workflows.definition(found.view, found.record.id).definition);

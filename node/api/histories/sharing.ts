@@ -6,11 +6,11 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, ShareableItemKind } from '../../../protocol/account/records.js';
 import type { ShareableItems, ShareRecipient, SharingSettingsChange } from '../../data/sharing/shareables.js';
-import type { Permissions, ShareOption, ShareReport } from '../../data/sharing/sharing.js';
+import type { DatasetPermissions, HistoryShareResult, ShareOption } from '../../data/sharing/sharing.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, parse, stringListParam } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { sharingStatus } from '../serializers/history.js';
 
 const shareBody = z.object({
@@ -39,7 +39,7 @@ const privateForm = z.object({ history_id: entityId.optional(), all_histories: b
 interface Sharable {
   path: string;
   kind: ShareableItemKind;
-  own(caller: Caller, id: string): Promise<unknown>;
+  own(caller: ApiCaller, id: string): Promise<unknown>;
   show(account: string, id: string, change: SharingSettingsChange): Promise<unknown>;
   /** Shares the item with users. Returns a report only if its contents have their own permissions, as in a history. */
   shareWith(
@@ -47,7 +47,7 @@ interface Sharable {
     id: string,
     people: readonly ShareRecipient[],
     option: ShareOption | undefined,
-  ): Promise<ShareReport | undefined>;
+  ): Promise<HistoryShareResult | undefined>;
 }
 
 const LINK_ACCESS: Record<string, SharingSettingsChange> = {
@@ -112,7 +112,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
 
     app.put(`${path}/:id/share_with_users`, async (request) => {
       const { account, view, id } = await owned(request);
-      const { user_ids, share_option } = parse(shareBody, request.body);
+      const { user_ids, share_option } = parseRequestInput(shareBody, request.body);
       const { people, problems } = await findPeople(accounts, account, user_ids);
       const isFound = problems.length === 0;
       const report = isFound ? await shareWith(account, id, people, share_option ?? undefined) : undefined;
@@ -123,7 +123,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
 
     app.put(`${path}/:id/slug`, async (request, reply) => {
       const { account, id } = await owned(request);
-      const { new_slug: slug } = parse(z.object({ new_slug: z.string().max(200) }), request.body);
+      const { new_slug: slug } = parseRequestInput(z.object({ new_slug: z.string().max(200) }), request.body);
       await show(account, id, { slug });
       return reply.code(204).send();
     });
@@ -133,7 +133,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
   app.post('/history/make_private', async (request) => {
     const { account, view } = requireAccount(request);
     const form = { ...(request.query as object), ...(request.body as object | undefined) };
-    const { history_id: id, all_histories: all } = parse(privateForm, form);
+    const { history_id: id, all_histories: all } = parseRequestInput(privateForm, form);
     if (id === undefined && !all) throw apiErrors('bad-parameter', { parameter: 'history_id', reason: 'is missing' });
     const wasShared = await sharing.closeHistories(account, all ? undefined : id);
     const where = all ? 'all histories' : `history "${histories.own(view, id ?? '').name}"`;
@@ -143,7 +143,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
     };
   });
 
-  const readable = async (request: FastifyRequest, caller: Caller) => {
+  const readable = async (request: FastifyRequest, caller: ApiCaller) => {
     const id = entityIdParam(request.params);
     const view = deps.datasets.held(await histories.holderOf(caller, id), id);
     return { id, view, record: deps.datasets.get(view, id).record };
@@ -158,7 +158,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
     app.put(path, async (request) => {
       const caller = requireAuthenticated(request);
       const { id, view } = await readable(request, caller);
-      const body = parse(permissionsBody, request.body);
+      const body = parseRequestInput(permissionsBody, request.body);
       const permissions = await sharing.setPermissions(
         caller,
         view,
@@ -173,9 +173,9 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
 function permissionChange(
   accounts: ApiDeps['accounts'],
   view: AccountView,
-  caller: Caller,
+  caller: ApiCaller,
   body: z.output<typeof permissionsBody>,
-): Partial<Permissions> & { isPublic?: boolean } {
+): Partial<DatasetPermissions> & { isPublic?: boolean } {
   if (body.action === 'remove_restrictions') return { access: [], isPublic: true };
   if (body.action === 'make_private') return { access: [view.account], manage: [view.account] };
   const access = body['access_ids[]'] ?? body.access_ids ?? body.access;
@@ -194,7 +194,11 @@ function permissionChange(
 
 type RoleNames = Record<'access_dataset_roles' | 'manage_dataset_roles' | 'modify_item_roles', string[][]>;
 
-function roleNames(accounts: ApiDeps['accounts'], view: AccountView, { access, manage }: Permissions): RoleNames {
+function roleNames(
+  accounts: ApiDeps['accounts'],
+  view: AccountView,
+  { access, manage }: DatasetPermissions,
+): RoleNames {
   const named = (ids: readonly string[]) => ids.map((id) => [getRoleDisplayName(accounts, view, id), id]);
   return { access_dataset_roles: named(access), manage_dataset_roles: named(manage), modify_item_roles: [] };
 }
@@ -239,7 +243,7 @@ async function findPeople(
   return { people: [...people.values()], problems };
 }
 
-function outcome(report: ShareReport | undefined, problems: string[]) {
+function outcome(report: HistoryShareResult | undefined, problems: string[]) {
   return {
     extra: {
       can_share: report?.isShared ?? false,

@@ -7,7 +7,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { entityId, integerParam, parse } from '../http/validation.js';
+import { entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 type Item = components['schemas']['StoredItem'];
@@ -22,7 +22,7 @@ const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 
 const LISTING_TASK = 'listing deleted and archived items';
 
-export const storageRoutes: Routes<Uses> = (app, deps) => {
+export const storageDashboardRoutes: Routes<Uses> = (app, deps) => {
   const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
     ['datasets/discarded', (view) => discardedDatasets(deps, view)],
     ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
@@ -30,7 +30,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
   ];
   for (const [path, items] of lists) {
     app.get(`/api/storage/${path}`, async (request) => {
-      const { offset = 0, limit = 100, order = 'update_time-dsc' } = parse(listQuery, request.query);
+      const { offset = 0, limit = 100, order = 'update_time-dsc' } = parseRequestInput(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
       const found = await new EventLoopYielder(LISTING_TASK).sorted(await items(requireAccount(request).view), compare);
@@ -57,7 +57,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
   for (const [path, items, purge] of cleanups) {
     app.delete(path, async (request) => {
       const { account, view } = requireAccount(request);
-      const wanted = new Set(parse(cleanupBody, request.body).item_ids);
+      const wanted = new Set(parseRequestInput(cleanupBody, request.body).item_ids);
       const known = new Map((await items(view)).map((item) => [item.id, item]));
       const result = {
         total_item_count: wanted.size,

@@ -6,16 +6,16 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import type { ExportOptions, ModelStoreMember } from '../../data/model-store/export.js';
+import type { ArchiveExportOptions, ModelStoreMember } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
-import { type CrateDatasetDescriber, type CrateRoot, RoCrateBuilder } from '../../data/model-store/ro-crate.js';
+import { RoCrateBuilder, type RoCrateDatasetDescriber, type RoCrateRoot } from '../../data/model-store/ro-crate.js';
 import { coalesceChunks } from '../../formats/archives/coalesce.js';
 import { computeTarLength, streamTarArchive, type TarMember } from '../../formats/archives/tar.js';
 import { streamZipArchive } from '../../formats/archives/zip-writer.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { booleanParam, parse } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 
 /** Maps Galaxy's export format names to archive formats. */
 export const ARCHIVE_FORMATS = {
@@ -31,7 +31,7 @@ export const exportOptionsSchema = z.object({
   include_hidden: booleanParam.nullish(),
 });
 
-export function toExportOptions(input: z.output<typeof exportOptionsSchema>): ExportOptions {
+export function toExportOptions(input: z.output<typeof exportOptionsSchema>): ArchiveExportOptions {
   return {
     includeFiles: input.include_files ?? true,
     includeDeleted: input.include_deleted ?? false,
@@ -44,8 +44,8 @@ const archiveBody = exportOptionsSchema.extend({
 });
 
 /** Parses the format and options from a request to prepare an export archive. */
-export function parseArchiveRequest(body: unknown): ExportOptions & { format: ArchiveFormat } {
-  const input = parse(archiveBody, body ?? {});
+export function parseArchiveRequest(body: unknown): ArchiveExportOptions & { format: ArchiveFormat } {
+  const input = parseRequestInput(archiveBody, body ?? {});
   return { format: ARCHIVE_FORMATS[input.model_store_format ?? 'tar.gz'], ...toExportOptions(input) };
 }
 
@@ -54,7 +54,7 @@ export function parseArchiveRequest(body: unknown): ExportOptions & { format: Ar
  * @throws `histories/not-writable`
  */
 export function rejectFileSourceExport(body: unknown): never {
-  const { target_uri: place } = parse(z.object({ target_uri: z.string().min(1).max(4096) }), body);
+  const { target_uri: place } = parseRequestInput(z.object({ target_uri: z.string().min(1).max(4096) }), body);
   throw historyErrors('not-writable', { place });
 }
 
@@ -73,8 +73,8 @@ export async function reserveExportSlot({ request }: FastifyReply, view: Account
 export function buildRoCrateRoot(
   { clock }: Pick<ApiDeps, 'clock'>,
   view: AccountView,
-  input: Pick<CrateRoot, 'name' | 'description' | 'license'>,
-): CrateRoot {
+  input: Pick<RoCrateRoot, 'name' | 'description' | 'license'>,
+): RoCrateRoot {
   const owner = view.get('account', view.account)?.username ?? 'a visitor';
   return { ...input, published: new Date(clock.now()).toISOString(), owner };
 }
@@ -82,7 +82,7 @@ export function buildRoCrateRoot(
 export function createDatasetDescriber(
   { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
   view: AccountView,
-): CrateDatasetDescriber {
+): RoCrateDatasetDescriber {
   return (id) => {
     const { record, extension } = datasets.get(view, id);
     return { name: record.name, mimetype: datatypes.get(extension)?.mimetype ?? 'application/octet-stream' };

@@ -5,14 +5,14 @@ import { z } from 'zod';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { requireAccount } from '../http/auth.js';
-import type { Caller, Routes } from '../http/context.js';
+import type { ApiCaller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { requestTagsSchema, TAGS_MAX } from '../http/tag-texts.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type Tag = components['schemas']['ItemTagsResponse'];
 type Uses = 'histories' | 'datasets' | 'collections' | 'pages' | 'workflows';
-type Owner = Caller & { account: string; view: NonNullable<Caller['view']> };
+type Owner = ApiCaller & { account: string; view: NonNullable<ApiCaller['view']> };
 
 /** An item that can be tagged, with a method to update its tags. */
 interface Tagged {
@@ -85,8 +85,8 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
         url: `${path}/:tag`,
         handler: async (request) => {
           const item = await find(request);
-          const { tag: name } = parse(tagParams, request.params);
-          const value = parse(valueBody, request.body)?.value;
+          const { tag: name } = parseRequestInput(tagParams, request.params);
+          const value = parseRequestInput(valueBody, request.body)?.value;
           const tag = normalizeTag(value ? `${name}:${value}` : name);
           await item.change((tags) => {
             const others = tags.filter((one) => nameOf(one) !== nameOf(tag));
@@ -110,7 +110,7 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
 
   app.put('/api/tags', async (request, reply) => {
     const caller = requireAccount(request);
-    const { item_class: kind, item_id: id, item_tags } = parse(allBody, request.body);
+    const { item_class: kind, item_id: id, item_tags } = parseRequestInput(allBody, request.body);
     const tags = item_tags ?? [];
     if (kind === 'Page') await deps.pages.update(caller.account, id, { tags });
     else if (kind === 'StoredWorkflow') await (await workflow(caller, id)).change(() => tags);
@@ -127,7 +127,7 @@ function nameOf(tag: string): string {
 }
 
 function requireTag({ tags }: Tagged, request: FastifyRequest): string {
-  const { tag: name } = parse(tagParams, request.params);
+  const { tag: name } = parseRequestInput(tagParams, request.params);
   const found = tags.find((tag) => tag === name || nameOf(tag) === name);
   if (found === undefined) throw apiErrors('no-such', { what: 'tag', id: name });
   return found;

@@ -10,9 +10,9 @@ export interface ActiveRequestInfo {
 }
 
 /** Called when a request starts. The returned function is called once, when the request finishes or is aborted. */
-export type OnRequest = (info: ActiveRequestInfo) => () => void;
+export type RequestStartListener = (info: ActiveRequestInfo) => () => void;
 
-export function trackActiveRequests(onRequest: OnRequest): RouteFile {
+export function trackActiveRequests(onRequest: RequestStartListener): RouteFile {
   return (app) => {
     app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
       // If the client disconnected during authentication, no `close` event will follow.

@@ -40,7 +40,7 @@ export function isAdminPage(path: string | undefined): boolean {
 }
 
 /** Whether the request came straight from the client, rather than being forwarded by a peer. */
-export function isDirectRequest(request: FastifyRequest): boolean {
+export function isUnproxiedRequest(request: FastifyRequest): boolean {
   return !('remotePeer' in request.raw.socket);
 }
 
@@ -56,7 +56,7 @@ export function markForHomeRouting(request: FastifyRequest): void {
 
 /** Whether the request administers this node. Used only for routing, so trusting `Referer` grants no rights. */
 export function isAdministrationRequest(request: FastifyRequest): boolean {
-  if (!isDirectRequest(request) || meantForHome.has(request)) return false;
+  if (!isUnproxiedRequest(request) || meantForHome.has(request)) return false;
   const [path = ''] = request.url.split('?');
   const [, root, resource = ''] = path.split('/');
   if (root === 'api' && RESOURCES.has(resource)) return true;

@@ -10,7 +10,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../../protocol/account/records.js';
 import {
   type Cidr,
-  getClientNetworkKey,
+  getClientIpOrSubnet,
   parseCidr,
   resolveClientAddress,
 } from '../../../protocol/runtime/addresses.js';
@@ -20,8 +20,8 @@ import { getTunnelPeer } from '../../../protocol/wire/http-proxy.js';
 import type { SignInResult } from '../../accounts/accounts.js';
 import type { WaitForLocalAccount } from '../../accounts/auth/account-keys.js';
 import { ANONYMOUS_SESSION_LIFETIME_MS, type Session } from '../../accounts/auth/session.js';
-import { isAdministrationRequest, isDirectRequest } from './administration.js';
-import type { ApiDeps, Caller } from './context.js';
+import { isAdministrationRequest, isUnproxiedRequest } from './administration.js';
+import type { ApiCaller, ApiDeps } from './context.js';
 import { apiErrors } from './errors.js';
 import { clearRedirectCounter, isPageLoad, isRedirectLoop } from './moved.js';
 import { isWebClient } from './web-client.js';
@@ -32,7 +32,7 @@ const VISIT_COOKIE = 'galaxyvisit';
 /** Cookie that stores the sharing links that the browser has opened. */
 export const SHARING_LINKS_COOKIE = 'galaxylinks';
 
-const ANONYMOUS: Caller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
+const ANONYMOUS: ApiCaller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** GET routes that change state in Galaxy. Matched by route pattern, because a URL has many spellings. */
 const UNSAFE_GETS: ReadonlySet<string | undefined> = new Set([
@@ -89,7 +89,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
       if (peer === undefined || peer === (options.coordinator?.() ?? peer)) return address;
       // Throttle client IP addresses per proxying member, so that a member cannot lock a client out by reporting its
       // address.
-      return `${getClientNetworkKey(address)} via ${peer}`;
+      return `${getClientIpOrSubnet(address)} via ${peer}`;
     },
   });
   app.addHook('onRequest', async (request, reply) => {
@@ -140,11 +140,11 @@ export function rememberSharingLink(
     .setCookie(SHARING_LINKS_COOKIE, sealed, cookieOptions(request, options.publicUrl));
 }
 
-function scriptOf({ account, via }: Caller): string | undefined {
+function scriptOf({ account, via }: ApiCaller): string | undefined {
   return via === 'api-key' || via === 'master-key' ? account : undefined;
 }
 
-type Owner = Caller & { account: string; view: AccountView };
+type Owner = ApiCaller & { account: string; view: AccountView };
 
 /**
  * Returns the caller, who must be a signed-in user.
@@ -152,14 +152,14 @@ type Owner = Caller & { account: string; view: AccountView };
  */
 export function requireAccount(request: FastifyRequest): Owner {
   if (request.caller.via === 'visitor') throw apiErrors('sign-in-needed');
-  return requireAnyAccount(request);
+  return requireUserOrAnonymousAccount(request);
 }
 
 /**
  * Returns the caller, who must have a registered or an anonymous account.
  * @throws `api/sign-in-needed`, `api/user-needed`
  */
-export function requireAnyAccount(request: FastifyRequest): Owner {
+export function requireUserOrAnonymousAccount(request: FastifyRequest): Owner {
   const { account, view } = request.caller;
   if (account === undefined || view === undefined) {
     throw apiErrors(request.caller.via === 'master-key' ? 'user-needed' : 'sign-in-needed');
@@ -171,7 +171,7 @@ export function requireAnyAccount(request: FastifyRequest): Owner {
  * Returns the caller, who must be an administrator.
  * @throws `api/sign-in-needed`, `api/admin-needed`
  */
-export function requireAdmin(request: FastifyRequest): Caller {
+export function requireAdmin(request: FastifyRequest): ApiCaller {
   request.usesAdminRights = request.caller.admin;
   if (request.caller.admin) return request.caller;
   throw apiErrors(isAnonymousCaller(request.caller) ? 'sign-in-needed' : 'admin-needed');
@@ -181,7 +181,7 @@ export function requireAdmin(request: FastifyRequest): Caller {
  * Returns the caller, who must be a signed-in user or use the master key.
  * @throws `api/sign-in-needed`
  */
-export function requireAuthenticated(request: FastifyRequest): Caller {
+export function requireAuthenticated(request: FastifyRequest): ApiCaller {
   if (isAnonymousCaller(request.caller)) throw apiErrors('sign-in-needed');
   return request.caller;
 }
@@ -190,7 +190,7 @@ export function requireAuthenticated(request: FastifyRequest): Caller {
  * Like `requireAuthenticated`, but also accepts an anonymous account.
  * @throws `api/sign-in-needed`
  */
-export function requireAccountOrMasterKey(request: FastifyRequest): Caller {
+export function requireAccountOrMasterKey(request: FastifyRequest): ApiCaller {
   return request.caller.via === 'visitor' ? request.caller : requireAuthenticated(request);
 }
 
@@ -217,7 +217,7 @@ export async function recheckCredentials(
 }
 
 /** Whether the caller is not signed in, with or without an anonymous account. */
-export function isAnonymousCaller({ via }: Pick<Caller, 'via'>): boolean {
+export function isAnonymousCaller({ via }: Pick<ApiCaller, 'via'>): boolean {
   return via === 'anonymous' || via === 'visitor';
 }
 
@@ -307,7 +307,7 @@ export async function completeSignIn(
   // Read the cookie directly, because public routes skip authentication.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
-  const administers = deps.accounts.isAdmin(account) && isDirectRequest(request);
+  const administers = deps.accounts.isAdmin(account) && isUnproxiedRequest(request);
   // Refresh the log copy, so that the new session carries the account's latest revocation cutoff.
   if (administers && !here) await deps.accounts.remote.view(account);
   if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
@@ -335,7 +335,7 @@ async function callerByKey(
   request: FastifyRequest,
   key: string,
   { whenHere }: AuthOptions,
-): Promise<Caller> {
+): Promise<ApiCaller> {
   const { accounts, options } = deps;
   if (isMasterKey(key, options)) {
     return runAs(deps, request, { account: undefined, view: undefined, admin: true, via: 'master-key' });
@@ -346,7 +346,7 @@ async function callerByKey(
 }
 
 /** Applies the `run-as` header or `run_as` parameter, with which an administrator acts as another user. */
-async function runAs(deps: AuthDeps, request: FastifyRequest, caller: Caller): Promise<Caller> {
+async function runAs(deps: AuthDeps, request: FastifyRequest, caller: ApiCaller): Promise<ApiCaller> {
   const named = request.headers['run-as'] ?? (request.query as Record<string, unknown>).run_as;
   if (named === undefined || named === '') return caller;
   if (!caller.admin) throw apiErrors('cannot-run-as');

@@ -1,4 +1,7 @@
-/** Reads JSON and form bodies. Each is counted against its caller's limits before it is parsed, which is the costly part. */
+/**
+ * Reads JSON and form bodies. Each is counted against its caller's limits before it is parsed, which is the costly
+ * part.
+ */
 import { parse } from 'node:querystring';
 import type { Readable } from 'node:stream';
 import multipart from '@fastify/multipart';

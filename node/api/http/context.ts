@@ -16,8 +16,8 @@ import type { AuditLog } from '../../accounts/audit-log.js';
 import type { LinkedIdentities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
 import type { PasswordResetLinks } from '../../accounts/auth/password-links.js';
-import type { Mail } from '../../accounts/mail/mail.js';
-import type { Broadcasts } from '../../accounts/notifications/broadcasts.js';
+import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
+import type { BroadcastNotifications } from '../../accounts/notifications/broadcasts.js';
 import type { Notifications } from '../../accounts/notifications/notifications.js';
 import type { OpenIdSignIn } from '../../accounts/openid/sign-in.js';
 import type { Collections } from '../../data/collections/collections.js';
@@ -31,7 +31,7 @@ import type { Pages } from '../../data/pages/pages.js';
 import type { Tours } from '../../data/tours/tours.js';
 import type { Uploads } from '../../data/uploads/uploads.js';
 import type { SavedVisualizations } from '../../data/visualizations/saved.js';
-import type { Visualizations } from '../../data/visualizations/visualizations.js';
+import type { VisualizationPlugins } from '../../data/visualizations/visualizations.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
 import type { JobService } from '../../jobs/job.js';
@@ -40,12 +40,12 @@ import type { ToolRequests } from '../../jobs/submit/tool-requests.js';
 import type { NodeOptions } from '../../options.js';
 import type { DataLocationDescriber } from '../../status/user-copies.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import type { ShedService } from '../../toolbox/shed/shed-service.js';
+import type { ToolShedInstallService } from '../../toolbox/shed/shed-service.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
 import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
-import type { WorkflowRequirements } from '../../workflows/invocations/requirements.js';
+import type { WorkflowRequirementPinner } from '../../workflows/invocations/requirements.js';
 import type { InvocationScheduler } from '../../workflows/invocations/scheduler.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
@@ -71,8 +71,8 @@ export interface ApiDeps {
   /** Handles sign-in through OpenID Connect providers. */
   entrance: OpenIdSignIn;
   notifications: Notifications;
-  broadcasts: Broadcasts;
-  mail: Pick<Mail, 'isOn' | 'send'>;
+  broadcasts: BroadcastNotifications;
+  mail: Pick<OutgoingMailQueue, 'isOn' | 'send'>;
   histories: Histories;
   datasets: Datasets;
   checksums: Checksums;
@@ -85,15 +85,15 @@ export interface ApiDeps {
   userTools: UserTools;
   dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
-  sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
-    Partial<Pick<ShedService, 'installPrograms'>>;
+  sheds: Pick<ToolShedInstallService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
+    Partial<Pick<ToolShedInstallService, 'installPrograms'>>;
   jobs: JobService;
   /** The interactive tools service. Undefined if interactive tools are disabled. */
   interactive?: InteractiveTools | undefined;
   toolRequests: ToolRequests;
   landings: LandingRequests;
   invocations: Invocations;
-  workflowNeeds?: Pick<WorkflowRequirements, 'pin'>;
+  workflowNeeds?: Pick<WorkflowRequirementPinner, 'pin'>;
   scheduler?: Pick<InvocationScheduler, 'whyWaiting'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
   pages: Pages;
@@ -102,11 +102,11 @@ export interface ApiDeps {
   blobs: BlobStore;
   savedVisualizations: SavedVisualizations;
   tours: Pick<Tours, 'list' | 'get' | 'reload'>;
-  visualizations: Pick<Visualizations, 'list' | 'for' | 'get' | 'logo'>;
+  visualizations: Pick<VisualizationPlugins, 'list' | 'for' | 'get' | 'logo'>;
 }
 
 /** The authenticated identity behind a request, set as `request.caller` before the handler runs. */
-export interface Caller {
+export interface ApiCaller {
   /** The caller's account id. Undefined for an unauthenticated caller, and for the master key without `run_as`. */
   account: string | undefined;
   /** The view of the caller's account data. Loaded whenever `account` is set. */
@@ -134,6 +134,6 @@ export type Routes<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<
 
 declare module 'fastify' {
   interface FastifyRequest {
-    caller: Caller;
+    caller: ApiCaller;
   }
 }

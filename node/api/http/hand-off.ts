@@ -15,7 +15,7 @@ import { TOKEN_CHARS_MAX } from '../../../protocol/trust/signed.js';
 import { cookieOptions } from './auth.js';
 import { isPageLoad, toSafeRedirectPath } from './moved.js';
 import type { ApiContext, RouteFile } from './route-file.js';
-import { parse } from './validation.js';
+import { parseRequestInput } from './validation.js';
 
 /** Cookie that holds the sign-in hand-off token. */
 const HAND_OFF_COOKIE = 'galaxyhandoff';
@@ -88,7 +88,7 @@ export function installSignInHandOff(app: FastifyInstance, deps: HandOffDeps): v
 /** The route to which the network's address returns the browser during a sign-in hand-off. */
 export const signInHandOffRoutes: RouteFile = (app, { options, identity, server }) => {
   app.get(SIGN_IN_HAND_OFF_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
-    const params = parse(query, request.query);
+    const params = parseRequestInput(query, request.query);
     const to = toSafeRedirectPath(params.to);
     const network = server.networkUrl?.();
     const handOff = request.cookies[HAND_OFF_COOKIE];

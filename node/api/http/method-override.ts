@@ -3,14 +3,14 @@
  * allow only GET and POST.
  */
 import type { IncomingMessage } from 'node:http';
-import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
+import { TUS_UPLOAD_URL_PATH } from '../../data/uploads/uploads.js';
 
 const METHODS = new Set(['POST', 'PATCH', 'HEAD', 'DELETE', 'OPTIONS']);
 
 /** Applies `X-HTTP-Method-Override` to an upload request. Must run before routing and authentication. */
 export function applyMethodOverride(request: IncomingMessage): void {
   const named = request.headers['x-http-method-override'];
-  if (typeof named !== 'string' || !request.url?.startsWith(UPLOAD_PATH)) return;
+  if (typeof named !== 'string' || !request.url?.startsWith(TUS_UPLOAD_URL_PATH)) return;
   const method = named.trim().toUpperCase();
   if (METHODS.has(method)) request.method = method;
 }

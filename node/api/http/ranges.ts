@@ -1,11 +1,11 @@
 /** Conditional and range requests (RFC 9110, sections 13 and 14). A request for several ranges gets the whole file. */
 
-export type Range = { start: number; end: number };
+export type HttpByteRange = { start: number; end: number };
 
 /**
  * Parses a Range header; `end` is exclusive. Returns 'unsatisfiable' for a 416, or undefined to send the whole file.
  */
-export function parseRange(header: string | undefined, size: number): Range | 'unsatisfiable' | undefined {
+export function parseRange(header: string | undefined, size: number): HttpByteRange | 'unsatisfiable' | undefined {
   if (header === undefined) return undefined;
   const match = /^bytes=(\d*)-(\d*)$/.exec(header.trim());
   if (!match || (match[1] === '' && match[2] === '')) return undefined;

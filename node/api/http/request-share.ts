@@ -1,7 +1,7 @@
 /** Applies per-caller fair scheduling and body limits to every request. */
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
+import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { InputBudget } from '../../../protocol/runtime/input/limits.js';
 import {
@@ -76,6 +76,6 @@ export function createBodyParseBudget({ caller }: FastifyRequest): InputBudget {
 function callerName(request: FastifyRequest): string {
   const { caller } = request;
   return isAnonymousCaller(caller)
-    ? `address ${getClientNetworkKey(request.clientAddress)}`
+    ? `address ${getClientIpOrSubnet(request.clientAddress)}`
     : (caller.account ?? caller.via);
 }

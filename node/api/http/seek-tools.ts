@@ -1,7 +1,7 @@
 /**
- * Handles a hosted user's request for a tool that only the user's own node has. `failBackIfToolsMissing` runs before the request
- * changes anything, and throws `homes/moved` if the account has returned to that node. The gateway then repeats the
- * request there.
+ * Handles a hosted user's request for a tool that only the user's own node has. `failBackIfToolsMissing` runs before
+ * the request changes anything, and throws `homes/moved` if the account has returned to that node. The gateway then
+ * repeats the request there.
  */
 import type { FastifyRequest } from 'fastify';
 import type { RunRequirement } from '../../../protocol/account/needs.js';

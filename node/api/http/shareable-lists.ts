@@ -9,7 +9,7 @@ import {
 } from '../../../protocol/account/records.js';
 import type { RecordWithOwner } from '../../data/sharing/owners.js';
 import type { ShareableItems } from '../../data/sharing/shareables.js';
-import type { Caller } from './context.js';
+import type { ApiCaller } from './context.js';
 import { apiErrors } from './errors.js';
 
 export interface ShareableListQuery {
@@ -24,7 +24,7 @@ export interface ShareableListQuery {
  * @throws `api/admin-needed`
  */
 export async function listVisibleShareables<K extends ShareableItemKind>(
-  caller: Caller,
+  caller: ApiCaller,
   items: ShareableItems<K>,
   { show_own, show_published, show_shared, user_id: user }: ShareableListQuery,
 ): Promise<{ view: AccountView; ids: ReadonlySet<string> | undefined }[]> {
@@ -66,7 +66,7 @@ interface SearchableFields {
 export function getSearchableFields(
   view: AccountView,
   record: PageRecord | VisualizationRecord | WorkflowRecord,
-  caller: Caller,
+  caller: ApiCaller,
 ): SearchableFields {
   const { slug, tags, published, importable, deleted, sharedWith } = record;
   return {
@@ -104,7 +104,7 @@ const ORDERS: Record<
  */
 export function filterAndSortShareables<T extends RevisionedItem>(
   all: readonly ListedItem<T>[],
-  caller: Caller,
+  caller: ApiCaller,
   query: { deleted: boolean; search?: string | null | undefined; sort_by: keyof typeof ORDERS; sort_desc: boolean },
 ): ListedItem<T>[] {
   const matchesSearch = createSearchPredicate(query.search);

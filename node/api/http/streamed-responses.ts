@@ -1,7 +1,7 @@
 /**
- * Streams JSON responses with long lists in chunks (docs/design/decisions/051-slices.md). Each chunk is serialised when the
- * client has read the previous one, so the whole text is never in memory and work stops on disconnect. A response that
- * fits in one chunk is sent normally, with a Content-Length.
+ * Streams JSON responses with long lists in chunks (docs/design/decisions/051-slices.md). Each chunk is serialised when
+ * the client has read the previous one, so the whole text is never in memory and work stops on disconnect. A response
+ * that fits in one chunk is sent normally, with a Content-Length.
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';

@@ -9,14 +9,14 @@ import { apiErrors } from './errors.js';
  * Validates and converts request input with a schema.
  * @throws `api/bad-parameter`, `api/malformed-id`
  */
-export function parse<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
+export function parseRequestInput<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
   const { data, problem } = validateWithSchema(schema, value ?? {});
   if (problem === undefined) return data;
   throw toValidationError(problem, value, problem.path || 'The request');
 }
 
 /** Validates each item of the long list parameter `name`, yielding to the event loop between batches. */
-export async function parseEach<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
+export async function parseRequestList<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
   const slices = new EventLoopYielder('checking a request');
   const items: z.output<S>[] = [];
   // Parsing the JSON of a long list has already blocked the event loop, so yield first.

@@ -3,17 +3,17 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { interactiveErrors } from '../../jobs/interactive/errors.js';
 import type { InteractiveEntryPoint, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 const listQuery = z.object({ running: booleanParam.optional(), job_id: entityId.optional() });
 
-export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
+export const interactiveEntryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
   const requireEntryPoint = (request: FastifyRequest) => {
-    const { account, view } = requireAnyAccount(request);
+    const { account, view } = requireUserOrAnonymousAccount(request);
     const id = entityIdParam(request.params);
     const entry = interactive?.open(view).find((one) => one.id === id);
     if (interactive === undefined || entry === undefined) throw interactiveErrors('unknown');
@@ -24,7 +24,7 @@ export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) =>
     const { view } = request.caller;
     // The client requests this list on every page, even when the user is not signed in.
     if (interactive === undefined || view === undefined) return [];
-    const { running = false, job_id: job } = parse(listQuery, request.query);
+    const { running = false, job_id: job } = parseRequestInput(listQuery, request.query);
     if (running === (job !== undefined)) {
       throw apiErrors('bad-parameter', {
         parameter: 'Exactly one of job_id and running=true',

@@ -11,11 +11,11 @@ import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
 import { getAllInvocationJobs } from '../../workflows/invocations/progress.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
-import type { Caller, Routes } from '../http/context.js';
+import type { ApiCaller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { pagingParams } from '../http/queries.js';
-import { booleanParam, entityId, parse, stringListParam } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import { getApiJobState, type JobWithContext, jobSummary, serializeAdminJobRow } from '../serializers/job.js';
 import { iterateVisibleAccountViews } from '../users/users.js';
 
@@ -47,7 +47,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, { jobs, accounts, invocations }) => {
   app.get('/api/jobs', async (request) => {
     const caller = requireAccountOrMasterKey(request);
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     requireRights(caller, query);
     const isFull = query.view === 'admin_job_list';
     const limit = query.limit ?? JOBS_DEFAULT;
@@ -114,7 +114,7 @@ function toAccountFilter(query: ListQuery): AccountScanFilter {
  * Rejects admin-only query options for other callers.
  * @throws `api/admin-needed`
  */
-function requireRights({ admin, account }: Caller, query: ListQuery): void {
+function requireRights({ admin, account }: ApiCaller, query: ListQuery): void {
   const isForAdmins = query.view === 'admin_job_list' || query.user_details || (query.user_id ?? account) !== account;
   if (isForAdmins && !admin) throw apiErrors('admin-needed');
 }

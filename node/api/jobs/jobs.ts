@@ -18,12 +18,12 @@ import { getJobRemapOption } from '../../jobs/submit/replacement.js';
 import { createToolContext, preloadFormOptions } from '../../jobs/submit/tool-context.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { createDisconnectSignal } from '../datasets/display.js';
-import { requireAccountOrMasterKey, requireAnyAccount } from '../http/auth.js';
+import { requireAccountOrMasterKey, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField } from '../http/form-body.js';
 import { describeToolLocations, failBackIfToolsMissing } from '../http/seek-tools.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import {
   buildJobParametersDisplay,
@@ -114,9 +114,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   };
 
   app.post('/api/jobs/search', async (request) => {
-    const { view } = requireAnyAccount(request);
-    const body = parse(searchBody, request.body);
-    const inputs = parse(searchInputs, parseJsonField(body.inputs, 'inputs')) as Parameters<
+    const { view } = requireUserOrAnonymousAccount(request);
+    const body = parseRequestInput(searchBody, request.body);
+    const inputs = parseRequestInput(searchInputs, parseJsonField(body.inputs, 'inputs')) as Parameters<
       typeof normalizeJobInputs
     >[1];
     const wanted = normalizeJobInputs(view, inputs);
@@ -131,7 +131,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/jobs/:id', async (request) => {
-    const { full } = parse(showQuery, request.query);
+    const { full } = parseRequestInput(showQuery, request.query);
     const found = await facts(request);
     const shown = {
       ...(full ? serializeFullJob(found) : jobDetails(found)),
@@ -145,7 +145,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.delete('/api/jobs/:id', async (request) => {
     const found = await changeable(request);
-    const { message } = parse(cancelBody, request.body);
+    const { message } = parseRequestInput(cancelBody, request.body);
     if (TERMINAL_JOB_STATES.has(getApiJobState(found))) return false;
     await jobs.cancel(found.view.account, found.record.id, message ?? undefined);
     return true;
@@ -202,7 +202,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id/console_output', async (request, reply) => {
     const found = await facts(request);
-    const query = parse(consoleQuery, request.query);
+    const query = parseRequestInput(consoleQuery, request.query);
     const { outcome } = found.record;
     const partOf = async (log: 'stdout' | 'stderr') => {
       const position = query[`${log}_position`];
@@ -252,9 +252,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
         reason: 'cannot be rerun; upload the files again instead',
       });
     }
-    const { history_id: requested } = parse(rerunQuery, request.query);
+    const { history_id: requested } = parseRequestInput(rerunQuery, request.query);
     // An administrator sees the owner's form. Other readers rerun the job on their own copies of the inputs.
-    const view = request.caller.admin && requested === undefined ? owner : requireAnyAccount(request).view;
+    const view = request.caller.admin && requested === undefined ? owner : requireUserOrAnonymousAccount(request).view;
     const isOwn = view.account === owner.account;
     const id =
       requested !== undefined
@@ -283,7 +283,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/jobs/:id/error', async (request) => {
     const { view, record } = await changeable(request);
-    const { message, dataset_id: dataset } = parse(reportBody, request.body ?? {});
+    const { message, dataset_id: dataset } = parseRequestInput(reportBody, request.body ?? {});
     const to = options['mail.reportsTo'];
     if (!mail.isOn || to === null) {
       const why = 'An error occurred sending the report by email: Mail is not configured for this Galaxy instance';

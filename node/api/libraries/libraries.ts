@@ -11,9 +11,9 @@ import {
   modelStoreBodySchema,
 } from '../histories/history-import.js';
 import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
-import type { Caller, Routes } from '../http/context.js';
+import type { ApiCaller, Routes } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { type LibraryItemRights, libraryLegacySummary, librarySummary } from '../serializers/library.js';
 import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
 
@@ -24,11 +24,12 @@ export const undeleteFlagSchema = z.object({ undelete: booleanParam.nullish() })
 
 export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, deps) => {
   const { libraries, accounts, clock } = deps;
-  const summary = (caller: Caller, owned: LibraryWithView) =>
+  const summary = (caller: ApiCaller, owned: LibraryWithView) =>
     librarySummary(owned, getLibraryItemRights(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
-  // The creator becomes the library's curator. The master key has no account, and acts for the node's first administrator.
+  // The creator becomes the library's curator. The master key has no account, and acts for the node's first
+  // administrator.
   const creator = async (request: FastifyRequest) => {
     const caller = requireAdmin(request);
     for (const account of caller.account === undefined ? accounts.admins.list() : []) {
@@ -43,7 +44,7 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
   };
 
   app.get('/api/libraries', async (request) => {
-    const { deleted } = parse(z.object({ deleted: booleanParam.optional() }), request.query);
+    const { deleted } = parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query);
     return (await libraries.list(request.caller, deleted)).map((owned) => summary(request.caller, owned));
   });
   app.get('/api/libraries/deleted', async (request) => {
@@ -52,14 +53,14 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 
   app.post('/api/libraries', async (request) => {
     const caller = await creator(request);
-    const { name, description, synopsis } = parse(creation, request.body);
+    const { name, description, synopsis } = parseRequestInput(creation, request.body);
     const texts = { description: description ?? undefined, synopsis: synopsis ?? undefined };
     return summary(caller, await libraries.create(caller.account, { name, ...texts }));
   });
 
   app.post('/api/libraries/from_store', async (request, reply) => {
     const caller = await creator(request);
-    const body = parse(modelStoreBodySchema, request.body);
+    const body = parseRequestInput(modelStoreBodySchema, request.body);
     const store = await loadModelStoreFromBody(
       deps,
       caller,
@@ -75,7 +76,7 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 
   app.patch('/api/libraries/:id', async (request) => {
     const caller = requireAuthenticated(request);
-    const { name, description, synopsis } = parse(change, request.body);
+    const { name, description, synopsis } = parseRequestInput(change, request.body);
     const changed = await libraries.update(caller, await one(request), {
       name: name ?? undefined,
       description: description ?? undefined,
@@ -86,7 +87,10 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 
   app.delete('/api/libraries/:id', async (request) => {
     const caller = requireAuthenticated(request);
-    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
+    const { undelete } = {
+      ...parseRequestInput(undeleteFlagSchema, request.query),
+      ...parseRequestInput(undeleteFlagSchema, request.body),
+    };
     return summary(caller, await libraries.update(caller, await one(request), { deleted: !undelete }));
   });
 
@@ -117,7 +121,7 @@ export const libraryRoutes: Routes<'libraries' | HistoryImportDepKeys> = (app, d
 
 export function getLibraryItemRights(
   libraries: Libraries,
-  caller: Caller,
+  caller: ApiCaller,
   { view }: Pick<LibraryWithView, 'view'>,
   item: ItemWithPermissions,
 ): LibraryItemRights {

@@ -9,10 +9,10 @@ import { getUploadLinkUri, getUploadSourceNode } from '../../jobs/submit/submiss
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollectionSchema } from '../datasets/collections.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeLibraryDataset, toApiFolderId } from '../serializers/library.js';
 import { linkDataOnlySchema } from '../uploads/fetch-request.js';
 import type { ServerFile } from '../uploads/server-files.js';
@@ -90,7 +90,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     const caller = { ...sender, account: sender.account ?? view.account, view: sender.view ?? view };
     const { fields, files } = await readForm(request, deps.uploads);
     try {
-      const body = parse(creation, fields);
+      const body = parseRequestInput(creation, fields);
       const folder = parseLibraryFolderId(body.folder_id);
       if (body.create_type === 'folder') {
         const given = { name: body.name ?? '', description: body.description ?? undefined };
@@ -106,7 +106,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
             deps,
             caller,
             place,
-            parse(newCollectionSchema, { ...fields, element_identifiers: elements }),
+            parseRequestInput(newCollectionSchema, { ...fields, element_identifiers: elements }),
           ),
         ];
       }
@@ -145,7 +145,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
 
   app.delete('/api/libraries/:library/contents/:id', async (request) => {
     const caller = requireAuthenticated(request);
-    const wanted = { ...parse(deletion, request.query), ...parse(deletion, request.body) };
+    const wanted = { ...parseRequestInput(deletion, request.query), ...parseRequestInput(deletion, request.body) };
     const place = await libraries.dataset(caller, entityIdParam(request.params));
     const purge = wanted.purged ?? wanted.purge ?? false;
     const { id } = await getLibraryDatasetEditor(deps, caller, place).delete(place.view.account, place.dataset.id, {
@@ -164,11 +164,11 @@ interface Request {
 /** Uploads into the folder as if it were a history. */
 async function uploadInto(
   deps: Pick<ApiDeps, Uses>,
-  caller: Caller & { account: string },
+  caller: ApiCaller & { account: string },
   place: LibraryFolderWithView,
   { body, fields, files }: Request,
 ) {
-  const tags = parse(tagList, parseJsonField(fields.tags, 'tags') ?? []);
+  const tags = parseRequestInput(tagList, parseJsonField(fields.tags, 'tags') ?? []);
   const has = (index: number) => {
     const field = `files_${index}|file_data`;
     return files.has(field) || fields[field] != null;

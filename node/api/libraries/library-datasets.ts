@@ -8,10 +8,10 @@ import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.j
 import { getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { entityIdParam, parse } from '../http/validation.js';
+import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import { libraryDatasetDetails } from '../serializers/library.js';
 import { getLibraryItemRights, undeleteFlagSchema } from './libraries.js';
 import { listAvailableRoles, parseLibraryPermissions, toRoleNameIdPairs } from './library-roles.js';
@@ -31,7 +31,7 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
 ) => {
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
-  const page = (caller: Caller, place: LibraryDataset, facts: DatasetInfo) =>
+  const page = (caller: ApiCaller, place: LibraryDataset, facts: DatasetInfo) =>
     libraryDatasetDetails(
       place,
       facts,
@@ -48,7 +48,12 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     const caller = requireAuthenticated(request);
     const place = await one(request);
     const editor = getLibraryDatasetEditor(deps, caller, place);
-    const { misc_info: info, file_ext: extension, genome_build: genomeBuild, ...rest } = parse(change, request.body);
+    const {
+      misc_info: info,
+      file_ext: extension,
+      genome_build: genomeBuild,
+      ...rest
+    } = parseRequestInput(change, request.body);
     const changes = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
     const { account } = place.view;
     if (extension === 'auto') await editor.detectDatatype(account, place.dataset.id);
@@ -60,7 +65,10 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     const caller = requireAuthenticated(request);
     const place = await one(request);
     const editor = getLibraryDatasetEditor(deps, caller, place);
-    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
+    const { undelete } = {
+      ...parseRequestInput(undeleteFlagSchema, request.query),
+      ...parseRequestInput(undeleteFlagSchema, request.body),
+    };
     const { account } = place.view;
     const facts = undelete
       ? await editor.undelete(account, place.dataset.id)
@@ -109,7 +117,7 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
  */
 export function getLibraryDatasetEditor(
   { libraries, datasets }: Pick<ApiDeps, 'libraries' | 'datasets'>,
-  caller: Caller,
+  caller: ApiCaller,
   place: LibraryDataset,
 ) {
   requireModifyPermission(libraries, caller, place);
@@ -120,7 +128,11 @@ export function getLibraryDatasetEditor(
  * Checks that the caller may modify the library dataset.
  * @throws `libraries/not-allowed`
  */
-export function requireModifyPermission(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {
+export function requireModifyPermission(
+  libraries: Libraries,
+  caller: ApiCaller,
+  { view, dataset }: LibraryDataset,
+): void {
   libraries.require(caller, view, dataset, 'modify', 'change this dataset');
 }
 

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import {
-  type ArchivedDataset,
+  type DatasetWithArchivePath,
   hasReadableContent,
   sanitizePathSegment,
   UniquePathAllocator,
@@ -14,7 +14,7 @@ import { createDisconnectSignal, formatContentDisposition } from '../datasets/di
 import { sendZip } from '../histories/archives.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, parse, stringListParam } from '../http/validation.js';
+import { entityId, parseRequestInput, stringListParam } from '../http/validation.js';
 import { parseLibraryFolderId } from './library-folders.js';
 
 const ids = stringListParam
@@ -35,11 +35,11 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
 
   app.get('/api/libraries/datasets/download/:format', async (request, reply) => {
     const { caller } = request;
-    const params = parse(format, request.params);
-    const selection = parse(query, request.query);
+    const params = parseRequestInput(format, request.params);
+    const selection = parseRequestInput(query, request.query);
     const found: { view: AccountView; dataset: DatasetRecord; folders: string[] }[] = [];
     for (const id of selection.ld_ids ?? selection['ld_ids[]'] ?? selection['ld_ids%5B%5D'] ?? []) {
-      const { view, dataset } = await libraries.dataset(caller, parse(entityId, id));
+      const { view, dataset } = await libraries.dataset(caller, parseRequestInput(entityId, id));
       found.push({ view, dataset, folders: [] });
     }
     for (const id of selection.folder_ids ?? selection['folder_ids[]'] ?? []) {
@@ -61,7 +61,7 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
       return reply.send(Readable.from(open.stream(), { objectMode: false }));
     }
     const paths = new UniquePathAllocator();
-    const files = found.flatMap(({ view, dataset, folders }): (ArchivedDataset & { view: AccountView })[] => {
+    const files = found.flatMap(({ view, dataset, folders }): (DatasetWithArchivePath & { view: AccountView })[] => {
       const facts = datasets.facts(view, dataset);
       if (!hasReadableContent(facts)) return [];
       const above = folders.map((name) => `${sanitizePathSegment(name)}/`).join('');

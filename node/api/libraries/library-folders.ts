@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
-import type { CopySource } from '../../data/libraries/dataset-copies.js';
+import type { DatasetCopySource } from '../../data/libraries/dataset-copies.js';
 import {
   getLibraryFolderPath,
   groupFoldersByParent,
@@ -12,14 +12,14 @@ import {
 } from '../../data/libraries/libraries.js';
 import { escapeActiveMarkup, unescapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, integerParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import {
-  folderDetails,
   type LibraryFolderItem,
   serializeLibraryAssociation,
   serializeLibraryFileRow,
+  serializeLibraryFolderDetails,
   serializeLibraryFolderRow,
   toApiFolderId,
 } from '../serializers/library.js';
@@ -70,7 +70,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/folders/:id', async (request) => {
     const caller = requireAuthenticated(request);
-    const { name, description } = parse(creation, request.body);
+    const { name, description } = parseRequestInput(creation, request.body);
     const parent = parseLibraryFolderId((request.params as Record<string, unknown>).id);
     return getLibraryFolderDetails(
       await libraries.createFolder(caller, parent, { name, description: description ?? undefined }),
@@ -83,7 +83,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
       url: '/api/folders/:id',
       handler: async (request) => {
         const caller = requireAuthenticated(request);
-        const { name, description } = parse(change, request.body);
+        const { name, description } = parseRequestInput(change, request.body);
         const update = { name: name ?? undefined, description: description ?? undefined };
         return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), update));
       },
@@ -92,7 +92,10 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
 
   app.delete('/api/folders/:id', async (request) => {
     const caller = requireAuthenticated(request);
-    const { undelete } = { ...parse(undeleteFlagSchema, request.query), ...parse(undeleteFlagSchema, request.body) };
+    const { undelete } = {
+      ...parseRequestInput(undeleteFlagSchema, request.query),
+      ...parseRequestInput(undeleteFlagSchema, request.body),
+    };
     return getLibraryFolderDetails(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
   });
 
@@ -119,7 +122,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/folders/:id/contents', async (request) => {
     const { caller } = request;
     const owned = await one(request);
-    const query = parse(contentsQuery, request.query);
+    const query = parseRequestInput(contentsQuery, request.query);
     const { view, library, folder } = owned;
     const can = getLibraryItemRights(libraries, caller, owned, folder);
     const isShown = (deleted: boolean | undefined) => !deleted || (Boolean(query.include_deleted) && can.modify);
@@ -159,7 +162,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/folders/:id/contents', async (request) => {
     const caller = requireAuthenticated(request);
     const folder = parseLibraryFolderId((request.params as Record<string, unknown>).id);
-    const copied = await copyIntoLibrary(deps, caller, folder, parse(libraryCopyBodySchema, request.body));
+    const copied = await copyIntoLibrary(deps, caller, folder, parseRequestInput(libraryCopyBodySchema, request.body));
     if (copied === undefined) {
       throw apiErrors('bad-parameter', { parameter: 'from_hda_id', reason: 'is missing' });
     }
@@ -177,14 +180,14 @@ export async function copyIntoLibrary(
     jobs,
     clock,
   }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'> & Partial<Pick<ApiDeps, 'jobs' | 'clock'>>,
-  caller: Caller,
+  caller: ApiCaller,
   folder: string,
   { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof libraryCopyBodySchema>,
 ) {
   if (!dataset && !collection) return undefined;
   const place = await libraries.target(caller, folder);
-  const sources: CopySource[] = [];
-  const uploaded = (view: CopySource['view'], job: string | undefined) =>
+  const sources: DatasetCopySource[] = [];
+  const uploaded = (view: DatasetCopySource['view'], job: string | undefined) =>
     jobs && clock && waitForUpload({ jobs, clock }, view, job);
   if (dataset) {
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
@@ -215,7 +218,7 @@ export async function copyIntoLibrary(
 /** Resolves when the upload has ended, or after `UPLOAD_WAIT_MS`. Other jobs are not waited for. */
 async function waitForUpload(
   { jobs, clock }: Pick<ApiDeps, 'jobs' | 'clock'>,
-  view: CopySource['view'],
+  view: DatasetCopySource['view'],
   id = '',
 ): Promise<void> {
   const job = view.get('job', id);
@@ -234,7 +237,7 @@ async function waitForUpload(
 export function getLibraryFolderDetails(owned: LibraryFolderWithView) {
   const { view, folder } = owned;
   const folders = groupFoldersByParent(view).get(folder.id) ?? [];
-  return folderDetails(owned, folders.length + view.items(folder.id).datasets.length);
+  return serializeLibraryFolderDetails(owned, folders.length + view.items(folder.id).datasets.length);
 }
 
 function compare(field: (typeof sortFields)[number], isDescending: boolean) {

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getRoleDisplayName, roleIdListSchema } from '../histories/sharing.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { integerParam, parse } from '../http/validation.js';
+import { integerParam, parseRequestInput } from '../http/validation.js';
 import { listSelectableRoles } from '../users/roles.js';
 
 const lists = z.object({
@@ -34,11 +34,11 @@ export interface LibraryPermissionRequest {
 export function parseLibraryPermissions(
   accounts: ApiDeps['accounts'],
   view: AccountView,
-  caller: Caller,
+  caller: ApiCaller,
   query: unknown,
   body: unknown,
 ): LibraryPermissionRequest {
-  const given = parse(lists, { ...(query as object), ...(body as object | null | undefined) });
+  const given = parseRequestInput(lists, { ...(query as object), ...(body as object | null | undefined) });
   const roles = {
     access: given['access_ids[]'] ?? given.LIBRARY_ACCESS_in ?? [],
     add: given['add_ids[]'] ?? given.LIBRARY_ADD_in ?? [],
@@ -74,8 +74,8 @@ const scopeQuery = z.object({
 });
 
 /** Returns a page of selectable roles if the query has `scope=available`, or else undefined. */
-export function listAvailableRoles(accounts: ApiDeps['accounts'], caller: Caller, query: unknown) {
-  const { scope, page = 1, page_limit: limit = 10, q = '' } = parse(scopeQuery, query);
+export function listAvailableRoles(accounts: ApiDeps['accounts'], caller: ApiCaller, query: unknown) {
+  const { scope, page = 1, page_limit: limit = 10, q = '' } = parseRequestInput(scopeQuery, query);
   if (scope !== 'available') return undefined;
   const found = listSelectableRoles(accounts, caller.view).filter(({ name }) =>
     name.toLowerCase().includes(q.toLowerCase()),

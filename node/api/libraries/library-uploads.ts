@@ -4,11 +4,11 @@
  */
 import type { AccountView } from '../../../protocol/account/records.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
-import { type FileSource, type FolderSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
+import { type FileSource, type FolderFileSource, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { statFileSourcePath } from '../../data/file-sources/source-folder.js';
 import type { UploadJobItem, UploadJobSubmission } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import type { LibraryDestination } from '../uploads/fetch-request.js';
 import {
@@ -23,7 +23,7 @@ import { parseLibraryFolderId } from './library-folders.js';
 /** Prepares a fetch job into a library, creating the library if requested. `folders` has each item's folder path. */
 export async function prepareLibraryFetch(
   { libraries, accounts }: Pick<ApiDeps, 'libraries' | 'accounts'>,
-  caller: Caller & { account: string },
+  caller: ApiCaller & { account: string },
   destination: LibraryDestination,
   items: readonly UploadJobItem[],
   folders: readonly (readonly string[])[],
@@ -57,7 +57,7 @@ interface ServerImportRequest {
  */
 export async function listServerImportFiles(
   { options, clock }: Pick<ApiDeps, 'options' | 'clock'>,
-  { admin }: Pick<Caller, 'admin'>,
+  { admin }: Pick<ApiCaller, 'admin'>,
   request: ServerImportRequest,
 ): Promise<ServerFile[] | undefined> {
   const isFolder = request.upload_option === 'upload_directory';
@@ -70,7 +70,7 @@ export async function listServerImportFiles(
   if (lines.length > UPLOAD_ITEMS_MAX) throw tooManyFilesError();
   // Use only local folder sources, because remote sources have no path on this machine.
   const sources: readonly FileSource[] = options['uploads.fileSources'];
-  const folders = sources.filter((source): source is FolderSource => 'folder' in source);
+  const folders = sources.filter((source): source is FolderFileSource => 'folder' in source);
   const found: ServerFile[] = [];
   for (const line of lines) {
     const place = isFolder

@@ -1,6 +1,6 @@
 /** Serialises a dataset's storage details, hashes, sources, copy chain and extra files. */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { HASH_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
+import { GALAXY_HASH_ALGORITHM_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getKnownChecksums } from '../../data/datasets/checksums.js';
 import type { DatasetInfo } from '../../data/datasets/item-info.js';
@@ -39,7 +39,7 @@ export function serializeDatasetHashes(facts: Pick<DatasetInfo, 'id' | 'content'
   return getKnownChecksums(facts).map(({ algorithm, value, path = null }) => ({
     model_class: 'DatasetHash',
     id: facts.id,
-    hash_function: HASH_NAMES[algorithm],
+    hash_function: GALAXY_HASH_ALGORITHM_NAMES[algorithm],
     hash_value: value,
     extra_files_path: path,
   }));

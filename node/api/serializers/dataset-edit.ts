@@ -1,7 +1,7 @@
 /** The forms of the client's page "Edit Dataset Attributes", one list of inputs for each of its tabs. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
-  type EditableAttribute,
+  type EditableMetadataAttribute,
   getDatasetColumnCount,
   getEditableAttributes,
 } from '../../data/datasets/attributes.js';
@@ -100,7 +100,7 @@ function chosenBuild(value: string, builds: readonly Option[]): Pick<Input, 'val
   return { value, options: known ? [...builds] : [[value, value], ...builds] };
 }
 
-function attributeInput({ name, label, kind, optional, usual }: EditableAttribute, facts: DatasetInfo): Input {
+function attributeInput({ name, label, kind, optional, usual }: EditableMetadataAttribute, facts: DatasetInfo): Input {
   const value = facts.metadata[name] ?? usual ?? null;
   if (kind === 'count') return { type: 'integer', name, label, optional, value };
   const known = getDatasetColumnCount(facts) ?? COLUMNS_UNKNOWN;
@@ -114,5 +114,5 @@ function attributeInput({ name, label, kind, optional, usual }: EditableAttribut
 }
 
 /** @deprecated Kept for programs written against 0.1.0. No form shows this text any more. */
-export const NO_PERMISSIONS =
+export const PERMISSIONS_UNSUPPORTED_MESSAGE =
   'Permissions of single datasets are not offered on this node yet: a dataset is seen by whoever may see its history.';

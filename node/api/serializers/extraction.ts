@@ -1,13 +1,13 @@
 /** Serialises the jobs and inputs of a history that can be extracted into a workflow. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { Toolbox } from '../../toolbox/tool.js';
-import type { ExtractionCandidate } from '../../workflows/extractable.js';
+import type { WorkflowExtractionCandidate } from '../../workflows/extractable.js';
 import { findToolForJob } from './job.js';
 
 export type WorkflowExtractionJob = components['schemas']['WorkflowExtractionJob'];
 
 export function serializeExtractionJob(
-  { is, job, mapped, items }: ExtractionCandidate,
+  { is, job, mapped, items }: WorkflowExtractionCandidate,
   toolbox: Pick<Toolbox, 'tool'>,
 ): WorkflowExtractionJob {
   const tool = job && findToolForJob(toolbox, job);

@@ -120,6 +120,6 @@ export function emailHash(email: string | undefined): string {
     .digest('hex');
 }
 
-export function historySharing(view: AccountView, { id }: Pick<HistoryRecord, 'id'>): SharingStatus {
+export function serializeHistorySharing(view: AccountView, { id }: Pick<HistoryRecord, 'id'>): SharingStatus {
   return sharingStatus(view, 'history', id);
 }

@@ -11,14 +11,14 @@ import {
 } from '../../../protocol/account/records.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import { getJobState, isUploadJob, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
-import type { QueueEstimate } from '../../jobs/job.js';
+import type { JobQueueEstimate } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { formatGalaxyTime } from './time.js';
 
 export type JobSummary = components['schemas']['JobSummary'];
 export type EncodedJobDetails = components['schemas']['EncodedJobDetails'];
-export type ShowFullJob = components['schemas']['ShowFullJobResponse'];
+export type FullJobResponse = components['schemas']['ShowFullJobResponse'];
 type DatasetRef = components['schemas']['EncodedDatasetJobInfo'];
 
 export interface JobWithContext {
@@ -89,7 +89,7 @@ export function jobDetails(facts: JobWithContext): EncodedJobDetails & { user_id
   };
 }
 
-export function serializeFullJob(facts: JobWithContext): ShowFullJob {
+export function serializeFullJob(facts: JobWithContext): FullJobResponse {
   const { outcome } = facts.record;
   const waiting = outcome === undefined ? facts.local?.reason : undefined;
   return {
@@ -115,7 +115,7 @@ export function serializeFullJob(facts: JobWithContext): ShowFullJob {
 }
 
 /** Returns the non-Galaxy `waiting` field (reason, queue position, expected start) for a job that has not started. */
-export function serializeJobWaitInfo({ record, local }: JobWithContext, prospect: QueueEstimate | undefined) {
+export function serializeJobWaitInfo({ record, local }: JobWithContext, prospect: JobQueueEstimate | undefined) {
   if (record.outcome !== undefined || local === undefined || local.state === 'running') return {};
   const waitMs = prospect?.waitMs;
   const seconds = waitMs === undefined ? null : Math.ceil(waitMs / 1000);
@@ -294,7 +294,7 @@ export function jobMetrics(record: JobRecord, { distinct = false } = {}): compon
   return metrics;
 }
 
-function jobMessages(message: string | undefined): ShowFullJob['job_messages'] {
+function jobMessages(message: string | undefined): FullJobResponse['job_messages'] {
   if (!message) return [];
   return [{ type: 'exit_code', desc: message, code_desc: null, error_level: 3, exit_code: 1 }];
 }

@@ -55,7 +55,10 @@ export function libraryLegacySummary({ library }: Pick<LibraryWithView, 'library
   };
 }
 
-export function folderDetails(place: LibraryFolderWithView, count: number): Schemas['LibraryFolderDetails'] {
+export function serializeLibraryFolderDetails(
+  place: LibraryFolderWithView,
+  count: number,
+): Schemas['LibraryFolderDetails'] {
   const { view, library, folder } = place;
   return {
     model_class: 'LibraryFolder',

@@ -8,9 +8,9 @@ import {
   getLastChangeTime,
   type PageRevisionRecord,
 } from '../../../protocol/account/records.js';
-import { DOCUMENT_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
+import { USER_JSON_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import type { Page } from '../../data/pages/pages.js';
+import type { PageWithRevisions } from '../../data/pages/pages.js';
 import { escapeActiveMarkup } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
 import { formatGalaxyTime } from './time.js';
@@ -20,7 +20,7 @@ export type PageDetails = components['schemas']['PageDetails'];
 type RevisionSummary = components['schemas']['PageRevisionSummary'];
 type RevisionDetails = components['schemas']['PageRevisionDetails'];
 
-export function pageSummary(view: AccountView, { record, revisions }: Page): PageSummary {
+export function pageSummary(view: AccountView, { record, revisions }: PageWithRevisions): PageSummary {
   const owner = view.get('account', view.account);
   const latest = revisions.at(-1) as PageRevisionRecord;
   return {
@@ -44,7 +44,7 @@ export function pageSummary(view: AccountView, { record, revisions }: Page): Pag
   };
 }
 
-export function pageDetails(view: AccountView, page: Page): PageDetails {
+export function pageDetails(view: AccountView, page: PageWithRevisions): PageDetails {
   const latest = page.revisions.at(-1) as PageRevisionRecord;
   const text = shownText(latest);
   return {
@@ -57,7 +57,7 @@ export function pageDetails(view: AccountView, page: Page): PageDetails {
   };
 }
 
-export function revisionSummary(revision: PageRevisionRecord): RevisionSummary {
+export function pageRevisionSummary(revision: PageRevisionRecord): RevisionSummary {
   const { id, page, source, createdAt } = revision;
   return {
     id,
@@ -68,9 +68,9 @@ export function revisionSummary(revision: PageRevisionRecord): RevisionSummary {
   };
 }
 
-export function revisionDetails(revision: PageRevisionRecord): RevisionDetails {
+export function pageRevisionDetails(revision: PageRevisionRecord): RevisionDetails {
   return {
-    ...revisionSummary(revision),
+    ...pageRevisionSummary(revision),
     title: escapeActiveMarkup(revision.title),
     content: shownText(revision),
     content_format: revision.format,
@@ -89,13 +89,13 @@ function shownText({ format, text = [] }: PageRevisionRecord): string {
 function sanitized(html: string): string {
   let depth = 0;
   const onOpenTag = () => {
-    if (++depth > DOCUMENT_DEPTH_MAX) throw new RangeError('nested too deeply');
+    if (++depth > USER_JSON_DEPTH_MAX) throw new RangeError('nested too deeply');
   };
   try {
     return sanitizeHtml(html, { ...ALLOWED, onOpenTag, onCloseTag: () => depth-- });
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    return `<p>This page is nested deeper than ${DOCUMENT_DEPTH_MAX} levels.</p><pre>${escapeHtml(html)}</pre>`;
+    return `<p>This page is nested deeper than ${USER_JSON_DEPTH_MAX} levels.</p><pre>${escapeHtml(html)}</pre>`;
   }
 }
 

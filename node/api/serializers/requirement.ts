@@ -20,7 +20,7 @@ export const NULL_DEPENDENCY_STATUS: JsonObject = {
   cacheable: false,
 };
 
-export function packageStatus({ name, version, by, exact = false }: ResolvedPackage): JsonObject {
+export function serializeDependencyStatus({ name, version, by, exact = false }: ResolvedPackage): JsonObject {
   const common = { name, version: version ?? null, cacheable: false };
   if (by === 'nothing') return { ...NULL_DEPENDENCY_STATUS, ...common };
   return {

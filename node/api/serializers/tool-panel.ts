@@ -7,7 +7,7 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 const TEST_SECTION = 'test';
 
 /** Serialises the panel sections with their tools, for `GET /api/tools`. */
-export function sectionsWithTools(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject[] {
+export function serializeToolPanelSections(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject[] {
   return visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => ({
     ...sectionHead(id, name),
     elems: tools.map((tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true })),
@@ -55,6 +55,6 @@ export function isToolListed({ hidden, dataManager }: Tool, isAdmin: boolean): b
 }
 
 /** Returns the ids of tools in hidden sections, which are listed for scripts but not in the web client. */
-export function testToolIds(toolbox: Toolbox): Set<string> {
+export function getHiddenSectionToolIds(toolbox: Toolbox): Set<string> {
   return new Set(toolbox.sections().flatMap(({ hidden, tools }) => (hidden ? tools : [])));
 }

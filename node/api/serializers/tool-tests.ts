@@ -2,12 +2,12 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Tool, ToolParameter } from '../../toolbox/tool.js';
 import type {
-  Assertion,
-  TestCollection,
-  TestElement,
-  TestExpectation,
-  TestInput,
+  ExpectedCollectionElement,
   ToolTest,
+  ToolTestAssertion,
+  ToolTestDatasetChecks,
+  ToolTestInput,
+  ToolTestInputCollection,
 } from '../../toolbox/wrapper/test-case.js';
 
 export function serializeToolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | 'inputs'>, test: ToolTest): JsonObject {
@@ -48,13 +48,13 @@ export function serializeToolTest(tool: Pick<Tool, 'id' | 'version' | 'name' | '
 }
 
 /** Serialises a test input as a list of values, unless it is a collection or structured JSON. */
-function inputValue(input: TestInput): JsonValue {
+function inputValue(input: ToolTestInput): JsonValue {
   if (input.collection) return collectionOf(input.collection);
   if (input.json !== undefined) return input.json;
   return input.values ?? [input.value ?? null];
 }
 
-function collectionOf({ type, name, elements }: TestCollection): JsonObject {
+function collectionOf({ type, name, elements }: ToolTestInputCollection): JsonObject {
   return {
     model_class: 'TestCollectionDef',
     collection_type: type,
@@ -75,9 +75,9 @@ function dataNames(parameters: readonly ToolParameter[]): string[] {
   ]);
 }
 
-function filesOf(input: TestInput, data: ReadonlySet<string>): JsonValue[] {
+function filesOf(input: ToolTestInput, data: ReadonlySet<string>): JsonValue[] {
   if (input.collection) {
-    const inner = (collection: TestCollection): JsonValue[] =>
+    const inner = (collection: ToolTestInputCollection): JsonValue[] =>
       collection.elements.flatMap((one) =>
         one.collection ? inner(one.collection) : one.input ? fileOf(one.input) : [],
       );
@@ -86,12 +86,12 @@ function filesOf(input: TestInput, data: ReadonlySet<string>): JsonValue[] {
   return data.has(input.path.split('|').at(-1) ?? '') ? fileOf(input) : [];
 }
 
-function fileOf(input: TestInput): JsonValue[] {
+function fileOf(input: ToolTestInput): JsonValue[] {
   if (input.value === undefined) return [];
   return [[input.value, { value: input.value, ftype: input.ftype ?? null, dbkey: input.dbkey ?? null }]];
 }
 
-function elementTests(elements: readonly TestElement[]): JsonObject {
+function elementTests(elements: readonly ExpectedCollectionElement[]): JsonObject {
   return Object.fromEntries(
     elements.map((element) => [
       element.identifier,
@@ -102,7 +102,7 @@ function elementTests(elements: readonly TestElement[]): JsonObject {
   );
 }
 
-function expectation(wanted: TestExpectation): JsonObject {
+function expectation(wanted: ToolTestDatasetChecks): JsonObject {
   return {
     compare: wanted.compare,
     lines_diff: wanted.linesDiff,
@@ -125,7 +125,7 @@ function expectation(wanted: TestExpectation): JsonObject {
   };
 }
 
-function assertions(list: readonly Assertion[] | undefined): JsonValue {
+function assertions(list: readonly ToolTestAssertion[] | undefined): JsonValue {
   if (list === undefined) return null;
   return list.map(({ name, attributes, children }) => ({ tag: name, attributes, children: assertions(children) }));
 }

@@ -23,16 +23,16 @@ export const ANONYMOUS_USER: AnonymousUser = {
 };
 
 /** Serialises the current user for the client. An anonymous user has only disk usage fields. */
-export function currentUser(view: AccountView | undefined, accounts: Accounts): DetailedUser | AnonymousUser {
+export function serializeCurrentUser(view: AccountView | undefined, accounts: Accounts): DetailedUser | AnonymousUser {
   const record = view?.get('account', view.account);
   if (view === undefined || record === undefined) return ANONYMOUS_USER;
-  if (!isAnonymousAccount(record)) return detailedUser(record, view, accounts);
+  if (!isAnonymousAccount(record)) return serializeDetailedUser(record, view, accounts);
   const { bytes } = view.usage();
   const { quota_percent } = getUserQuotaFields(accounts, view, bytes);
   return { total_disk_usage: bytes, nice_total_disk_usage: formatGalaxySize(bytes), quota_percent };
 }
 
-export function detailedUser(record: AccountRecord, view: AccountView, accounts: Accounts): DetailedUser {
+export function serializeDetailedUser(record: AccountRecord, view: AccountView, accounts: Accounts): DetailedUser {
   const { bytes, tags } = view.usage();
   const quota = getUserQuotaFields(accounts, view, bytes);
   return {

@@ -16,10 +16,10 @@ import {
 } from '../../workflows/run-form.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
 import {
-  buildStepModel,
+  buildEditorStepModel,
+  type EditorStepModel,
+  type EditorStepModelDeps,
   findMissingWorkflowTools,
-  type StepModel,
-  type StepModelDeps,
 } from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
@@ -31,7 +31,7 @@ export function buildWorkflowRunForm(
   view: AccountView,
   { record, versions }: Workflow,
   { version, definition }: { version: number; definition: WorkflowDefinition },
-  deps: StepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
+  deps: EditorStepModelDeps & { datatypes: Pick<Datatypes, 'all' | 'accepts' | 'get'> },
 ): JsonObject {
   const { steps } = definition;
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
@@ -40,10 +40,10 @@ export function buildWorkflowRunForm(
     const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');
     throw workflowErrors('tools-missing', { tools, install: buildToolInstallHint(missing.map(({ id }) => id)) });
   }
-  const models = steps.map((step) => buildStepModel(step, deps));
+  const models = steps.map((step) => buildEditorStepModel(step, deps));
   const fieldsOf = createStepFieldLookup(deps);
   const shown = steps.map((step, index): JsonObject => {
-    const model = models[index] as StepModel;
+    const model = models[index] as EditorStepModel;
     const annotation = isDataDefault(step.state.default)
       ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
       : step.annotation;
@@ -92,7 +92,11 @@ export function buildWorkflowRunForm(
 }
 
 /** Returns the datatypes accepted by the steps that are connected to a workflow input. */
-function getAcceptedFormats(steps: readonly WorkflowStep[], models: readonly StepModel[], index: number): string[] {
+function getAcceptedFormats(
+  steps: readonly WorkflowStep[],
+  models: readonly EditorStepModel[],
+  index: number,
+): string[] {
   const found = steps.flatMap(({ connections }, to) =>
     connections
       .filter(({ from }) => from.step === index)
@@ -123,11 +127,11 @@ export function listReplacementParameters({ actions, subworkflow }: WorkflowStep
   return [...new Set([...own, ...inner.flatMap(listReplacementParameters).filter((name) => !labels.has(name))])];
 }
 
-export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: StepModelDeps): JsonObject {
+export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: EditorStepModelDeps): JsonObject {
   return {
     name,
     steps: steps.map((step, index): JsonObject => {
-      const model = buildStepModel(step, deps);
+      const model = buildEditorStepModel(step, deps);
       const common = {
         order_index: index,
         type: step.type,

@@ -13,7 +13,7 @@ import { isInputStepType } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { serializePostJobActions } from '../../workflows/ga.js';
 import { parseTrsUrl } from '../../workflows/registries.js';
-import { buildStepModel, type StepModelDeps } from '../../workflows/step-model.js';
+import { buildEditorStepModel, type EditorStepModelDeps } from '../../workflows/step-model.js';
 import { loadWorkflowDefinition } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { emailHash } from './history.js';
@@ -137,12 +137,12 @@ export function getSubworkflowContentId({ subworkflow, rest }: WorkflowStep): st
 /** Serialises a workflow for the client's editor (`download?style=editor`). */
 export function serializeWorkflowForEditor(
   { version, definition }: { version: number; definition: WorkflowDefinition },
-  deps: StepModelDeps,
+  deps: EditorStepModelDeps,
 ): JsonObject {
   const { name, annotation, tags, comments, report, rest, steps } = definition;
   const upgrades: { [index: string]: JsonObject } = {};
   const shown = steps.map((step, index): [number, JsonObject] => {
-    const { changes, ...model } = buildStepModel(step, deps);
+    const { changes, ...model } = buildEditorStepModel(step, deps);
     if (changes.length > 0) upgrades[index] = { [model.name]: escapeActiveMarkup(changes.join(' ')) };
     return [index, editorStep(step, index, model)];
   });
@@ -168,7 +168,7 @@ export function serializeWorkflowForEditor(
 function editorStep(
   step: WorkflowStep,
   id: number,
-  model: Omit<ReturnType<typeof buildStepModel>, 'changes'>,
+  model: Omit<ReturnType<typeof buildEditorStepModel>, 'changes'>,
 ): JsonObject {
   const { type, tool, label, annotation, uuid, when, position, outputs, actions } = step;
   const kinds = new Map(model.inputs.map((one) => [one.name, one.input_type]));

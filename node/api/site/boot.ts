@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { getCsrfToken } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
-import { currentUser } from '../serializers/user.js';
+import { serializeCurrentUser } from '../serializers/user.js';
 import { buildClientConfiguration } from './configuration.js';
 
 export interface ClientBootstrapData {
@@ -48,7 +48,7 @@ export function createClientBootstrap(
       ...(url === undefined ? {} : { network: { url, ...page } }),
       options: {
         root: '/',
-        user: currentUser(view, deps.accounts),
+        user: serializeCurrentUser(view, deps.accounts),
         config: {
           ...buildClientConfiguration({ ...deps, server }, request.caller, startedAt),
           active_view: 'analysis',

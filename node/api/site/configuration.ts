@@ -5,13 +5,13 @@
 
 import type { FastifyInstance } from 'fastify';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
-import { needsVerification } from '../../accounts/admission/policy.js';
+import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
 import { getCallerFileSources } from '../uploads/allowed-sources.js';
@@ -87,7 +87,7 @@ function mastheadTheme(color: string, text: string, chosen: string): Record<stri
 
 export function buildClientConfiguration(
   deps: Pick<ApiDeps, ConfigurationUses> & WithNetwork,
-  caller: Pick<Caller, 'admin' | 'isActing' | 'account' | 'view' | 'via'>,
+  caller: Pick<ApiCaller, 'admin' | 'isActing' | 'account' | 'view' | 'via'>,
   startedAt: number,
 ) {
   const { options, identity } = deps;
@@ -108,7 +108,7 @@ export function buildClientConfiguration(
     allow_user_impersonation: options.allowUserImpersonation,
     // In a network, users of other institutions may be sent to this sign-in page and need its password form.
     disable_local_accounts: options['accounts.providerOnly'] && deps.server?.networkUrl?.() === undefined,
-    user_activation_on: needsVerification(options, 'user'),
+    user_activation_on: needsEmailVerification(options, 'user'),
     enable_account_interface: true,
     enable_oidc: options['openid.providers'].length > 0,
     oidc: Object.fromEntries(
@@ -196,7 +196,7 @@ export function buildClientConfiguration(
 }
 
 /** Builds the HTML banner shown during impersonation, with a link back to the administrator's account. */
-function impersonationBanner({ account, view }: Pick<Caller, 'account' | 'view'>): string {
+function impersonationBanner({ account, view }: Pick<ApiCaller, 'account' | 'view'>): string {
   const email = view?.get('account', account ?? '')?.email ?? '';
   return `You are impersonating ${escapeHtml(email)}. <a href="${END_IMPERSONATION_PATH}">Go back to your own account</a>`;
 }

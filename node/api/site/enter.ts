@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
-import { nonceHash, type Ticket } from '../../../protocol/trust/ticket.js';
+import { nonceHash, type SignInTicket } from '../../../protocol/trust/ticket.js';
 import type { SignInTicketRedeemer } from '../../accounts/auth/tickets.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { type AccountHomeGate, waitForAccountArrival } from '../../network/homes/home-gate.js';
@@ -18,7 +18,7 @@ import { renderInterstitialPage } from '../http/entry-page.js';
 import { clearHandOffCookies } from '../http/hand-off.js';
 import { clearRedirectCounter, toSafeRedirectPath } from '../http/moved.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 export const TICKET_SIGN_IN_PATH = '/galaxy-node/enter';
 const NONCE_COOKIE = 'galaxynonce';
@@ -45,7 +45,7 @@ export function ticketSignInRoutes({
 }: TicketSignInDeps): RouteFile {
   return (app, { accounts, audit, identity, options, random, clock, log, server }) => {
     app.get(TICKET_SIGN_IN_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
-      const params = parse(query, request.query);
+      const params = parseRequestInput(query, request.query);
       const to = toSafeRedirectPath(params.to);
       const network = server.networkUrl?.();
       reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
@@ -62,7 +62,7 @@ export function ticketSignInRoutes({
         return reply.redirect(`${network}/network/ticket?${search}`, 303);
       }
 
-      let ticket: Ticket;
+      let ticket: SignInTicket;
       try {
         ticket = await tickets.accept(params.ticket, known);
       } catch (error) {

@@ -1,7 +1,7 @@
 /**
- * Hooks that proxy requests for accounts served by other nodes (docs/operate/entrances.md). An entrance proxies for all users,
- * any node for its own institution's scripts, and every node for all users while the coordinator is down.
- * These hooks only identify the account; the serving node checks the credentials.
+ * Hooks that proxy requests for accounts served by other nodes (docs/operate/entrances.md). An entrance proxies for all
+ * users, any node for its own institution's scripts, and every node for all users while the coordinator is down. These
+ * hooks only identify the account; the serving node checks the credentials.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
@@ -20,7 +20,7 @@ import {
 import { handleNetworkHostRequest } from '../entrance/network-name.js';
 import { getRequestUserRef, hasApiCredentials, isAddressedToNetwork, parseLoginField } from '../entrance/requests.js';
 import { isInteractiveToolHost } from '../entrance/tool-origin.js';
-import { isAdministrationRequest, isDirectRequest, markForHomeRouting } from '../http/administration.js';
+import { isAdministrationRequest, isUnproxiedRequest, markForHomeRouting } from '../http/administration.js';
 import { getBufferedBody } from '../http/bodies.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
@@ -30,7 +30,7 @@ const PAGE_RETRY_SECONDS = 5;
 const NO_BUFFERING = new ReplayBufferBudget({ eachMax: 0, allMax: 0 });
 
 /** Installs the hooks that proxy requests to an account's home node. Call before `installAuth`. */
-export function installFallbackRouting(app: FastifyInstance, context: ApiContext): void {
+export function installHomeNodeProxying(app: FastifyInstance, context: ApiContext): void {
   const share = new ReplayBufferBudget();
 
   app.addHook('onRequest', async (request, reply) => {
@@ -108,7 +108,7 @@ function administersHere(request: FastifyRequest, { accounts }: ApiContext, user
  * Whether to proxy the request even while the coordinator is up. Browsers at a node's own URL are redirected instead.
  */
 function isAlwaysProxied(request: FastifyRequest, context: ApiContext): boolean {
-  return isDirectRequest(request) && (hasApiCredentials(request) || isAddressedToNetwork(request, context));
+  return isUnproxiedRequest(request) && (hasApiCredentials(request) || isAddressedToNetwork(request, context));
 }
 
 function sendRetryPage(request: FastifyRequest, reply: FastifyReply, why: string): FastifyReply {

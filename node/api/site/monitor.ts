@@ -4,7 +4,7 @@ import { createEventLoopHooks } from '../../../protocol/ops/monitor/loop-hooks.j
 import { MONITOR_PATHS, type MonitorHttpHooks } from '../../../protocol/ops/monitor/monitor.js';
 
 /** Installs the monitoring routes and hooks. Call before adding other hooks, so that rejected requests are counted. */
-export function installMonitor(app: FastifyInstance, monitor: MonitorHttpHooks): void {
+export function installHealthAndMetricsRoutes(app: FastifyInstance, monitor: MonitorHttpHooks): void {
   for (const path of MONITOR_PATHS) {
     // Public routes wait neither for startup nor for authentication.
     app.all(path, { config: { public: true } }, async (request, reply) => {

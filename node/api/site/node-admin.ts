@@ -2,12 +2,12 @@
 import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { OptionChangeResult } from '../../../protocol/runtime/config/live-options.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { UserSummary } from '../../accounts/user-summary.js';
 import { type AdminOverview, WEB_EDITABLE_OPTIONS } from '../../status/overview.js';
 import { requireAdmin } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 export interface NodeAdminDeps {
   overview: Pick<AdminOverview, 'report'>;
@@ -43,7 +43,7 @@ export function nodeAdminRoutes({
   return (app) => {
     const handlers = {
       '/api/node/admin': async () => overview.report(),
-      '/api/node/admin/can-stop': () => within(clock, CAN_STOP_MS, undefined, canStop),
+      '/api/node/admin/can-stop': () => runWithTimeout(clock, CAN_STOP_MS, undefined, canStop),
       '/api/node/admin/users': async () => {
         const all = (await users()).filter(({ state }) => state !== 'deleted');
         return { largest: all.slice(0, USERS_SHOWN), total: all.length };
@@ -60,7 +60,7 @@ export function nodeAdminRoutes({
 
     app.put('/api/node/admin/switches', async (request) => {
       requireAdmin(request);
-      const { option, value } = parse(switchBody, request.body);
+      const { option, value } = parseRequestInput(switchBody, request.body);
       const by = `the page /node, as ${request.caller.account ?? 'the master key'}`;
       const { overruledBy = null } = await setOption(option, value, by);
       return { switches: overview.report().switches, overruledBy };

@@ -4,7 +4,7 @@ import type { NodeStatusReporter } from '../../status/node-status.js';
 import { requireAccount, requireAuthenticated } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { RouteFile } from '../http/route-file.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const listQuery = z.object({ history: entityId.optional() });
 
@@ -18,7 +18,7 @@ export function nodeStatusRoutes({ status }: { status: NodeStatusReporter }): Ro
 
     app.get('/api/node/datasets', async (request, reply) => {
       const { view } = requireAccount(request);
-      const { history } = parse(listQuery, request.query);
+      const { history } = parseRequestInput(listQuery, request.query);
       reply.header('cache-control', 'no-store');
       return status.datasets(view, history);
     });

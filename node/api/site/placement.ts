@@ -12,16 +12,16 @@ import type { UserPlacementService } from '../../commands/user-placement.js';
 import { hasKeyInUrl } from '../entrance/requests.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const user = z.object({ user_id: entityIdSchema });
 const change = z.strictObject({ localOnly: z.boolean() });
 
-export function placementRoutes(users: UserPlacementService): RouteFile {
+export function dataPlacementRoutes(users: UserPlacementService): RouteFile {
   return (app, { accounts }) => {
     const administered = async (request: FastifyRequest) => {
       requireAdmin(request);
-      const id = parse(user, request.params).user_id;
+      const id = parseRequestInput(user, request.params).user_id;
       if (isAccountPurged((await accounts.administration.user(id)).view)) throw accountErrors('not-found', { id });
       return id;
     };
@@ -31,7 +31,7 @@ export function placementRoutes(users: UserPlacementService): RouteFile {
     });
     app.get('/api/users/:user_id/placement', async (request) => users.report(await administered(request)));
     app.put('/api/users/:user_id/placement', async (request) =>
-      users.set(await administered(request), parse(change, request.body).localOnly),
+      users.set(await administered(request), parseRequestInput(change, request.body).localOnly),
     );
   };
 }

@@ -6,7 +6,7 @@ import { peerId } from '../../../protocol/calls/shapes.js';
 import type { NetworkAccountsClient } from '../../network/network-client.js';
 import { requireAccount } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const choice = z.object({ node: peerId });
 
@@ -18,7 +18,7 @@ export function preferredNodeRoutes({ prefer }: Pick<NetworkAccountsClient, 'pre
     });
 
     app.put('/api/node/preferred', async (request) =>
-      prefer(requireAccount(request).account, parse(choice, request.body).node),
+      prefer(requireAccount(request).account, parseRequestInput(choice, request.body).node),
     );
   };
 }

@@ -3,12 +3,12 @@
  * coordinator fetches it as a browser would. The signature is valid for no other purpose.
  */
 import { z } from 'zod';
-import { REACHABILITY_KIND, REACHABILITY_PATH } from '../../../protocol/calls/join.js';
+import { REACHABILITY_PATH, REACHABILITY_TOKEN_KIND } from '../../../protocol/calls/join.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { signToken } from '../../../protocol/trust/signed.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const reachabilityErrors = defineErrors('reachability', {
   'too-many': {
@@ -31,7 +31,7 @@ export function reachabilityRoutes({ signer }: { signer: Signer }): RouteFile {
     let since = clock.monotonic();
     let signed = 0;
     app.get(REACHABILITY_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
-      const { nonce } = parse(query, request.query);
+      const { nonce } = parseRequestInput(query, request.query);
       const now = clock.monotonic();
       if (now - since >= MINUTE_MS) {
         since = now;
@@ -40,7 +40,7 @@ export function reachabilityRoutes({ signer }: { signer: Signer }): RouteFile {
       if (signed >= SIGNED_PER_MINUTE_MAX) throw reachabilityErrors('too-many');
       signed += 1;
       reply.header('cache-control', 'no-store');
-      return { token: signToken(signer, REACHABILITY_KIND, { nonce }) };
+      return { token: signToken(signer, REACHABILITY_TOKEN_KIND, { nonce }) };
     });
   };
 }

@@ -4,14 +4,14 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 type Schemas = components['schemas'];
 
 const params = z.object({ id: z.string().max(255) });
 
 export const tourRoutes: Routes<'tours'> = (app, { tours }) => {
-  const idIn = (request: FastifyRequest) => parse(params, request.params).id;
+  const idIn = (request: FastifyRequest) => parseRequestInput(params, request.params).id;
 
   app.get(
     '/api/tours',

@@ -5,13 +5,13 @@
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
+import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
 import { configuredImage, getToolContainers } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, integerParam, parse, stringListParam } from '../http/validation.js';
+import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { NULL_DEPENDENCY_STATUS, toolRequirements } from '../serializers/requirement.js';
 import { uniqueToolsById } from './tool-dependencies.js';
 
@@ -43,7 +43,7 @@ type ResolveQuery = z.output<typeof query>;
 
 export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { toolbox, options }) => {
   const images = options['tools.container']?.images ?? {};
-  const ofPackages = (from: ImageSource, type: Image['type']) => (tool: Tool) => {
+  const ofPackages = (from: ContainerImageSource, type: Image['type']) => (tool: Tool) => {
     const chosen = toolbox.packageImage?.(tool);
     return chosen?.from === from ? [{ type, identifier: chosen.image }] : [];
   };
@@ -100,20 +100,20 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
 
   app.get('/api/container_resolvers/:index', async (request) => {
     requireAdmin(request);
-    return serializeResolver(at(parse(query, request.params).index ?? 0));
+    return serializeResolver(at(parseRequestInput(query, request.params).index ?? 0));
   });
 
   for (const [name, respond] of Object.entries({ resolve: one, toolbox: all })) {
     for (const place of ['', '/:index']) {
       app.get(`/api/container_resolvers${place}/${name}`, async (request) => {
         requireAdmin(request);
-        const wanted = parse(query, { ...(request.query as object), ...(request.params as object) });
+        const wanted = parseRequestInput(query, { ...(request.query as object), ...(request.params as object) });
         if (wanted.index !== undefined) at(wanted.index);
         return respond(wanted);
       });
       app.post(`/api/container_resolvers${place}/${name}/install`, async (request) => {
         requireAdmin(request);
-        const wanted = parse(query, { ...(request.body as object | null), ...(request.params as object) });
+        const wanted = parseRequestInput(query, { ...(request.body as object | null), ...(request.params as object) });
         if (wanted.index !== undefined) at(wanted.index);
         return respond(wanted);
       });

@@ -5,7 +5,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type DynamicTool, getDynamicToolId } from '../../toolbox/user-tool/dynamic-tools.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 const params = z.object({ id: z.string().max(64) });
@@ -18,7 +18,7 @@ const createBody = z.object({
 });
 
 export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools }) => {
-  const idIn = (request: FastifyRequest) => parse(params, request.params).id;
+  const idIn = (request: FastifyRequest) => parseRequestInput(params, request.params).id;
 
   app.get('/api/dynamic_tools', async () => dynamicTools.list().map(serializeTool));
 
@@ -26,7 +26,7 @@ export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools })
 
   app.post('/api/dynamic_tools', async (request) => {
     requireAdmin(request);
-    const { representation, uuid, active, hidden } = parse(createBody, request.body);
+    const { representation, uuid, active, hidden } = parseRequestInput(createBody, request.body);
     return serializeTool(
       await dynamicTools.create({
         representation: representation as JsonObject,

@@ -1,4 +1,6 @@
-/** Shared by the routes that run tools: reads the tool and its options from a request, and reports invalid parameters. */
+/**
+ * Shared by the routes that run tools: reads the tool and its options from a request, and reports invalid parameters.
+ */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -8,7 +10,7 @@ import type { Tool } from '../../toolbox/tool.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing } from '../http/seek-tools.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 
 /** Finds a tool by id and version. As in Galaxy, `latest` or an unknown version resolves to the newest. */
 export function findTool(
@@ -59,7 +61,7 @@ export async function runTool(
     inputs,
     usesJobCache: options.reuses === true,
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
-    replacedJob: () => (failed === undefined || failed === null ? undefined : parse(entityId, failed)),
+    replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
   });
   if (!('errors' in result)) return result;
   const reasons = Object.entries(result.errors).map(([parameter, reason]) => `${parameter}: ${reason}`);

@@ -11,15 +11,15 @@ import { GENOME_DATA_TABLES } from '../../data/visualizations/initial-config.js'
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import {
   columnNames,
+  type DataTableRowDetails,
   getTableRowDetails,
   removeDataTableRow,
-  type TableRowDetails,
 } from '../../toolbox/data-tables/table-fields.js';
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseRange } from '../http/ranges.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const MODEL = 'TabularToolDataTable';
 
@@ -30,13 +30,13 @@ const removed = z.object({ values: z.string().min(1).max(100_000) });
 
 export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
   const tableOf = (params: unknown): DataTable => {
-    const { table: name } = parse(tableParams, params);
+    const { table: name } = parseRequestInput(tableParams, params);
     const table = tables.table(name);
     if (table === undefined) throw apiErrors('no-such', { what: 'data table', id: name });
     return table;
   };
-  const fieldOf = async (params: unknown): Promise<TableRowDetails> => {
-    const { field: value } = parse(fieldParams, params);
+  const fieldOf = async (params: unknown): Promise<DataTableRowDetails> => {
+    const { field: value } = parseRequestInput(fieldParams, params);
     const field = await getTableRowDetails(tableOf(params), value);
     if (field === undefined) throw apiErrors('no-such', { what: 'data table entry', id: value });
     return field;
@@ -55,7 +55,7 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
   app.delete('/api/tool_data/:table', async (request) => {
     requireAdmin(request);
     const { name } = tableOf(request.params);
-    const { values } = parse(removed, request.body);
+    const { values } = parseRequestInput(removed, request.body);
     removeDataTableRow(tables, name, values.split('\t'));
     return serializeTable(tableOf(request.params));
   });
@@ -76,7 +76,7 @@ export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
 
   app.get('/api/tool_data/:table/fields/:field/files/:file', async (request, reply) => {
     requireReader(request);
-    const { file: name } = parse(fileParams, request.params);
+    const { file: name } = parseRequestInput(fileParams, request.params);
     const file = [...(await fieldOf(request.params)).files.keys()].find((one) => basename(one) === name);
     if (file === undefined) throw apiErrors('no-such', { what: 'data table file', id: name });
     return sendFile(request, reply, file);

@@ -10,8 +10,8 @@ import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { requireFound } from '../http/errors.js';
 import { commaListSchema } from '../http/queries.js';
-import { parse } from '../http/validation.js';
-import { packageStatus, toolRequirements } from '../serializers/requirement.js';
+import { parseRequestInput } from '../http/validation.js';
+import { serializeDependencyStatus, toolRequirements } from '../serializers/requirement.js';
 
 const summaryQuery = z.object({
   index_by: z.enum(['requirements', 'tools']).default('requirements'),
@@ -23,7 +23,7 @@ const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).ma
 export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
   app.get('/api/dependency_resolvers/toolbox', async (request) => {
     requireAdmin(request);
-    const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parse(summaryQuery, request.query);
+    const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parseRequestInput(summaryQuery, request.query);
     const rows = new Map<string, { requirements: JsonObject[]; status: JsonObject[]; tool_ids: string[] }>();
     for (const tool of uniqueToolsById(toolbox.tools())) {
       if (wanted !== undefined && by === 'tools' && !wanted.includes(tool.id)) continue;
@@ -34,17 +34,22 @@ export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox
       const key = by === 'tools' ? tool.id : JSON.stringify(requirements);
       const row = rows.get(key);
       if (row) row.tool_ids.push(tool.id);
-      else rows.set(key, { requirements, status: packages.map(packageStatus), tool_ids: [tool.id] });
+      else rows.set(key, { requirements, status: packages.map(serializeDependencyStatus), tool_ids: [tool.id] });
     }
     return [...rows.values()];
   });
 
   app.post('/api/dependency_resolvers/toolbox/install', async (request) => {
     requireAdmin(request);
-    const tools = parse(installBody, request.body).tool_ids.map((id) => requireFound(toolbox.tool(id), 'tool', id));
+    const tools = parseRequestInput(installBody, request.body).tool_ids.map((id) =>
+      requireFound(toolbox.tool(id), 'tool', id),
+    );
     const reasons = await sheds.installPrograms?.(tools.map(({ id }) => id));
     if (reasons !== undefined) throw shedErrors('no-programs', { reasons });
-    return tools.map((tool) => ({ tool_ids: [tool.id], status: toolbox.packages?.(tool).map(packageStatus) ?? [] }));
+    return tools.map((tool) => ({
+      tool_ids: [tool.id],
+      status: toolbox.packages?.(tool).map(serializeDependencyStatus) ?? [],
+    }));
   });
 
   // No environment is offered for removal, because another Galaxy may share the conda installation.

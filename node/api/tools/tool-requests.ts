@@ -5,11 +5,11 @@
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ToolRequestRecord } from '../../../protocol/account/records.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendJsonString } from '../http/text.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { findToolToRun, runTool } from './run-tool.js';
 
 type Uses =
@@ -39,8 +39,8 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   const { histories, toolRequests } = deps;
 
   app.post('/api/jobs', async (request, reply) => {
-    const caller = requireAnyAccount(request);
-    const body = parse(jobBody, request.body);
+    const caller = requireUserOrAnonymousAccount(request);
+    const body = parseRequestInput(jobBody, request.body);
     const name = body.tool_uuid ?? body.tool_id;
     if (!name) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
     const tool = await findToolToRun(deps, request, name, body.tool_version);
@@ -60,7 +60,7 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/tool_requests/:id', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const record = toolRequests.get(view, entityIdParam(request.params));
     return {
       ...serializeRequest(record),
@@ -74,13 +74,13 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/tool_requests/:id/state', async (request, reply) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     toolRequests.get(view, entityIdParam(request.params));
     return sendJsonString(reply, 'submitted');
   });
 
   app.get('/api/histories/:id/tool_requests', async (request) => {
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
     return toolRequests.ofHistory(view, id).map(serializeRequest);
   });

@@ -17,7 +17,7 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { renderInterstitialPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
 import { getRequestBaseUrl } from '../http/request-address.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { parseUrlUploadSource } from '../uploads/upload-source.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
 
@@ -44,7 +44,7 @@ export const dataSourceToolRoutes: Routes<Uses> = (app, deps) => {
   };
 
   app.get(`${PATH}/data_source_redirect`, async (request, reply) => {
-    const { tool_id: id } = parse(toolQuery, request.query);
+    const { tool_id: id } = parseRequestInput(toolQuery, request.query);
     const found = sourceTool(id);
     if (found === undefined) throw apiErrors('no-such', { what: 'data source', id });
     if (isAnonymousCaller(request.caller)) return signInFirst(request, reply);
@@ -58,7 +58,10 @@ export const dataSourceToolRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post(PATH, { config: { public: true } }, async (request, reply) => {
-    const siteParams = { ...parse(siteParamsSchema, request.query), ...parse(siteParamsSchema, request.body) };
+    const siteParams = {
+      ...parseRequestInput(siteParamsSchema, request.query),
+      ...parseRequestInput(siteParamsSchema, request.body),
+    };
     const query = new URLSearchParams(siteParams).toString();
     if (query.length > FORM_CHARS_MAX) {
       throw apiErrors('bad-parameter', {
@@ -74,7 +77,7 @@ export const dataSourceToolRoutes: Routes<Uses> = (app, deps) => {
     // For tools that are not data sources, fall through to the web client's page.
     if (found === undefined) return reply.callNotFound();
     const { tool, source } = found;
-    const { [TOKEN_PARAM]: visit, key: _, ...siteParams } = parse(siteParamsSchema, request.query);
+    const { [TOKEN_PARAM]: visit, key: _, ...siteParams } = parseRequestInput(siteParamsSchema, request.query);
     const translated = translateDataSourceResponse(source, siteParams);
     if (!translated.URL)
       return reply.redirect(`${PATH}/data_source_redirect?tool_id=${encodeURIComponent(tool.id)}`, 302);

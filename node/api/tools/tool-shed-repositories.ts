@@ -1,19 +1,22 @@
-/** /api/tool_shed_repositories: what BioBlend and Ephemeris call to list, install and remove tools. For administrators only. */
+/**
+ * /api/tool_shed_repositories: what BioBlend and Ephemeris call to list, install and remove tools. For administrators
+ * only.
+ */
 import { z } from 'zod';
 import {
+  changesetRevisionSchema,
   formatRepositoryLabel,
   getShedRepositoryKey,
   parseShedOrigin,
-  revision,
   shedHost,
   shedNameSchema,
   shedUrlSchema,
 } from '../../toolbox/shed/names.js';
-import type { RepositoryState } from '../../toolbox/shed/shed-service.js';
+import type { ToolShedInstallStatus } from '../../toolbox/shed/shed-service.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 
 const PATH = '/api/tool_shed_repositories';
 
@@ -29,9 +32,11 @@ const named = z.object({
   tool_shed_url: shedUrlSchema,
   name: shedNameSchema,
   owner: shedNameSchema,
-  changeset_revision: revision,
+  changeset_revision: changesetRevisionSchema,
 });
-/** `install_tool_dependencies` is not read: it asks for the Tool Shed's own package recipes, which conda has replaced. */
+/**
+ * `install_tool_dependencies` is not read: it asks for the Tool Shed's own package recipes, which conda has replaced.
+ */
 const installBody = named.extend({
   install_repository_dependencies: booleanParam.nullish(),
   install_resolver_dependencies: booleanParam.nullish(),
@@ -42,17 +47,17 @@ const withId = z.object({ id: entityId });
 
 export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   const byId = async (given: unknown) => {
-    const { id } = parse(withId, given);
+    const { id } = parseRequestInput(withId, given);
     return requireFound(await sheds.get(id), 'repository', id);
   };
-  const remove = async (one: RepositoryState) => {
+  const remove = async (one: ToolShedInstallStatus) => {
     await sheds.remove(one);
     return { message: `The repository named ${one.name} has been removed.` };
   };
 
   app.get(PATH, async (request) => {
     requireAdmin(request);
-    const { name, owner, changeset, deleted, uninstalled } = parse(listQuery, request.query);
+    const { name, owner, changeset, deleted, uninstalled } = parseRequestInput(listQuery, request.query);
     // Removed repositories leave no record, so these filters match nothing.
     if (deleted || uninstalled) return [];
     const fits = (wanted: string | undefined, held: string) => wanted === undefined || wanted === held;
@@ -63,7 +68,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
 
   app.get(`${PATH}/check_for_updates`, async (request) => {
     requireAdmin(request);
-    const { id } = parse(withId.partial(), request.query);
+    const { id } = parseRequestInput(withId.partial(), request.query);
     const all = await sheds.list();
     const held = new Set(all.map((one) => `${getShedRepositoryKey(one)}@${one.revision}`));
     const toCheck =
@@ -86,7 +91,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   for (const path of [`${PATH}/new/install_repository_revision`, `${PATH}/install_repository_revision`]) {
     app.post(path, async (request) => {
       requireAdmin(request);
-      const body = parse(installBody, request.body);
+      const body = parseRequestInput(installBody, request.body);
       const added = await sheds.install(
         {
           shed: body.tool_shed_url,
@@ -110,7 +115,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
 
   app.delete(PATH, async (request) => {
     requireAdmin(request);
-    const { tool_shed_url: shed, owner, name, changeset_revision: at } = parse(named, request.query);
+    const { tool_shed_url: shed, owner, name, changeset_revision: at } = parseRequestInput(named, request.query);
     const key = getShedRepositoryKey({ shed: parseShedOrigin(shed), owner, name });
     const found = (await sheds.list()).find((one) => getShedRepositoryKey(one) === key && one.revision === at);
     if (found !== undefined) return remove(found);
@@ -123,7 +128,7 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
   });
 };
 
-function serializeRepository({ id, shed, owner, name, revision: at, number, status, error }: RepositoryState) {
+function serializeRepository({ id, shed, owner, name, revision: at, number, status, error }: ToolShedInstallStatus) {
   return {
     model_class: 'ToolShedRepository',
     id,

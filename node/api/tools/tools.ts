@@ -14,19 +14,19 @@ import { getVersionlessToolId } from '../../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { isYaml } from '../../toolbox/wrapper/wrapper-file.js';
-import { requireAdmin, requireAnyAccount } from '../http/auth.js';
+import { requireAdmin, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { LazyJsonList } from '../http/long-json.js';
 import { matchesIfNoneMatch } from '../http/ranges.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { isWebClient } from '../http/web-client.js';
 import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
 import { jobSummary } from '../serializers/job.js';
 import { serializeCollectionLazily } from '../serializers/long-collection.js';
-import { packageStatus, toolRequirements } from '../serializers/requirement.js';
-import { isToolListed, sectionsWithTools, testToolIds } from '../serializers/tool-panel.js';
+import { serializeDependencyStatus, toolRequirements } from '../serializers/requirement.js';
+import { getHiddenSectionToolIds, isToolListed, serializeToolPanelSections } from '../serializers/tool-panel.js';
 import { serializeToolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveUploadItems, submitUpload } from '../uploads/uploads.js';
@@ -102,7 +102,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   const { toolbox, histories, datasets, collections } = deps;
 
   app.get('/api/tools', async (request) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     if (query.q !== undefined) return search(deps, query.q, request.caller.admin);
     const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
     if (query.tool_id !== undefined) {
@@ -115,10 +115,11 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
         )
         .map(describe);
     }
-    if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin, !isWebClient(request));
+    if (query.in_panel ?? true) return serializeToolPanelSections(toolbox, request.caller.admin, !isWebClient(request));
     // The web client shows this flat list to users, so omit the test tools for non-administrators.
     const { via, admin } = request.caller;
-    const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();
+    const unseen =
+      (via === 'session' || via === 'visitor') && !admin ? getHiddenSectionToolIds(toolbox) : new Set<string>();
     return toolbox
       .tools()
       .filter((tool) => isToolListed(tool, admin) && !unseen.has(getVersionlessToolId(tool)))
@@ -129,10 +130,10 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(toolRequirements));
 
   app.post('/api/tools', async (request, reply) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { fields, files } = await readForm(request, deps.uploads);
     try {
-      const body = parse(runBody, fields);
+      const body = parseRequestInput(runBody, fields);
       if (!body.tool_id && !body.tool_uuid) {
         throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
       }
@@ -160,7 +161,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   // Use one wildcard route, because tool ids may contain slashes. The last path segment selects the sub-resource.
   app.get('/api/tools/*', async (request, reply) => {
     const { id, part } = splitToolPath(toolPath(request));
-    const query = parse(showQuery, request.query);
+    const query = parseRequestInput(showQuery, request.query);
     const version = query.tool_version ?? query.version;
     if (part === undefined) {
       return toolbox.describe(await findToolToRun(deps, request, query.tool_uuid ?? id, version), {
@@ -171,7 +172,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     const tool = await findToolToRun(deps, request, query.tool_uuid ?? id, version);
     switch (part) {
       case 'build':
-        return buildForm(deps, request, tool, parse(buildBody, request.query));
+        return buildForm(deps, request, tool, parseRequestInput(buildBody, request.query));
       case 'citations':
         return tool.citations.map(({ type, content }) => ({ format: 'bibtex', type, content }));
       case 'raw_tool_source':
@@ -180,7 +181,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
           .header('language', isYaml(tool.file) ? 'yaml' : 'xml')
           .send(tool.source);
       case 'requirements':
-        return toolbox.packages?.(tool).map(packageStatus) ?? toolRequirements(tool);
+        return toolbox.packages?.(tool).map(serializeDependencyStatus) ?? toolRequirements(tool);
       case 'inputs':
         return toolbox.definitions?.(tool) ?? [];
       case 'parameter_request_schema':
@@ -210,8 +211,8 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/tools/*', async (request, reply) => {
     const { id, part } = splitToolPath(toolPath(request));
     if (part === 'convert') {
-      const caller = requireAnyAccount(request);
-      const { src, id: source, history_id: wanted } = parse(conversionBody, request.body);
+      const caller = requireUserOrAnonymousAccount(request);
+      const { src, id: source, history_id: wanted } = parseRequestInput(conversionBody, request.body);
       const tool = findTool(deps, request, id, undefined);
       const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
@@ -224,12 +225,12 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       const tool = findTool(deps, request, id, undefined);
       const error = await deps.sheds.installPrograms?.([tool.id]);
       return (toolbox.packages?.(tool) ?? []).map((one) => ({
-        ...packageStatus(one),
+        ...serializeDependencyStatus(one),
         ...(error && !one.exact && { error_message: error }),
       }));
     }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
-    const body = parse(buildBody, request.body);
+    const body = parseRequestInput(buildBody, request.body);
     const tool = await findToolToRun(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
     return buildForm(deps, request, tool, body);
   });
@@ -298,13 +299,13 @@ async function buildForm(
   body: z.output<typeof buildBody>,
 ): Promise<JsonObject> {
   const { toolbox, histories } = deps;
-  const { view } = requireAnyAccount(request);
+  const { view } = requireUserOrAnonymousAccount(request);
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : parseJsonField(body.inputs ?? {}, 'inputs');
   if (history) await preloadFormOptions(view, history, deps);
   await toolbox.loadChoices?.(tool);
-  return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
+  return toolbox.form(tool, createToolContext(view, history?.id ?? '', deps), parseRequestInput(inputsSchema, inputs));
 }
 
 const inputsSchema = z.record(z.string(), z.json());
@@ -313,12 +314,12 @@ const inputsSchema = z.record(z.string(), z.json());
  * Collects tool inputs from the `inputs` field (object or JSON string) and from legacy top-level `param|name` fields.
  */
 function inputsOf(fields: Record<string, unknown>): JsonObject {
-  const inner = parse(inputsSchema, parseJsonField(fields.inputs ?? {}, 'inputs'));
+  const inner = parseRequestInput(inputsSchema, parseJsonField(fields.inputs ?? {}, 'inputs'));
   const legacy: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
     if (name.slice(1, -1).includes('|')) legacy[name] = parseJsonField(value, name);
   }
-  return { ...parse(inputsSchema, legacy), ...inner } as JsonObject;
+  return { ...parseRequestInput(inputsSchema, legacy), ...inner } as JsonObject;
 }
 
 function serializeToolRun(

@@ -8,7 +8,7 @@ import { buildRuntimeInputsSchema } from '../../toolbox/parameters/parameter-sch
 import type { UserTool } from '../../toolbox/user-tool/user-tools.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 type ToolResponse = components['schemas']['UnprivilegedToolResponse'];
@@ -29,7 +29,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
   const uuidIn = (request: FastifyRequest) => (request.params as { uuid: string }).uuid.toLowerCase();
 
   app.get('/api/unprivileged_tools', async (request): Promise<ToolResponse[]> => {
-    const { active } = parse(listQuery, request.query);
+    const { active } = parseRequestInput(listQuery, request.query);
     const { view } = request.caller;
     return view === undefined ? [] : userTools.list(view, active ?? true).map(serializeTool);
   });
@@ -41,7 +41,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/unprivileged_tools', async (request): Promise<ToolResponse> => {
     const { account } = requireAccount(request);
-    const body = parse(createBody, request.body);
+    const body = parseRequestInput(createBody, request.body);
     const given = {
       representation: body.representation as JsonObject,
       active: body.active ?? true,
@@ -59,8 +59,8 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
   // Builds a form preview for a user-defined tool that has not been saved yet.
   app.post('/api/unprivileged_tools/build', async (request) => {
     const { view } = requireAccount(request);
-    const { history_id } = parse(buildQuery, request.query);
-    const body = parse(createBody, request.body);
+    const { history_id } = parseRequestInput(buildQuery, request.query);
+    const body = parseRequestInput(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     const history = history_id === undefined ? histories.pickCurrent(view) : histories.own(view, history_id);
     if (history) await histories.catchUp(view, [history]);
@@ -69,7 +69,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/unprivileged_tools/runtime_model', async (request) => {
     requireAccount(request);
-    const body = parse(createBody, request.body);
+    const body = parseRequestInput(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     return buildRuntimeInputsSchema(toolbox.definitions?.(tool) ?? []);
   });

@@ -8,18 +8,18 @@ import { z } from 'zod';
 import { sampleSheet } from '../../../protocol/account/entries.js';
 import { splitCollectionType } from '../../data/collections/new-collection.js';
 import { validateSampleSheet } from '../../data/collections/sample-sheet.js';
-import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
+import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { BASE64_URL_SCHEME, getStorableUri } from '../../data/datasets/origin-uri.js';
 import { compositeFiles, matchCompositeFiles, renderCompositeIndexPage } from '../../formats/datatypes/composite.js';
-import type { ExtraFile, FileHash, UploadArchiveOptions, UploadCollectionSpec } from '../../jobs/job.js';
+import type { FileHash, UploadArchiveOptions, UploadCollectionSpec, UploadExtraFile } from '../../jobs/job.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { PlannedUploadItem, PlannedUploadSource, PlannedUploadTarget } from '../../jobs/upload/planned-item.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { acceptJsonString, booleanParam, parse } from '../http/validation.js';
+import { acceptJsonString, booleanParam, parseRequestInput } from '../http/validation.js';
 import { getDefaultUploadName, parseUploadSource, uploadSourceFields } from './upload-source.js';
 
-export interface PlannedFetch {
+export interface PlannedFetchUpload {
   items: PlannedUploadItem[];
   collections: UploadCollectionSpec[];
   /** The destination library or library folder. Undefined for uploads into a history. */
@@ -125,7 +125,7 @@ const target = z.looseObject({
   collection_type: z.string().max(255).nullish(),
   name: label,
   tags,
-  column_definitions: columnDefinitionsSchema.nullish(),
+  column_definitions: sampleSheetColumnsSchema.nullish(),
   rows: sampleSheet.shape.rows.nullish(),
 });
 
@@ -135,7 +135,7 @@ const fetchBody = z.object({
   allow_failed_collections: booleanParam.nullish(),
 });
 
-type PlannedExtra = ExtraFile<PlannedUploadSource>[];
+type PlannedExtra = UploadExtraFile<PlannedUploadSource>[];
 type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null | undefined>>;
 
 /**
@@ -143,8 +143,8 @@ type UploadOptions = Partial<Record<keyof typeof uploadOptions, boolean | null |
  * @throws `api/bad-parameter`, `datasets/collection-type`, `uploads/bad-request`, `uploads/by-url`,
  * `uploads/not-offered`
  */
-export function planFetchTargets(body: unknown): PlannedFetch {
-  const request = parse(fetchBody, body);
+export function planFetchTargets(body: unknown): PlannedFetchUpload {
+  const request = parseRequestInput(fetchBody, body);
   const planner = new Planner(request);
   for (const one of request.targets) planner.target(one);
   const { items, collections, library } = planner;
@@ -176,7 +176,7 @@ class Planner {
   target(one: z.output<typeof target>): void {
     const { type } = one.destination;
     const isLibrary = type === 'library' || type === 'library_folder';
-    if (isLibrary) this.library = parse(libraryDestination, one.destination);
+    if (isLibrary) this.library = parseRequestInput(libraryDestination, one.destination);
     else if (type !== 'hdas' && type !== 'hdca') {
       throw uploadErrors('not-offered', {
         what: `Uploading into a destination of type "${type}"`,
@@ -189,7 +189,7 @@ class Planner {
     if (archive !== undefined) {
       // The job discovers an archive's contents, and can place them in only one library folder.
       const around = { around: [], ...(isLibrary ? {} : place), isNamed: false };
-      this.add(parse(element, { ...one, name: undefined, tags: undefined }), one, around);
+      this.add(parseRequestInput(element, { ...one, name: undefined, tags: undefined }), one, around);
       return;
     }
     const elements = one.elements ?? one.items;
@@ -220,7 +220,7 @@ class Planner {
     if (depth > DEPTH_MAX)
       throw uploadErrors('bad-request', { reason: `elements are nested deeper than ${DEPTH_MAX}` });
     for (const given of elements) {
-      const one = parse(element, given);
+      const one = parseRequestInput(element, given);
       const inner = one.elements ?? one.items;
       if (!inner) {
         this.add(one, above, place);
@@ -285,9 +285,9 @@ class Planner {
     if (files === undefined) {
       throw uploadErrors('bad-request', { reason: `the datatype "${extension}" is not a composite datatype` });
     }
-    const { elements, items } = parse(z.object(within), one.composite);
-    const given = (elements ?? items ?? []).map((part) => parse(compositePart, part));
-    const { base_name: base } = parse(compositeMetadata, one.metadata);
+    const { elements, items } = parseRequestInput(z.object(within), one.composite);
+    const given = (elements ?? items ?? []).map((part) => parseRequestInput(compositePart, part));
+    const { base_name: base } = parseRequestInput(compositeMetadata, one.metadata);
     const names = given.map((part) => String(part.name ?? part.url ?? ''));
     const assigned = matchCompositeFiles(files, names, base ?? 'RgeneticsData');
     if ('problem' in assigned) {
@@ -306,13 +306,13 @@ class Planner {
   /** Plans a dataset's extra files, turning nested elements into folders. */
   private extra(given: unknown, folder: readonly string[] = []): PlannedExtra {
     if (given === undefined || given === null) return [];
-    const { elements, items, src, ...own } = parse(extraLevel, given);
+    const { elements, items, src, ...own } = parseRequestInput(extraLevel, given);
     const archive = archiveOf(own);
     if (archive !== undefined && src) {
       return [{ path: folder.join('/'), source: parseUploadSource({ ...own, src }, () => this.files++), archive }];
     }
     const extra = (elements ?? items ?? []).flatMap((one) => {
-      const file = parse(extraFile, one);
+      const file = parseRequestInput(extraFile, one);
       const path = [...folder, ...file.name.split('/')];
       if (path.length > DEPTH_MAX || path.some((part) => part === '' || part === '.' || part === '..')) {
         throw uploadErrors('bad-request', { reason: `the extra file "${file.name}" must be named by a relative path` });
@@ -331,7 +331,7 @@ class Planner {
  * Builds a target's sample sheet from `rows` and each element's `row`. An archive's element names are not known yet.
  */
 function sheetOf({ column_definitions: columns, rows, elements, items }: z.output<typeof target>, type: string) {
-  const given = (elements ?? items)?.map((one) => parse(rowElement, one));
+  const given = (elements ?? items)?.map((one) => parseRequestInput(rowElement, one));
   const own = (given ?? []).flatMap(({ name, row }) => (row && name != null ? [[String(name), row] as const] : []));
   const names = given?.flatMap(({ name }) => (name == null ? [] : [String(name)]));
   return validateSampleSheet(type, { columns, rows: { ...rows, ...Object.fromEntries(own) } }, names);

@@ -2,7 +2,7 @@
  * Converts URL inputs in workflow format (`class: File`, `class: Collection`) to fetch targets and client form values.
  */
 import { z } from 'zod';
-import { HASH_NAMES } from '../../../protocol/account/content.js';
+import { GALAXY_HASH_ALGORITHM_NAMES } from '../../../protocol/account/content.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { booleanParam } from '../http/validation.js';
 
@@ -79,7 +79,7 @@ function element(one: z.output<typeof file>, name: string | null | undefined): J
     url: one.url ?? one.location,
     ext: one.ext ?? one.filetype ?? one.format,
     name: name ?? one.basename,
-    ...Object.fromEntries(Object.values(HASH_NAMES).map((hash) => [hash, one[hash]])),
+    ...Object.fromEntries(Object.values(GALAXY_HASH_ALGORITHM_NAMES).map((hash) => [hash, one[hash]])),
     dbkey,
     info,
     tags,

@@ -5,14 +5,14 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { LandingContent } from '../../../protocol/account/kinds/landing.js';
-import type { LandingKind } from '../../data/landings/landings.js';
+import type { LandingRequestContent } from '../../../protocol/account/kinds/landing.js';
+import type { LandingRequestKind } from '../../data/landings/landings.js';
 import { findToolStateProblem } from '../../data/landings/tool-state.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { findTool } from '../tools/run-tool.js';
 import { findOrImportWorkflow } from '../workflows/workflow-imports.js';
 import type { WorkflowDepKeys } from '../workflows/workflows.js';
@@ -48,12 +48,12 @@ const filesBody = z.strictObject({ ...common, request_state: urlDataInputListSch
 const fetchState = z.looseObject({ request_json: z.looseObject({ targets: z.array(z.json()) }) });
 const claimBody = z.object({ client_secret: z.string().max(1024).nullish() });
 
-export const landingRoutes: Routes<Uses> = (app, deps) => {
+export const landingRequestRoutes: Routes<Uses> = (app, deps) => {
   const { landings } = deps;
 
   const create = async (
     request: FastifyRequest,
-    content: LandingContent,
+    content: LandingRequestContent,
     options: { client_secret?: string | null | undefined; public?: boolean | null | undefined },
   ) => {
     const uuid = await landings.create(content, {
@@ -71,10 +71,11 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
 
   const creators: Record<string, (request: FastifyRequest) => Promise<unknown>> = {
     async tool_landings(request) {
-      const body = parse(toolBody, request.body);
+      const body = parseRequestInput(toolBody, request.body);
       const { tool_id: id, tool_version: version } = body;
       const requestState = (body.request_state ?? {}) as JsonObject;
-      if (id === FETCH_TOOL) return createUpload(request, parse(fetchState, requestState).request_json.targets, body);
+      if (id === FETCH_TOOL)
+        return createUpload(request, parseRequestInput(fetchState, requestState).request_json.targets, body);
       const tool = findTool(deps, request, id, version);
       const wrong = findToolStateProblem(tool.inputs, requestState);
       if (wrong) throw apiErrors('bad-parameter', { ...wrong });
@@ -82,10 +83,10 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
       return create(request, { ...content, ...originOf(body) }, body);
     },
     async workflow_landings(request) {
-      const body = parse(workflowBody, request.body);
+      const body = parseRequestInput(workflowBody, request.body);
       const { workflow_target_type: targetType } = body;
       const isAddress = targetType === 'trs_url' || targetType === 'url';
-      const { workflow_id: target } = parse(
+      const { workflow_id: target } = parseRequestInput(
         z.looseObject({ workflow_id: isAddress ? fileAddress : entityId }),
         request.body,
       );
@@ -94,11 +95,11 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
       return create(request, { runs: 'workflow', target, targetType, state: requestState, ...originOf(body) }, body);
     },
     async data_landings(request) {
-      const body = parse(dataBody, request.body);
+      const body = parseRequestInput(dataBody, request.body);
       return createUpload(request, body.request_state.targets, body);
     },
     async file_landings(request) {
-      const body = parse(filesBody, request.body);
+      const body = parseRequestInput(filesBody, request.body);
       return createUpload(request, toFetchTargets(body.request_state), body);
     },
   };
@@ -121,8 +122,8 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     app.post(`/api/${name}`, { onRequest }, handler);
   }
 
-  const kinds: Record<LandingKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
-  for (const [runs, name] of Object.entries(kinds) as [LandingKind, string][]) {
+  const kinds: Record<LandingRequestKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
+  for (const [runs, name] of Object.entries(kinds) as [LandingRequestKind, string][]) {
     app.get(`/api/${name}/:uuid`, async (request, reply) => {
       const uuid = uuidIn(request);
       const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
@@ -135,7 +136,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
     app.post(`/api/${name}/:uuid/claim`, async (request, reply) => {
       const caller = requireAccount(request);
       const uuid = uuidIn(request);
-      const { client_secret: secret } = parse(claimBody, request.body);
+      const { client_secret: secret } = parseRequestInput(claimBody, request.body);
       const signal = createDisconnectSignal(reply);
       // The client sends a claim on every page load, so a reload must return the existing claim.
       if (caller.via === 'session') {
@@ -154,9 +155,9 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
 async function resolveWorkflow(
   deps: Pick<ApiDeps, Uses>,
   request: FastifyRequest,
-  content: LandingContent,
+  content: LandingRequestContent,
   signal: AbortSignal,
-): Promise<LandingContent> {
+): Promise<LandingRequestContent> {
   const { targetType, target } = content;
   if (targetType !== 'trs_url' && targetType !== 'url') return content;
   return {
@@ -166,7 +167,7 @@ async function resolveWorkflow(
   };
 }
 
-function serializeLanding(uuid: string, content: LandingContent, isClaimed: boolean) {
+function serializeLanding(uuid: string, content: LandingRequestContent, isClaimed: boolean) {
   const { target, targetType, version, state: request_state, origin = null } = content;
   const common = { uuid, request_state, state: isClaimed ? 'claimed' : 'unclaimed', origin };
   return content.runs === 'tool'
@@ -179,6 +180,6 @@ function originOf({ origin }: { origin?: string | null | undefined }): { origin?
 }
 
 function uuidIn({ params }: FastifyRequest): string {
-  const { uuid } = parse(z.object({ uuid: z.uuid() }), params);
+  const { uuid } = parseRequestInput(z.object({ uuid: z.uuid() }), params);
   return uuid.toLowerCase();
 }

@@ -1,7 +1,7 @@
 /**
- * /api/proxy lets Galaxy's client read parts of a remote ZIP archive, which the same-origin policy forbids it to do directly.
- * The remote server gets no header of the request except the range. Its response appears under this node's origin, so it is
- * always an opaque download, whatever type, cookies or status the server gave it.
+ * /api/proxy lets Galaxy's client read parts of a remote ZIP archive, which the same-origin policy forbids it to do
+ * directly. The remote server gets no header of the request except the range. Its response appears under this node's
+ * origin, so it is always an opaque download, whatever type, cookies or status the server gave it.
  */
 import { Readable } from 'node:stream';
 import { z } from 'zod';
@@ -14,7 +14,7 @@ import { describeDownloadFailure } from '../../remote/transfer.js';
 import { createDisconnectSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 const REQUEST_MS = 10 * 60_000;
 const OPEN_PER_ACCOUNT_MAX = 16;
@@ -46,8 +46,8 @@ export const remoteUrlProxyRoutes: Routes<'options' | 'clock'> = (app, { options
     url: '/api/proxy',
     async handler(request, reply) {
       const { account } = requireAccount(request);
-      const { url } = parse(query, request.query);
-      const { range } = parse(requestHeaders, request.headers);
+      const { url } = parseRequestInput(query, request.query);
+      const { range } = parseRequestInput(requestHeaders, request.headers);
       const urlError = (reason: string) => uploadErrors('by-url', { url: formatRedactedUrl(new URL(url)), reason });
       if ([...open].filter((one) => one.account === account).length >= OPEN_PER_ACCOUNT_MAX) {
         throw urlError(`you have reached the limit of ${OPEN_PER_ACCOUNT_MAX} concurrent remote file requests`);

@@ -12,7 +12,7 @@ import {
 import { listFileSource } from '../../data/file-sources/sources.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { booleanParam, integerParam, parse, stringListParam } from '../http/validation.js';
+import { booleanParam, integerParam, parseRequestInput, stringListParam } from '../http/validation.js';
 import { getCallerFileSources } from './allowed-sources.js';
 
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'];
@@ -41,13 +41,13 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
 
   app.get('/api/remote_files/plugins', async (request) => {
     const sources = getCallerFileSources(deps, requireAccount(request));
-    const { include_kind: wanted, exclude_kind: unwanted = [] } = parse(pluginsQuery, request.query);
+    const { include_kind: wanted, exclude_kind: unwanted = [] } = parseRequestInput(pluginsQuery, request.query);
     return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
     const sources = getCallerFileSources(deps, requireAccount(request));
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {
         what: `Browsing files in "${query.target.slice(0, 50)}"`,

@@ -8,7 +8,7 @@ import { uploadErrors } from '../../data/datasets/errors.js';
 import {
   type FileSource,
   type FileSourceLocation,
-  type FolderSource,
+  type FolderFileSource,
   formatFileSourceUri,
   isFileSourceUri,
   parseFileSourceUri,
@@ -16,7 +16,7 @@ import {
 import { listFileSource } from '../../data/file-sources/sources.js';
 import { UPLOAD_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { isAnonymousCaller } from '../http/auth.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FileSourceAccessDeps, getCallerFileSources } from './allowed-sources.js';
 
@@ -55,9 +55,9 @@ export async function listFileSourceFolder(
  * @throws `uploads/not-offered`
  */
 export function findFileSourceForPath(
-  sources: readonly FolderSource[],
+  sources: readonly FolderFileSource[],
   path: string,
-): FileSourceLocation<FolderSource> {
+): FileSourceLocation<FolderFileSource> {
   for (const source of sources) {
     const inner = relative(resolve(source.folder), resolve('/', path));
     if (inner === '..' || inner.startsWith(`..${sep}`)) continue;
@@ -73,7 +73,7 @@ export function tooManyFilesError() {
   return uploadErrors('bad-request', { reason: `it names more than ${UPLOAD_ITEMS_MAX} files` });
 }
 
-type Requester = Pick<Caller, 'admin' | 'via'> & Partial<Pick<Caller, 'account'>>;
+type Requester = Pick<ApiCaller, 'admin' | 'via'> & Partial<Pick<ApiCaller, 'account'>>;
 type Fields = Record<string, unknown>;
 
 /** Maximum JSON depth to expand, which covers the deepest allowed elements and their fields. */
@@ -144,7 +144,7 @@ class Expansion {
     if (src === 'server_dir' && typeof folder === 'string') return `gxfiles://${folder.replace(/^\/+/, '')}`;
     if (src !== 'path' || typeof path !== 'string') return undefined;
     if (!this.caller.admin) throw apiErrors('admin-needed');
-    const folders = this.sources.filter((source): source is FolderSource => 'folder' in source);
+    const folders = this.sources.filter((source): source is FolderFileSource => 'folder' in source);
     const place = findFileSourceForPath(folders, path);
     return formatFileSourceUri(place.source, place.path);
   }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
-import { booleanParam, parse } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { PASTED_DATASET_NAME, parsePastedUrls, parseUrlUploadSource } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
@@ -16,7 +16,7 @@ const legacyInputs = z.looseObject({
  * Converts upload1 fields such as `files_0|url_paste` into items. `has` tells whether the form has a file at an index.
  */
 export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedUploadItem[] {
-  const fields = parse(legacyInputs, inputs);
+  const fields = parseRequestInput(legacyInputs, inputs);
   const text = (key: string) => (typeof fields[key] === 'string' ? (fields[key] as string) : undefined);
   const isSet = (key: string) => fields[key] !== undefined && fields[key] !== null;
   const items: PlannedUploadItem[] = [];
@@ -33,7 +33,7 @@ export function planLegacyUpload(inputs: unknown, has: (index: number) => boolea
       if (Object.keys(fields).some((name) => name.startsWith(`files_${index + 1}|`))) continue;
       break;
     }
-    const chosen = (name: string) => isSet(key(name)) && parse(booleanParam, fields[key(name)]);
+    const chosen = (name: string) => isSet(key(name)) && parseRequestInput(booleanParam, fields[key(name)]);
     const named = text(key('NAME')) ?? '';
     const urls = has(index) ? undefined : parsePastedUrls(pasted ?? '');
     const common = {

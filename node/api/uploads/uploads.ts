@@ -2,18 +2,18 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { UPLOAD_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
+import { TUS_UPLOAD_URL_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
 import type { UploadJobItem, UploadJobSubmission, UploadSource } from '../../jobs/job.js';
 import { checkUploadCollectionShape, resolveUpload } from '../../jobs/upload/plan.js';
 import type { PlannedUploadItem } from '../../jobs/upload/planned-item.js';
 import { submitWithFiles } from '../../jobs/upload/submit-files.js';
 import { getDirectTransferUrl } from '../entrance/direct-transfers.js';
-import { isAnonymousCaller, requireAnyAccount } from '../http/auth.js';
+import { isAnonymousCaller, requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import type { ApiContext } from '../http/route-file.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 import { prepareLibraryFetch } from '../libraries/library-uploads.js';
 import { collectionDetailed } from '../serializers/collection.js';
 import { datasetDetailed, withOutputName } from '../serializers/dataset.js';
@@ -44,7 +44,7 @@ export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (a
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
     const tus = async (request: FastifyRequest, reply: FastifyReply) => {
-      const { account } = requireAnyAccount(request);
+      const { account } = requireUserOrAnonymousAccount(request);
       // Check for an account move before TUS takes over, so that the client gets the standard "moved" response.
       await uploads.whenSettled(account);
       if (request.method === 'POST') await deps.accounts.usage.requireRoom(account, lengthOf(request));
@@ -61,10 +61,10 @@ export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (a
     };
     // Chunks may have any size. The limit applies to the size of the whole upload.
     const bodyLimit = Number.MAX_SAFE_INTEGER;
-    scope.route({ method: ['POST', 'OPTIONS'], url: UPLOAD_PATH, bodyLimit, handler: tus });
+    scope.route({ method: ['POST', 'OPTIONS'], url: TUS_UPLOAD_URL_PATH, bodyLimit, handler: tus });
     scope.route({
       method: ['PATCH', 'HEAD', 'DELETE', 'OPTIONS'],
-      url: `${UPLOAD_PATH}/:upload`,
+      url: `${TUS_UPLOAD_URL_PATH}/:upload`,
       bodyLimit,
       exposeHeadRoute: false,
       handler: tus,
@@ -72,10 +72,10 @@ export const uploadRoutes: Routes<UploadDepKeys | 'accounts' | 'libraries'> = (a
   });
 
   app.post('/api/tools/fetch', async (request) => {
-    const caller = requireAnyAccount(request);
+    const caller = requireUserOrAnonymousAccount(request);
     const { fields, files } = await readForm(request, uploads, fetchFileKey);
     try {
-      const history = await histories.target(caller.view, parse(destination, fields).history_id);
+      const history = await histories.target(caller.view, parseRequestInput(destination, fields).history_id);
       const targets = await expandServerFileTargets(deps, caller, parseJsonField(fields.targets, 'targets'));
       const { items: planned, collections, library } = planFetchTargets({ ...fields, targets });
       const items = await resolveUploadItems(deps, caller, planned, fields, files);
@@ -115,12 +115,12 @@ function lengthOf(request: FastifyRequest): number {
 }
 
 /**
- * Calls `resolveUpload` with the files of a form. Resumable uploads that the form refers to are added to `files`, so that
- * the route releases them if the request is rejected.
+ * Calls `resolveUpload` with the files of a form. Resumable uploads that the form refers to are added to `files`, so
+ * that the route releases them if the request is rejected.
  */
 export async function resolveUploadItems(
   deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity'> & FileSourceAccessDeps,
-  caller: Pick<ReturnType<typeof requireAnyAccount>, 'account' | 'via'>,
+  caller: Pick<ReturnType<typeof requireUserOrAnonymousAccount>, 'account' | 'via'>,
   planned: readonly PlannedUploadItem[],
   fields: Record<string, unknown>,
   files: Map<string, UploadedFile>,
@@ -143,7 +143,10 @@ export async function resolveUploadItems(
             reason: 'is missing: send a file, or the session_id of an upload',
           });
         }
-        const { session_id: session, name } = parse(uploadReferenceSchema, parseJsonField(fields[field], field));
+        const { session_id: session, name } = parseRequestInput(
+          uploadReferenceSchema,
+          parseJsonField(fields[field], field),
+        );
         file = await deps.uploads.claim(caller.account, session, name ?? undefined);
         files.set(field, file);
       }
@@ -167,7 +170,7 @@ function sizeOfUpload({ items }: UploadJobSubmission, files: ReadonlyMap<string,
 
 export async function submitUpload(
   { jobs, datasets, collections, datatypes, server }: UploadDeps,
-  { account, view, request }: ReturnType<typeof requireAnyAccount>,
+  { account, view, request }: ReturnType<typeof requireUserOrAnonymousAccount>,
   submission: UploadJobSubmission,
   files: Map<string, UploadedFile>,
 ) {

@@ -3,7 +3,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { columnDefinitionsSchema } from '../../data/collections/sample-sheet-columns.js';
+import { sampleSheetColumnsSchema } from '../../data/collections/sample-sheet-columns.js';
 import {
   buildUploadWorkbookTemplate,
   FETCH_COLLECTION_TYPES,
@@ -24,12 +24,12 @@ import { formatContentDisposition } from '../datasets/display.js';
 import { requireAccountOrMasterKey } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 
 type ParsedForCollection = components['schemas']['ParsedWorkbookForCollection'];
 
 const content = z.string().max(10 * 1024 * 1024);
-const column_definitions = columnDefinitionsSchema;
+const column_definitions = sampleSheetColumnsSchema;
 const cell = z.union([z.string().max(32_767), z.number(), z.boolean()]).nullable();
 const prefix_values = z
   .array(z.array(cell).max(8))
@@ -68,36 +68,45 @@ const sheetContent = z.object({
 const elementsBody = z.object({ column_definitions, prefix_values });
 const elementsContent = z.object({ column_definitions, content });
 
-export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) => {
+export const spreadsheetTemplateRoutes: Routes<'histories' | 'collections'> = (app, deps) => {
   app.get('/api/tools/fetch/workbook', async (request, reply) => {
-    const { type, collection_type: collectionType, filename } = parse(fetchQuery, request.query);
+    const { type, collection_type: collectionType, filename } = parseRequestInput(fetchQuery, request.query);
     return download(reply, buildUploadWorkbookTemplate(type, collectionType), filename || 'galaxy_import.xlsx');
   });
 
   app.post('/api/tools/fetch/workbook/parse', async (request) => {
     requireAccountOrMasterKey(request);
-    const body = parse(fetchBody, request.body);
+    const body = parseRequestInput(fetchBody, request.body);
     return parseUploadWorkbook(await readSheet(request, body.content), body.fill_identifiers ?? undefined);
   });
 
   app.post('/api/sample_sheet_workbook', async (request, reply) => {
     requireAccountOrMasterKey(request);
-    const { filename } = parse(fileName, request.query);
-    const { title, collection_type: type, column_definitions: columns, ...body } = parse(sheetBody, request.body);
+    const { filename } = parseRequestInput(fileName, request.query);
+    const {
+      title,
+      collection_type: type,
+      column_definitions: columns,
+      ...body
+    } = parseRequestInput(sheetBody, request.body);
     return download(reply, buildSampleSheetTemplate(title, type, columns, body.prefix_values ?? []), filename);
   });
 
   app.post('/api/sample_sheet_workbook/parse', async (request) => {
     requireAccountOrMasterKey(request);
-    const { collection_type: type, column_definitions: columns, ...body } = parse(sheetContent, request.body);
+    const {
+      collection_type: type,
+      column_definitions: columns,
+      ...body
+    } = parseRequestInput(sheetContent, request.body);
     const isNamed = body.prefix_columns_type === 'ModelObjects';
     return parseSampleSheetWorkbook(await readSheet(request, body.content), type, columns, isNamed);
   });
 
   app.post('/api/dataset_collections/:id/sample_sheet_workbook', async (request, reply) => {
-    const { filename } = parse(fileName, request.query);
+    const { filename } = parseRequestInput(fileName, request.query);
     const { record } = (await getReadableCollection(deps, request)).facts;
-    const { column_definitions: columns } = parse(elementsBody, request.body);
+    const { column_definitions: columns } = parseRequestInput(elementsBody, request.body);
     const identifiers = record.elements.map(({ identifier }) => identifier);
     return download(reply, buildCollectionSheetTemplate(record.name, identifiers, columns), filename);
   });
@@ -106,7 +115,7 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
     '/api/dataset_collections/:id/sample_sheet_workbook/parse',
     async (request): Promise<ParsedForCollection> => {
       const { record } = (await getReadableCollection(deps, request)).facts;
-      const { column_definitions: columns, content: file } = parse(elementsContent, request.body);
+      const { column_definitions: columns, content: file } = parseRequestInput(elementsContent, request.body);
       const places = new Map(record.elements.map((element, index) => [element.identifier, { ...element, index }]));
       const { identifiers, ...parsed } = parseCollectionSheet(
         await readSheet(request, file),

@@ -1,12 +1,12 @@
 /** Forms on the client's admin pages for users, roles, groups and quotas. GET describes a form and PUT saves it. */
 import { z } from 'zod';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { runUserAction } from '../../accounts/administration/user-actions.js';
+import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors, requireFound } from '../http/errors.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { changeQuota, createQuota } from './quotas.js';
 
@@ -43,7 +43,7 @@ export const adminFormRoutes: Routes<'accounts' | 'passwords' | 'log'> = (app, {
     ...groupForms(accounts),
     ...quotaForms(accounts),
   ]) {
-    const idOf = (query: unknown) => (isNew ? '' : parse(named, query).id);
+    const idOf = (query: unknown) => (isNew ? '' : parseRequestInput(named, query).id);
     app.get(path, async (request) => {
       requireAdmin(request);
       return show(idOf(request.query));
@@ -74,7 +74,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
               type: 'text',
               optional: true,
               readonly: true,
-              value: (await runUserAction({ accounts, passwords }, id, { type: 'password-link' })).url,
+              value: (await runAdminActionOnUser({ accounts, passwords }, id, { type: 'password-link' })).url,
               help: 'The link lets the user choose a new password. Anyone who has it can use it once, within 24 hours.',
             },
           ],
@@ -82,7 +82,10 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        await runUserAction({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
+        await runAdminActionOnUser({ accounts }, id, {
+          type: 'set-password',
+          ...parseRequestInput(passwordForm, body),
+        });
         log.info({ account: id }, 'password changed by an administrator');
         return `The password of ${email} has been changed.`;
       },
@@ -99,7 +102,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        const submitted = parse(members, body);
+        const submitted = parseRequestInput(members, body);
         const { given, groups } = ofUser(accounts, id);
         for (const role of changedIn(given, submitted.in_roles)) {
           const { users } = requireFound(roles.get(role), 'role', role);
@@ -132,7 +135,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         return { title: `Role ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
       },
       async save(id, body) {
-        const submitted = parse(z.object({ name, description: text.nullish() }), body);
+        const submitted = parseRequestInput(z.object({ name, description: text.nullish() }), body);
         const after = await roles.change(id, { name: submitted.name, description: submitted.description ?? '' });
         return `The role ${after.name} has been saved.`;
       },
@@ -148,7 +151,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
       },
       async save(id, body) {
         const { name, users } = role(id);
-        const submitted = parse(members, body);
+        const submitted = parseRequestInput(members, body);
         await roles.change(id, { users: await chosenUsers(accounts, users, submitted.in_users) });
         for (const other of changedIn(withRole(id), submitted.in_groups)) {
           await roles.changeGroup(other, { roles: toggled(group(other).roles, id) });
@@ -177,7 +180,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         };
       },
       async save(_id, body) {
-        const submitted = parse(groupForm, body);
+        const submitted = parseRequestInput(groupForm, body);
         const users = await chosenUsers(accounts, [], submitted.in_users);
         const given = submitted.in_roles.map((id) => role(id).id);
         const ownRole = submitted.auto_create_role ?? false;
@@ -191,7 +194,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         return { title: `Group ${group(id).name}`, inputs: [textInput('name', group(id).name)] };
       },
       async save(id, body) {
-        const after = await roles.changeGroup(id, { name: parse(z.object({ name }), body).name });
+        const after = await roles.changeGroup(id, { name: parseRequestInput(z.object({ name }), body).name });
         return `The group has been renamed to ${after.name}.`;
       },
     },
@@ -206,7 +209,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
       },
       async save(id, body) {
         const before = group(id);
-        const submitted = parse(members, body);
+        const submitted = parseRequestInput(members, body);
         const users = await chosenUsers(accounts, before.users, submitted.in_users);
         // Retain deleted roles: the form does not show them, and they may be restored.
         const unseen = before.roles.filter((one) => roles.get(one)?.deleted ?? true);
@@ -284,7 +287,7 @@ function quotaForms(accounts: Accounts): AdminForm[] {
         };
       },
       async save(id, body) {
-        const submitted = parse(members, body);
+        const submitted = parseRequestInput(members, body);
         const users = await chosenUsers(accounts, quota(id).users, submitted.in_users);
         return changeQuota(accounts, id, { in_users: users, in_groups: submitted.in_groups });
       },

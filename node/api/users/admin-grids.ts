@@ -6,7 +6,7 @@ import type { AccountRecord } from '../../../protocol/account/records.js';
 import { isEmailUnverified } from '../../accounts/admission/admission.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { integerParam, parse } from '../http/validation.js';
+import { integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize, formatGalaxyTime } from '../serializers/time.js';
 
 type Uses = 'accounts' | 'tables' | 'datatypes' | 'toolbox' | 'jobs';
@@ -85,7 +85,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
   for (const path of ['/data_manager/tool_data_table_items', '/data_manager/reload_tool_data_table']) {
     app.get(path, async (request) => {
       requireAdmin(request);
-      const { table_name: name } = parse(z.object({ table_name: z.string().max(1024) }), request.query);
+      const { table_name: name } = parseRequestInput(z.object({ table_name: z.string().max(1024) }), request.query);
       const table = tables.table(name);
       if (table === undefined) return { message: `There is no data table "${name}".`, status: 'error' };
       const columns = [...table.columns].map(([column]) => column);
@@ -134,7 +134,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
   });
   app.put('/api/job_lock', async (request) => {
     requireAdmin(request);
-    jobs.lock(parse(lock, request.body).active);
+    jobs.lock(parseRequestInput(lock, request.body).active);
     return { active: jobs.isLocked };
   });
 };
@@ -174,7 +174,7 @@ function userRow(record: AccountRecord): Row {
 
 /** Filters, sorts and pages grid rows. The search accepts words, `field:word` and `is:deleted`. */
 function paged(request: FastifyRequest, rows: Row[]): { rows: Row[]; rows_total: number } {
-  const { limit, offset, search, sort_by: by, sort_desc } = parse(query, request.query);
+  const { limit, offset, search, sort_by: by, sort_desc } = parseRequestInput(query, request.query);
   const words: string[] = search.toLowerCase().match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [];
   const wantsDeleted = words.includes('is:deleted');
   const fits = (row: Row) =>

@@ -6,14 +6,14 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { PendingAdmissionStep } from '../../accounts/admission/admission.js';
-import { ACTIVATE_PATH } from '../../accounts/admission/email-verification.js';
+import { EMAIL_VERIFICATION_PATH } from '../../accounts/admission/email-verification.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isAnonymousCaller, rejectCrossSiteForm, requireAccount, requireAdmin } from '../http/auth.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { sendFormPage } from '../http/form-page.js';
 import { isPageLoad, toSafeRedirectPath } from '../http/moved.js';
 import type { ApiContext, RouteFile } from '../http/route-file.js';
-import { entityIdParam, parse } from '../http/validation.js';
+import { entityIdParam, parseRequestInput } from '../http/validation.js';
 import {
   RESEND_VERIFICATION_PATH,
   renderMessagePage,
@@ -30,14 +30,14 @@ declare module 'fastify' {
 }
 
 const STEP_PATH = '/user/admission';
-export const SKIP_ADMISSION_CHECK = { config: { beforeAdmission: true }, exposeHeadRoute: false };
+export const SKIP_EMAIL_AND_TERMS_CHECK = { config: { beforeAdmission: true }, exposeHeadRoute: false };
 
 const text = z.string().max(4096);
 const stepQuery = z.object({ to: text.optional() });
 const activateQuery = z.object({ token: text.default('') });
 const termsForm = z.object({ terms_url: text, to: text.optional(), session_csrf_token: text });
 
-export function installAdmissionCheck(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
+export function installEmailAndTermsCheck(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
   app.addHook('onRequest', (request, reply, done) => {
     const step = pendingStep(deps, request.caller);
     if (step === undefined || request.routeOptions.config?.beforeAdmission) done();
@@ -57,11 +57,11 @@ export async function sendSignUpVerification(
   });
 }
 
-export const admissionRoutes: RouteFile = (app, context) => {
+export const emailAndTermsRoutes: RouteFile = (app, context) => {
   const { accounts, verification, options, identity, server } = context;
 
-  app.get(STEP_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
-    const to = toSafeRedirectPath(parse(stepQuery, request.query).to);
+  app.get(STEP_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+    const to = toSafeRedirectPath(parseRequestInput(stepQuery, request.query).to);
     const step = pendingStep(context, request.caller);
     if (step === undefined || request.session === undefined) return reply.redirect(encodeNonAscii(to), 303);
     const { account, csrf } = request.session;
@@ -72,9 +72,9 @@ export const admissionRoutes: RouteFile = (app, context) => {
     return sendFormPage(reply, page);
   });
 
-  app.post(TERMS_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
+  app.post(TERMS_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
     const caller = requireAccount(request);
-    const form = parse(termsForm, request.body);
+    const form = parseRequestInput(termsForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     // If the terms changed while the page was open, the next page shows the new ones.
     if (pendingStep(context, caller) === 'accept-terms' && form.terms_url === options['accounts.termsUrl']) {
@@ -83,12 +83,15 @@ export const admissionRoutes: RouteFile = (app, context) => {
     return reply.redirect(stepUrl(form.to), 303);
   });
 
-  app.get(ACTIVATE_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
+  app.get(EMAIL_VERIFICATION_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
     if (isAnonymousCaller(request.caller))
       return reply.redirect(`/login/start?redirect=${encodeURIComponent(request.url)}`, 303);
     try {
       if (verification === undefined) throw accountErrors('bad-verification');
-      await verification.confirm(requireAccount(request).account, parse(activateQuery, request.query).token);
+      await verification.confirm(
+        requireAccount(request).account,
+        parseRequestInput(activateQuery, request.query).token,
+      );
     } catch (error) {
       if (!isDomainError(error)) throw error;
       return sendFormPage(reply.code(400), renderMessagePage('The address was not confirmed', describeError(error)));
@@ -111,7 +114,7 @@ export const admissionRoutes: RouteFile = (app, context) => {
     return { message: 'A new confirmation link has been sent by e-mail.' };
   };
 
-  app.post(RESEND_VERIFICATION_PATH, SKIP_ADMISSION_CHECK, async (request, reply) => {
+  app.post(RESEND_VERIFICATION_PATH, SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
     const sending = resend(request, () => requireAccount(request).account);
     if (!request.headers.accept?.includes('text/html')) return sending;
     try {
@@ -128,7 +131,7 @@ export const admissionRoutes: RouteFile = (app, context) => {
   });
 };
 
-function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): PendingAdmissionStep | undefined {
+function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: ApiCaller): PendingAdmissionStep | undefined {
   if (isAnonymousCaller(caller) || caller.actingAdmin !== undefined) return undefined;
   const record = caller.view?.get('account', caller.view.account);
   const step = record && accounts.admission.pendingStep(record);

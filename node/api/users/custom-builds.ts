@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
 import { listCustomBuilds } from '../../data/datasets/genome-builds.js';
 import type { Routes } from '../http/context.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type CustomBuild = components['schemas']['CustomBuildModel'];
@@ -17,7 +17,7 @@ const buildBody = z.object({
   'len|value': z.string().min(1),
 });
 
-export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
+export const customGenomeBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
   const { accounts, histories, datasets, genomeBuilds } = deps;
   const owner = async (request: FastifyRequest) =>
     accounts.servedViewOf(await requireSelfOrInstitutionAdmin(request, accounts));
@@ -28,16 +28,16 @@ export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | '
 
   app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {
     const view = await owner(request);
-    const { key } = parse(buildParams, request.params);
-    const { name, 'len|type': type, 'len|value': value } = parse(buildBody, request.body);
-    const source = type === 'fasta' ? { fasta: parse(entityId, value) } : { text: value };
+    const { key } = parseRequestInput(buildParams, request.params);
+    const { name, 'len|type': type, 'len|value': value } = parseRequestInput(buildBody, request.body);
+    const source = type === 'fasta' ? { fasta: parseRequestInput(entityId, value) } : { text: value };
     await genomeBuilds.add(view, { key, name }, source);
     return reply.code(204).send();
   });
 
   app.delete('/api/users/:id/custom_builds/:key', async (request) => {
     const { account } = await owner(request);
-    const { key } = parse(buildParams, request.params);
+    const { key } = parseRequestInput(buildParams, request.params);
     await genomeBuilds.remove(account, key);
     return { message: `Deleted ${key}.` };
   });

@@ -4,7 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
@@ -46,13 +46,13 @@ export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
   );
 
   app.put('/api/users/:id/favorites/order', (request) => {
-    const body = parse(z.object({ order: order.default([]) }), request.body);
+    const body = parseRequestInput(z.object({ order: order.default([]) }), request.body);
     return updateFavorites(request, (now) => ({ ...now, order: normalizeOrder(now, body.order) }));
   });
 
   app.put('/api/users/:id/favorites/:type', (request) => {
-    const { type } = parse(typeParams, request.params);
-    const { object_id: id } = parse(favoriteBody, request.body);
+    const { type } = parseRequestInput(typeParams, request.params);
+    const { object_id: id } = parseRequestInput(favoriteBody, request.body);
     return updateFavorites(request, (now) => {
       if (now[type].includes(id)) return now;
       if (now[type].length < FAVORITES_MAX) return { ...now, [type]: [...now[type], id] };
@@ -65,7 +65,7 @@ export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   // Use a wildcard, because Tool Shed tool ids contain slashes.
   app.delete('/api/users/:id/favorites/:type/*', (request) => {
-    const { type } = parse(typeParams, request.params);
+    const { type } = parseRequestInput(typeParams, request.params);
     const { '*': id } = request.params as { '*': string };
     return updateFavorites(request, (now) => {
       const left = { ...now, [type]: now[type].filter((one) => one !== id) };

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { requireAdmin, setSessionCookie } from '../http/auth.js';
 import { apiErrors } from '../http/errors.js';
 import type { RouteFile } from '../http/route-file.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, parseRequestInput } from '../http/validation.js';
 
 export const END_IMPERSONATION_PATH = '/admin/own_account';
 
@@ -18,7 +18,7 @@ export const impersonationRoutes: RouteFile = (app, context) => {
     if (!options.allowUserImpersonation) throw apiErrors('no-impersonation');
     // Impersonation needs a browser session. Callers with an API key use the `run-as` header instead.
     if (request.session === undefined) throw apiErrors('sign-in-needed');
-    const { id } = parse(z.object({ id: entityId }), request.query);
+    const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
     setSessionCookie(request, reply, await impersonations.begin(request.session, id), context);
     return reply.header('cache-control', 'no-store').redirect('/', 303);
   });

@@ -4,12 +4,12 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { runUserAction } from '../../accounts/administration/user-actions.js';
-import type { Broadcast } from '../../accounts/notifications/broadcasts.js';
+import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
+import type { BroadcastNotification } from '../../accounts/notifications/broadcasts.js';
 import { getNotificationPreferences } from '../../accounts/notifications/notifications.js';
 import {
-  broadcastContent,
-  messageContent,
+  broadcastContentSchema,
+  messageNotificationSchema,
   NOTIFICATION_CATEGORIES,
   notificationPreferencesSchema,
   notificationVariantSchema,
@@ -17,7 +17,7 @@ import {
 import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 
 type Schemas = components['schemas'];
@@ -42,15 +42,20 @@ const messageBody = z.object({
     source,
     variant: notificationVariantSchema,
     category: z.enum(NOTIFICATION_CATEGORIES),
-    content: messageContent,
+    content: messageNotificationSchema,
     ...times,
   }),
 });
-const broadcastBody = z.object({ source, variant: notificationVariantSchema, content: broadcastContent, ...times });
+const broadcastBody = z.object({
+  source,
+  variant: notificationVariantSchema,
+  content: broadcastContentSchema,
+  ...times,
+});
 const broadcastChange = broadcastBody.partial().extend({
   source: source.nullish(),
   variant: notificationVariantSchema.nullish(),
-  content: broadcastContent.nullish(),
+  content: broadcastContentSchema.nullish(),
 });
 const changes = z.object({ seen: z.boolean().nullish(), deleted: z.boolean().nullish() });
 const listQuery = z.object({
@@ -65,7 +70,7 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   const { accounts, notifications, broadcasts, mail, clock } = deps;
 
   app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
-    const { offset = 0, limit = SHOWN_MAX } = parse(listQuery, request.query);
+    const { offset = 0, limit = SHOWN_MAX } = parseRequestInput(listQuery, request.query);
     // The client also polls this route before sign-in.
     const { view } = request.caller;
     const shown = view === undefined ? [] : notifications.shown(view);
@@ -73,7 +78,7 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/notifications/status', async (request): Promise<Schemas['NotificationStatusSummary']> => {
-    const { since } = parse(z.object({ since: time.optional() }), request.query);
+    const { since } = parseRequestInput(z.object({ since: time.optional() }), request.query);
     const isNew = (changedAt: number) => since === undefined || changedAt >= since;
     const { view } = request.caller;
     const mine = view === undefined ? [] : notifications.shown(view);
@@ -90,14 +95,19 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/notifications', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
     requireAdmin(request);
-    const { recipients, notification } = parse(messageBody, request.body);
+    const { recipients, notification } = parseRequestInput(messageBody, request.body);
     const { publication_time, expiration_time, ...fields } = notification;
     const requested = { ...fields, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
     let sent = 0;
     for (const account of recipientsOf(accounts, recipients)) {
       try {
         if (
-          (await runUserAction({ accounts, notifications }, account, { type: 'notify', notification: requested })).sent
+          (
+            await runAdminActionOnUser({ accounts, notifications }, account, {
+              type: 'notify',
+              notification: requested,
+            })
+          ).sent
         )
           sent += 1;
       } catch (error) {
@@ -115,12 +125,12 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
 
   app.put('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
     const { account } = requireAccount(request);
-    const body = parse(z.object({ notification_ids: ids, changes }), request.body);
+    const body = parseRequestInput(z.object({ notification_ids: ids, changes }), request.body);
     return { updated_count: await notifications.change(account, body.notification_ids, body.changes) };
   });
   app.delete('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
     const { account } = requireAccount(request);
-    const { notification_ids } = parse(z.object({ notification_ids: ids }), request.body);
+    const { notification_ids } = parseRequestInput(z.object({ notification_ids: ids }), request.body);
     return { updated_count: await notifications.change(account, notification_ids, { deleted: true }) };
   });
 
@@ -131,7 +141,10 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   });
   app.put('/api/notifications/preferences', async (request): Promise<Schemas['UserNotificationPreferences']> => {
     const { account } = requireAccount(request);
-    const requested = parse(z.object({ preferences: notificationPreferencesSchema }), request.body).preferences;
+    const requested = parseRequestInput(
+      z.object({ preferences: notificationPreferencesSchema }),
+      request.body,
+    ).preferences;
     const unknown = Object.keys(requested).find(
       (category) => !NOTIFICATION_CATEGORIES.some((requireNotification) => requireNotification === category),
     );
@@ -148,7 +161,7 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   );
   app.post('/api/notifications/broadcast', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
     requireAdmin(request);
-    const { publication_time, expiration_time, ...fields } = parse(broadcastBody, request.body);
+    const { publication_time, expiration_time, ...fields } = parseRequestInput(broadcastBody, request.body);
     const publishedAt = publication_time ?? clock.now();
     const created = await broadcasts.create({ ...fields, publishedAt, expiresAt: expiration_time ?? null });
     return { total_notifications_sent: 1, notification: serializeBroadcast(created) };
@@ -158,7 +171,7 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   );
   app.put('/api/notifications/broadcast/:id', async (request, reply) => {
     requireAdmin(request);
-    const body = parse(broadcastChange, request.body);
+    const body = parseRequestInput(broadcastChange, request.body);
     await broadcasts.change(entityIdParam(request.params), {
       ...(body.source == null ? {} : { source: body.source }),
       ...(body.variant == null ? {} : { variant: body.variant }),
@@ -180,7 +193,7 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
   app.put('/api/notifications/:id', async (request, reply) => {
     const { account, view } = requireAccount(request);
     const { id } = requireNotification(view, entityIdParam(request.params));
-    await notifications.change(account, [id], parse(changes, request.body));
+    await notifications.change(account, [id], parseRequestInput(changes, request.body));
     return reply.code(204).send();
   });
   app.delete('/api/notifications/:id', async (request, reply) => {
@@ -237,7 +250,7 @@ function serializeNotification(record: NotificationRecord): Schemas['UserNotific
   };
 }
 
-function serializeBroadcast(one: Broadcast): Schemas['BroadcastNotificationResponse'] {
+function serializeBroadcast(one: BroadcastNotification): Schemas['BroadcastNotificationResponse'] {
   return {
     ...shown(one, one.updatedAt),
     category: 'broadcast',

@@ -12,7 +12,7 @@ import { renderInterstitialPage } from '../http/entry-page.js';
 import { readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { beginSignInHandOff, deferSignInHandOff, getVerifiedOwnUrl } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { sendSignUpVerification } from './admission.js';
 import { parseLocalRedirectPath } from './user-legacy.js';
 
@@ -52,7 +52,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
   app.post('/authnz/:provider/login', async (request, reply) => {
     const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : EMPTY_FORM;
     await releaseUploadedFiles(files.values());
-    const to = parseLocalRedirectPath(parse(loginForm, fields).next);
+    const to = parseLocalRedirectPath(parseRequestInput(loginForm, fields).next);
     const provider = providerOf(request);
     const here = getVerifiedOwnUrl(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
     const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
@@ -108,7 +108,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
 
   app.post('/authnz/:provider/create_user', async (request, reply) => {
     if (!options.allowRegistration) throw accountErrors('no-registration');
-    const { token } = parse(z.object({ token: z.string().max(64) }), request.query);
+    const { token } = parseRequestInput(z.object({ token: z.string().max(64) }), request.query);
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);

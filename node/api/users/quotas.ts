@@ -8,7 +8,7 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
 import { purgeFlagSchema } from '../http/queries.js';
 import { sendJsonString } from '../http/text.js';
-import { booleanParam, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { formatGalaxySize } from '../serializers/time.js';
 import { serializeBasicUser } from '../serializers/user.js';
 
@@ -50,7 +50,7 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   app.get('/api/quotas', async (request) => {
     requireAdmin(request);
-    const { deleted } = parse(z.object({ deleted: booleanParam.optional() }), request.query);
+    const { deleted } = parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query);
     return quotas.list({ deleted: deleted ?? false }).map(summary);
   });
   app.get('/api/quotas/deleted', async (request) => {
@@ -76,7 +76,10 @@ export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
     const quota = named(request);
     assertNotDefault(quota);
     await quotas.change(quota.id, { deleted: true });
-    const purge = parse(purgeFlagSchema, request.query).purge ?? parse(purgeFlagSchema, request.body).purge ?? false;
+    const purge =
+      parseRequestInput(purgeFlagSchema, request.query).purge ??
+      parseRequestInput(purgeFlagSchema, request.body).purge ??
+      false;
     if (purge) await quotas.remove(quota.id);
     return sendJsonString(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
   });
@@ -99,7 +102,7 @@ export async function createQuota(
   accounts: ApiDeps['accounts'],
   input: unknown,
 ): Promise<{ quota: Quota; message: string }> {
-  const body = parse(creation, input);
+  const body = parseRequestInput(creation, input);
   const fields = {
     name: body.name,
     description: body.description,
@@ -123,7 +126,7 @@ export async function createQuota(
  */
 export async function changeQuota(accounts: ApiDeps['accounts'], id: string, input: unknown): Promise<string> {
   const before = accounts.quotas.get(id);
-  const body = parse(change, input);
+  const body = parseRequestInput(change, input);
   const after = await accounts.quotas.change(id, {
     ...(body.name ? { name: body.name } : {}),
     ...(body.description == null ? {} : { description: body.description }),

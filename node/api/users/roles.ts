@@ -7,7 +7,7 @@ import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin, requireAuthenticated } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors, requireDeleted, requireFound } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 
 type RoleResponse = components['schemas']['RoleModelResponse'];
 type GroupResponse = components['schemas']['GroupResponse'];
@@ -46,9 +46,9 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   app.post('/api/roles', async (request) => {
     requireAdmin(request);
-    const body = parse(roleBody, request.body);
+    const body = parseRequestInput(roleBody, request.body);
     const groups = (body.group_ids ?? []).map((id) => requireFound(roles.group(id), 'group', id));
-    await requireUsers(accounts, body.user_ids ?? []);
+    await requireUsersExist(accounts, body.user_ids ?? []);
     const role = await roles.create({
       name: body.name,
       description: body.description ?? '',
@@ -92,9 +92,9 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
   app.post('/api/groups', async (request) => {
     requireAdmin(request);
-    const body = parse(groupBody, request.body);
+    const body = parseRequestInput(groupBody, request.body);
     const given = await knownRoles(body.role_ids ?? []);
-    await requireUsers(accounts, body.user_ids ?? []);
+    await requireUsersExist(accounts, body.user_ids ?? []);
     const fields = { name: body.name, users: [...new Set(body.user_ids)], roles: [...new Set(given)] };
     return [serializeGroup(await roles.createGroup(fields, { ownRole: body.auto_create_role ?? false }))];
   });
@@ -107,9 +107,9 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   app.get('/api/groups/:id', async (request) => serializeGroup(group(request)));
   app.put('/api/groups/:id', async (request) => {
     const { id } = group(request);
-    const body = parse(groupChange, request.body);
+    const body = parseRequestInput(groupChange, request.body);
     const given = body.role_ids && (await knownRoles(body.role_ids));
-    await requireUsers(accounts, body.user_ids ?? []);
+    await requireUsersExist(accounts, body.user_ids ?? []);
     const changed = await roles.changeGroup(id, {
       ...(body.name ? { name: body.name } : {}),
       ...(body.user_ids ? { users: [...new Set(body.user_ids)] } : {}),
@@ -146,7 +146,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     const member = async (request: FastifyRequest) => {
       const found = group(request);
       const user = entityIdParam(request.params, 'member');
-      await requireUsers(accounts, [user]);
+      await requireUsersExist(accounts, [user]);
       return { found, user };
     };
     app.get(path, async (request) => {
@@ -205,7 +205,7 @@ export function listSelectableRoles(accounts: ApiDeps['accounts'], view: Account
  * Checks that all the users exist, on this node or in the network.
  * @throws `api/bad-parameter`
  */
-export async function requireUsers(accounts: ApiDeps['accounts'], ids: readonly string[]): Promise<void> {
+export async function requireUsersExist(accounts: ApiDeps['accounts'], ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     if ((await accounts.person(id)) === undefined) {
       throw apiErrors('bad-parameter', { parameter: `The user ${id}`, reason: 'does not exist' });
@@ -232,7 +232,7 @@ async function serializeMember(accounts: ApiDeps['accounts'], group: string, use
 }
 
 function isDeleted(request: FastifyRequest): boolean {
-  return parse(z.object({ deleted: booleanParam.optional() }), request.query).deleted ?? false;
+  return parseRequestInput(z.object({ deleted: booleanParam.optional() }), request.query).deleted ?? false;
 }
 
 function ownRole(email: string): string {

@@ -2,13 +2,13 @@
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { runUserAction, sendUserActionToHome } from '../../accounts/administration/user-actions.js';
-import { needsVerification } from '../../accounts/admission/policy.js';
+import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
+import { needsEmailVerification } from '../../accounts/admission/policy.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
 import { requireAuthenticated, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { parse } from '../http/validation.js';
+import { parseRequestInput } from '../http/validation.js';
 import { requireSelfOrAdmin, requireSelfOrInstitutionAdmin } from './users.js';
 
 const text = z.string().max(2048);
@@ -42,12 +42,12 @@ export function userFormRoutes(
   });
   app.put('/api/users/:id/information/inputs', async (request) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
-    const { email, username } = parse(informationBody, request.body);
+    const { email, username } = parseRequestInput(informationBody, request.body);
     const source = request.caller.admin ? 'admin' : 'user';
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
     if (request.caller.admin && (await accounts.remote.has(account))) {
-      await sendUserActionToHome(accounts.remote, account, { type: 'rename', ...change });
-    } else if (verification === undefined || !needsVerification(options, source)) {
+      await sendAdminActionToHome(accounts.remote, account, { type: 'rename', ...change });
+    } else if (verification === undefined || !needsEmailVerification(options, source)) {
       await accounts.rename(account, change, source);
     } else if (await verification.requestChange(account, request.clientAddress, change)) {
       return { message: 'A link was mailed to the new address. Your address changes when you open it.' };
@@ -69,7 +69,7 @@ export function userFormRoutes(
   });
   app.put('/api/users/:id/password/inputs', async (request, reply) => {
     const account = await requireSelfOrInstitutionAdmin(request, accounts);
-    const body = parse(passwordBody, request.body);
+    const body = parseRequestInput(passwordBody, request.body);
     const own = account === request.caller.account;
     if (own && !body.current)
       throw apiErrors('bad-parameter', {
@@ -79,7 +79,7 @@ export function userFormRoutes(
     const change = { password: body.password, confirm: body.confirm };
     if (own && request.caller.isAway) throw accountHomeErrors('moved');
     if (own) await accounts.changePassword(account, { ...change, current: body.current ?? '' });
-    else await runUserAction({ accounts }, account, { type: 'set-password', ...change });
+    else await runAdminActionOnUser({ accounts }, account, { type: 'set-password', ...change });
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
     // The password change revoked all sessions, so issue a new one to keep this browser signed in.
     if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);

@@ -2,10 +2,10 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { runUserAction, sendUserActionToHome } from '../../accounts/administration/user-actions.js';
+import { runAdminActionOnUser, sendAdminActionToHome } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { accountHomeErrors } from '../../network/homes/home-errors.js';
-import { isDirectRequest } from '../http/administration.js';
+import { isUnproxiedRequest } from '../http/administration.js';
 import { recheckCredentials } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -15,7 +15,7 @@ import { getAdministeredUserView, requireSelfOrAdmin, requireSelfOrInstitutionAd
 
 type Key = components['schemas']['APIKeyModel'];
 
-export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
+export function userApiKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
   const { accounts } = deps;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
   const create = async (request: FastifyRequest, replaces = request.session !== undefined) => {
@@ -27,7 +27,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
       // from creating a new one.
       if (account === request.caller.account) throw accountHomeErrors('moved');
       await authorize();
-      return (await sendUserActionToHome(accounts.remote, account, { type: 'create-key', replaces })).key;
+      return (await sendAdminActionToHome(accounts.remote, account, { type: 'create-key', replaces })).key;
     }
     return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
@@ -51,14 +51,14 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   app.put('/api/users/:id/api_key', async (request, reply) => sendJsonString(reply, await create(request)));
   app.put('/api/users/:id/api_key/inputs', async (request) => inputs(await create(request)));
   app.delete('/api/users/:id/api_key', async (request, reply) => {
-    await runUserAction(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });
+    await runAdminActionOnUser(deps, requireSelfOrAdmin(request), { type: 'revoke-keys' });
     return reply.code(204).send();
   });
 
   app.get('/api/authenticate/baseauth', async (request) => {
     const { login, password } = parseBasicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
-    if (!here && !(accounts.isAdmin(account) && isDirectRequest(request))) throw accountErrors('elsewhere');
+    if (!here && !(accounts.isAdmin(account) && isUnproxiedRequest(request))) throw accountErrors('elsewhere');
     const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);
@@ -66,7 +66,8 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     // Return an existing key even if new terms of use are pending, so that existing scripts keep working.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
     return {
-      api_key: (newest ?? (await runUserAction(deps, account, { type: 'create-key', replaces: false }, account))).key,
+      api_key: (newest ?? (await runAdminActionOnUser(deps, account, { type: 'create-key', replaces: false }, account)))
+        .key,
     };
   });
 }

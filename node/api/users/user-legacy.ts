@@ -5,11 +5,11 @@ import { z } from 'zod';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { SignInResult } from '../../accounts/accounts.js';
-import { runUserAction } from '../../accounts/administration/user-actions.js';
+import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { SignInThrottle } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
 import { isNetworkAddressDown } from '../entrance/requests.js';
-import { isAdminPage, isDirectRequest } from '../http/administration.js';
+import { isAdminPage, isUnproxiedRequest } from '../http/administration.js';
 import {
   clearSessionCookie,
   completeSignIn,
@@ -23,8 +23,8 @@ import {
 import { apiErrors } from '../http/errors.js';
 import { beginSignInHandOff, clearHandOffCookies, deferSignInHandOff } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
-import { booleanParam, parse } from '../http/validation.js';
-import { SKIP_ADMISSION_CHECK, sendSignUpVerification } from './admission.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
+import { SKIP_EMAIL_AND_TERMS_CHECK, sendSignUpVerification } from './admission.js';
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -71,7 +71,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     target: string | null | undefined,
   ): Promise<string | null> => {
     const to = parseLocalRedirectPath(target);
-    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirectRequest(request)) return to ?? null;
+    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isUnproxiedRequest(request)) return to ?? null;
     const network = server.networkUrl?.();
     if (network === undefined || handOff === undefined) {
       if (!here) throw accountErrors('elsewhere');
@@ -88,8 +88,8 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     return handOffTarget.plain ? handOffTarget.url : (to ?? null);
   };
 
-  app.post('/user/login', SKIP_ADMISSION_CHECK, async (request, reply) => {
-    const form = parse(loginForm, request.body);
+  app.post('/user/login', SKIP_EMAIL_AND_TERMS_CHECK, async (request, reply) => {
+    const form = parseRequestInput(loginForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
     const redirect = await getRedirect(request, reply, signedIn, form.redirect);
@@ -98,7 +98,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   });
 
   app.post('/user/create', async (request, reply) => {
-    const form = parse(createForm, request.body);
+    const form = parseRequestInput(createForm, request.body);
     rejectCrossSiteForm(request, context, server, form.session_csrf_token);
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
     // Check registration here too, because an embedding program may have created `accounts` without admission rules.
@@ -118,9 +118,12 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     app.route({
       method,
       url: '/user/logout',
-      ...SKIP_ADMISSION_CHECK,
+      ...SKIP_EMAIL_AND_TERMS_CHECK,
       handler: async (request, reply) => {
-        const query = parse(logoutQuery, { ...(request.query as object), ...(request.body as object | undefined) });
+        const query = parseRequestInput(logoutQuery, {
+          ...(request.query as object),
+          ...(request.body as object | undefined),
+        });
         const { session } = request;
         // Never end an anonymous session, because its cookie is the only access to the user's data.
         if (session?.visitor) return { message: 'Success.' };
@@ -129,13 +132,16 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
           const site = request.headers['sec-fetch-site'];
           const own = site === 'same-origin' || site === 'none';
           if (!own && !hasCsrfToken(request, query.session_csrf_token)) throw apiErrors('cross-site');
-          await runUserAction(context, session.account, {
+          await runAdminActionOnUser(context, session.account, {
             type: 'sign-out',
             session: query.logout_all ? undefined : session.id,
           });
           if (session.actor !== undefined) {
             await impersonations.end(session);
-            await runUserAction(context, session.actor.account, { type: 'sign-out', session: session.actor.session });
+            await runAdminActionOnUser(context, session.actor.account, {
+              type: 'sign-out',
+              session: session.actor.session,
+            });
           }
           if (request.caller.links) reply.clearCookie(SHARING_LINKS_COOKIE, { path: '/' });
           context.log.info({ account: session.account, at: clock.now() }, 'signed out');
@@ -155,7 +161,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
 
   app.post('/user/reset_password', async (request) => {
     if (options['mail.server'] === null) throw accountErrors('no-mail');
-    const { email } = parse(resetForm, request.body);
+    const { email } = parseRequestInput(resetForm, request.body);
     if (!resetThrottle.allowed(email, request.clientAddress)) throw accountErrors('too-many-attempts');
     resetThrottle.failed(email, request.clientAddress);
     // Send in the background, so that the response time does not reveal whether the account exists.
@@ -164,7 +170,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   });
 
   app.post('/user/change_password', async (request, reply) => {
-    const { token, current, password, confirm } = parse(changeForm, request.body);
+    const { token, current, password, confirm } = parseRequestInput(changeForm, request.body);
     if (token) {
       rejectCrossSiteRequest(request, context, server);
       const signedIn = await passwords.choose(token, password, confirm);

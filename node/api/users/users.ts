@@ -9,21 +9,21 @@ import {
   isAnonymousAccount,
 } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
-import { runUserAction } from '../../accounts/administration/user-actions.js';
+import { runAdminActionOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
 import type { AccountScanFilter } from '../../accounts/homed-accounts.js';
 import { requireAccount, requireAdmin, requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiCaller, ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendJsonString } from '../http/text.js';
-import { booleanParam, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { booleanParam, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import {
   type AnonymousUser,
-  currentUser,
   type DetailedUser,
-  detailedUser,
   getUserQuotaFields,
   serializeBasicUser,
+  serializeCurrentUser,
+  serializeDetailedUser,
 } from '../serializers/user.js';
 import { listSelectableRoles, serializeRole } from './roles.js';
 
@@ -46,11 +46,11 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   const { accounts } = deps;
 
   const current = (request: FastifyRequest): DetailedUser | AnonymousUser => {
-    return currentUser(request.caller.view, accounts);
+    return serializeCurrentUser(request.caller.view, accounts);
   };
 
   const list = async (request: FastifyRequest, deleted: boolean | undefined) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const caller = requireAuthenticated(request);
     const filter = {
       deleted: deleted ?? query.deleted ?? false,
@@ -71,7 +71,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   app.post('/api/users', async (request) => {
     requireAdmin(request);
-    const { account } = await accounts.signUp(parse(createBody, request.body));
+    const { account } = await accounts.signUp(parseRequestInput(createBody, request.body));
     const { last_password_change } = serializeBasicUser(await accounts.record(account));
     return { ...(await loadUserDetails(accounts, account)), last_password_change };
   });
@@ -94,34 +94,34 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   app.put('/api/users/:id', async (request) => {
     const account = requireSelfOrAdmin(request);
-    const body = parse(updateBody, request.body);
+    const body = parseRequestInput(updateBody, request.body);
     const activates =
       body.active === true &&
       accounts.admission.awaitsVerification((await accounts.administration.user(account)).record);
     if (activates) requireAdmin(request);
     if (body.username != null)
-      await runUserAction(deps, account, { type: 'rename', username: body.username }, request.caller.account);
-    if (activates) await runUserAction(deps, account, { type: 'verify' });
+      await runAdminActionOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
+    if (activates) await runAdminActionOnUser(deps, account, { type: 'verify' });
     return loadUserDetails(accounts, account);
   });
 
   app.delete('/api/users/:id', async (request) => {
     const account = requireSelfOrAdmin(request);
-    const { purge } = parse(z.object({ purge: booleanParam.optional() }), {
+    const { purge } = parseRequestInput(z.object({ purge: booleanParam.optional() }), {
       ...(request.query as object),
       ...(request.body as object | undefined),
     });
     if (purge) {
       requireAdmin(request);
-      await runUserAction(deps, account, { type: 'purge' });
-    } else await runUserAction(deps, account, { type: 'disable', disabled: true }, request.caller.account);
+      await runAdminActionOnUser(deps, account, { type: 'purge' });
+    } else await runAdminActionOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
     return loadUserDetails(accounts, account);
   });
 
   app.post('/api/users/deleted/:id/undelete', async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
-    await runUserAction(deps, account, { type: 'disable', disabled: false });
+    await runAdminActionOnUser(deps, account, { type: 'disable', disabled: false });
     return loadUserDetails(accounts, account);
   });
 
@@ -188,7 +188,10 @@ export function requireSelfOrAdmin(request: FastifyRequest): string {
   return account;
 }
 
-/** Like `requireSelfOrAdmin`, but denies admins access to other institutions' users. For routes that edit or reveal keys. */
+/**
+ * Like `requireSelfOrAdmin`, but denies admins access to other institutions' users. For routes that edit or reveal
+ * keys.
+ */
 export async function requireSelfOrInstitutionAdmin(request: FastifyRequest, accounts: Accounts): Promise<string> {
   const account = requireSelfOrAdmin(request);
   if (account !== request.caller.account) await accounts.remote.requireInCharge(account);
@@ -207,7 +210,7 @@ export async function getAdministeredUserView(accounts: Accounts, account: strin
  */
 export async function* iterateVisibleAccountViews(
   accounts: Pick<Accounts, 'servedViewOf' | 'views'> & Partial<Pick<Accounts, 'remote'>>,
-  { view, admin }: Caller,
+  { view, admin }: ApiCaller,
   user: string | null | undefined,
   filter: AccountScanFilter,
 ): AsyncIterable<AccountView> {
@@ -226,7 +229,7 @@ function isCurrent(request: FastifyRequest): boolean {
 
 async function loadUserDetails(accounts: Accounts, account: string): Promise<DetailedUser> {
   const { view, record } = await accounts.administration.user(account);
-  return detailedUser(record, view, accounts);
+  return serializeDetailedUser(record, view, accounts);
 }
 
 function ownRecord(

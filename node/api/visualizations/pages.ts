@@ -9,8 +9,8 @@ import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
-import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
-import { pageDetails, pageSummary, revisionDetails, revisionSummary } from '../serializers/page.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
+import { pageDetails, pageRevisionDetails, pageRevisionSummary, pageSummary } from '../serializers/page.js';
 
 const listQuery = z.object({
   deleted: booleanParam.default(false),
@@ -47,7 +47,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
   };
 
   app.get('/api/pages', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, pages.shown, query);
     const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
     const ofHistory = all.filter(({ one }) => !query.history_id || one.record.history === query.history_id);
@@ -65,7 +65,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
       history_id: history,
       invocation_id: invocation,
       ...rest
-    } = parse(createBody, request.body);
+    } = parseRequestInput(createBody, request.body);
     if (history) histories.own(view, history);
     const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
     const report = invocation && !rest.content ? buildReportPageText(invocations.get(view, invocation)) : undefined;
@@ -82,7 +82,7 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
   app.put('/api/pages/:id', async (request) => {
     const { account, view } = await own(request);
     const page = pages.get(view, entityIdParam(request.params));
-    const { content, content_format, edit_source: source, ...change } = parse(updateBody, request.body);
+    const { content, content_format, edit_source: source, ...change } = parseRequestInput(updateBody, request.body);
     const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
     const text = content == null ? undefined : (omitNullish({ text: content, format, source }) as PageText);
     return pageDetails(view, await pages.update(account, page.record.id, omitNullish(change), text));
@@ -106,21 +106,21 @@ export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, {
   app.get('/api/pages/:id/revisions', async (request) => {
     const { view, record } = await readable(request);
     const { revisions } = pages.get(view, record.id);
-    const { sort_desc: newestFirst } = parse(revisionsQuery, request.query);
-    return (newestFirst ? [...revisions].reverse() : revisions).map(revisionSummary);
+    const { sort_desc: newestFirst } = parseRequestInput(revisionsQuery, request.query);
+    return (newestFirst ? [...revisions].reverse() : revisions).map(pageRevisionSummary);
   });
 
   app.get('/api/pages/:id/revisions/:revision', async (request) => {
     const { view, record } = await readable(request);
     const page = pages.get(view, record.id);
-    return revisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
+    return pageRevisionDetails(getPageRevision(page, entityIdParam(request.params, 'revision')));
   });
 
   app.post('/api/pages/:id/revisions/:revision/revert', async (request) => {
     const { account, view } = await own(request);
     const [id, revision] = [entityIdParam(request.params), entityIdParam(request.params, 'revision')];
     const { revisions } = await pages.revert(account, view, id, revision);
-    return revisionDetails(revisions.at(-1) as (typeof revisions)[number]);
+    return pageRevisionDetails(revisions.at(-1) as (typeof revisions)[number]);
   });
 };
 

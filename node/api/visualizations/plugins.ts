@@ -2,12 +2,12 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { DatasetInfo } from '../../data/datasets/item-info.js';
-import { buildInitialPluginConfig, createGenomeSource } from '../../data/visualizations/initial-config.js';
+import { buildInitialPluginConfig, createReferenceGenomeLookup } from '../../data/visualizations/initial-config.js';
 import { canPluginShowDatatype } from '../../data/visualizations/plugin-xml.js';
-import { requireAnyAccount } from '../http/auth.js';
+import { requireUserOrAnonymousAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { serializeVisualizationPlugin, type VisualizationPluginResponse } from '../serializers/plugin.js';
 import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
 
@@ -26,7 +26,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
     serializeVisualizationPlugin(plugin, visualizations.logo(plugin.name));
 
   app.get('/api/plugins', async (request): Promise<VisualizationPluginResponse[]> => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const facts = query.dataset_id && (await datasetOf(deps, request, query.dataset_id)).facts;
     const all = !facts ? visualizations.list() : isReadable(facts) ? visualizations.for(facts.extension) : [];
     return all.filter(({ embeddable }) => embeddable || !query.embeddable).map(serialize);
@@ -34,9 +34,9 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/plugins/:name', async (request) => {
     const plugin = pluginOf(deps, request);
-    const { history_id: history } = parse(oneQuery, request.query);
+    const { history_id: history } = parseRequestInput(oneQuery, request.query);
     if (history === undefined) return serialize(plugin);
-    const { view } = requireAnyAccount(request);
+    const { view } = requireUserOrAnonymousAccount(request);
     await histories.catchUp(view, [histories.own(view, history)]);
     const { items } = datasets.list(view, history, {
       q: ['deleted', 'visible', 'history_content_type'],
@@ -54,7 +54,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
   app.get('/plugins/visualizations/:name/show', (request, reply) =>
     withHtmlErrorPage(reply, async () => {
       const plugin = serialize(pluginOf(deps, request));
-      const { dataset_id: id } = parse(showQuery, request.query);
+      const { dataset_id: id } = parseRequestInput(showQuery, request.query);
       if (id === undefined) {
         return sendVisualization(reply, plugin, { id: null, title: plugin.html, config: {} });
       }
@@ -63,7 +63,7 @@ export const visualizationPluginRoutes: Routes<Uses> = (app, deps) => {
       const config = buildInitialPluginConfig(
         plugin.name,
         facts,
-        createGenomeSource(datasets, view, mayRead),
+        createReferenceGenomeLookup(datasets, view, mayRead),
         deps.tables,
       );
       return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });

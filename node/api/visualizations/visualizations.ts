@@ -15,7 +15,14 @@ import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { filterAndSortShareables, listVisibleShareables } from '../http/shareable-lists.js';
-import { booleanParam, entityId, entityIdParam, integerParam, JSON_DEPTH_MAX, parse } from '../http/validation.js';
+import {
+  booleanParam,
+  entityId,
+  entityIdParam,
+  integerParam,
+  JSON_DEPTH_MAX,
+  parseRequestInput,
+} from '../http/validation.js';
 import { serializeVisualizationPlugin } from '../serializers/plugin.js';
 import { savedVisualizationDetails, savedVisualizationSummary } from '../serializers/visualization.js';
 import { sendVisualization, withHtmlErrorPage } from './visualization-page.js';
@@ -95,7 +102,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
   };
 
   app.get('/api/visualizations', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const shown = await listVisibleShareables(request.caller, saved.shown, query);
     const all = shown.flatMap(({ view, ids }) => saved.list(view, ids).map((one) => ({ view, one })));
     const found = filterAndSortShareables(all, request.caller, query);
@@ -107,9 +114,9 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
 
   app.post('/api/visualizations', async (request) => {
     const { account } = requireAccount(request);
-    const { import_id: original } = parse(importQuery, request.query);
+    const { import_id: original } = parseRequestInput(importQuery, request.query);
     if (original) return { id: await copy(request, account, original) };
-    const body = parse(createBody, request.body);
+    const body = parseRequestInput(createBody, request.body);
     const created = await saved.create(
       account,
       {
@@ -135,7 +142,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
     const { account } = caller;
     const id = entityIdParam(request.params);
     await saved.shown.changeable(caller, id);
-    const body = parse(updateBody, request.body);
+    const body = parseRequestInput(updateBody, request.body);
     const change = {
       ...(body.title ? { title: body.title } : {}),
       ...(body.dbkey ? { genomeBuild: body.dbkey } : {}),
@@ -150,7 +157,7 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
 
   const show = (request: FastifyRequest, reply: FastifyReply) =>
     withHtmlErrorPage(reply, async () => {
-      const { view, record } = await saved.shown.readable(request.caller, parse(idQuery, request.query).id);
+      const { view, record } = await saved.shown.readable(request.caller, parseRequestInput(idQuery, request.query).id);
       const { revisions } = saved.get(view, record.id);
       const plugin = pluginOf(record.type);
       if (plugin === undefined) throw apiErrors('no-such', { what: 'visualization', id: record.type });
@@ -163,13 +170,13 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
   // Legacy routes behind the client's "Edit Attributes" page for visualisations.
   app.get('/visualization/edit', async (request) => {
     const caller = requireAccount(request);
-    const { id } = await saved.shown.changeable(caller, parse(idQuery, request.query).id);
+    const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
     return editForm(saved.get(caller.view, id), caller.view);
   });
   app.put('/visualization/edit', async (request) => {
     const caller = requireAccount(request);
-    const { id } = await saved.shown.changeable(caller, parse(idQuery, request.query).id);
-    const { dbkey, slug, annotation, ...rest } = parse(editBody, request.body);
+    const { id } = await saved.shown.changeable(caller, parseRequestInput(idQuery, request.query).id);
+    const { dbkey, slug, annotation, ...rest } = parseRequestInput(editBody, request.body);
     const change = { ...rest, annotation: annotation ?? null, genomeBuild: dbkey ?? null, ...(slug ? { slug } : {}) };
     const result = await saved.update(caller.account, id, change);
     return { message: `Attributes of '${result.saved.record.title}' successfully saved.`, status: 'success' };

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { buildHistoryArchiveMembers } from '../../data/model-store/export.js';
-import { type ExportRequest, encodeExportId, type InvocationFormat } from '../../data/model-store/exports.js';
+import { type ExportRequest, encodeExportId, type InvocationExportFormat } from '../../data/model-store/exports.js';
 import { RoCrateBuilder } from '../../data/model-store/ro-crate.js';
 import {
   buildInvocationExportData,
@@ -15,7 +15,7 @@ import {
   isIncludedInExport,
   listInvocationItems,
 } from '../../workflows/invocations/archive.js';
-import { addRunToCrate } from '../../workflows/invocations/crate.js';
+import { addInvocationToRoCrate } from '../../workflows/invocations/crate.js';
 import { createDisconnectSignal, formatContentDisposition } from '../datasets/display.js';
 import {
   type HistoryImportDepKeys,
@@ -36,7 +36,7 @@ import {
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { booleanParam, entityId, entityIdParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import { invocationDetails, invocationSummary } from '../serializers/invocation.js';
 
@@ -44,7 +44,10 @@ export type InvocationArchiveDepKeys =
   | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
   | ('toolbox' | 'clock' | 'siteUrl');
 
-const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<string, InvocationFormat>;
+const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<
+  string,
+  InvocationExportFormat
+>;
 
 const body = exportOptionsSchema.extend({
   model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip', 'bco.json']).nullish(),
@@ -64,7 +67,7 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveDepKeys | HistoryI
 
   app.post('/api/invocations/from_store', async (request, reply) => {
     const caller = requireAccount(request);
-    const input = parse(fromStoreBody, request.body);
+    const input = parseRequestInput(fromStoreBody, request.body);
     const history = await histories.target(caller.view, input.history_id);
     const store = await loadModelStoreFromBody(
       deps,
@@ -89,7 +92,7 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveDepKeys | HistoryI
   app.post('/api/invocations/:invocation/prepare_store_download', async (request) => {
     const { view } = requireAccount(request);
     const { record } = invocations.get(view, entityIdParam(request.params, 'invocation'));
-    const input = parse(body, request.body ?? {});
+    const input = parseRequestInput(body, request.body ?? {});
     const format = FORMATS[input.model_store_format ?? 'tar.gz'];
     return toPreparedDownload(
       encodeExportId({ of: 'invocation', invocation: record.id, format, ...toExportOptions(input) }),
@@ -150,7 +153,7 @@ export async function sendInvocationExport(
     license: typeof license === 'string' ? license : undefined,
   });
   const crate = new RoCrateBuilder(root, members, createDatasetDescriber(deps, view));
-  addRunToCrate(crate, invocation, { workflow, toolbox });
+  addInvocationToRoCrate(crate, invocation, { workflow, toolbox });
   const all = [crate.member(), workflow, ...members];
   return sendModelStore(deps, reply, view, { name: definition.name, format, members: all });
 }

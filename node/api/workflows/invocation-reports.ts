@@ -4,7 +4,7 @@ import { buildInvocationErrorReport } from '../../workflows/invocations/error-re
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { entityIdParam, parse } from '../http/validation.js';
+import { entityIdParam, parseRequestInput } from '../http/validation.js';
 
 const body = z.object({ message: z.string().max(16_384).nullish() });
 const REPORT_LIFETIME_MS = 7 * 24 * 3_600_000;
@@ -15,7 +15,7 @@ export const invocationReportRoutes: Routes<'invocations' | 'options' | 'mail' |
   app.post('/api/invocations/:invocation/error', async (request, reply) => {
     const { view } = requireAccount(request);
     const invocation = invocations.get(view, entityIdParam(request.params, 'invocation'));
-    const { message } = parse(body, request.body ?? {});
+    const { message } = parseRequestInput(body, request.body ?? {});
     const to = options['mail.reportsTo'];
     if (!mail.isOn || to === null) throw invocationErrors('no-reports');
     const report = buildInvocationErrorReport(invocation, { message: message ?? '', url: siteUrl() });

@@ -17,7 +17,7 @@ import { shouldDeleteIntermediates } from '../../workflows/invocations/cleanup.j
 import { applyDefaultInputData } from '../../workflows/invocations/default-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
-import { expandInvocationRequest, type RequestedRun } from '../../workflows/invocations/request.js';
+import { expandInvocationRequest, type RequestedWorkflowRun } from '../../workflows/invocations/request.js';
 import { findStepTool } from '../../workflows/invocations/step-run.js';
 import { validateWorkflowParameters } from '../../workflows/invocations/validate-steps.js';
 import { isDataDefault } from '../../workflows/step-defaults.js';
@@ -26,7 +26,7 @@ import { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
-import { acceptJsonString, booleanParam, entityId, parse } from '../http/validation.js';
+import { acceptJsonString, booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { planFetchTargets } from '../uploads/fetch-request.js';
 import { toFetchTargets, type UrlDataInput, urlDataInputSchema } from '../uploads/landing-files.js';
 import { resolveUploadItems, submitUpload, type UploadDepKeys } from '../uploads/uploads.js';
@@ -76,7 +76,7 @@ export async function prepareInvocations(
   id: string,
 ): Promise<PreparedInvocations> {
   const caller = requireAccount(request);
-  const payload = parse(body, request.body);
+  const payload = parseRequestInput(body, request.body);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { versions } = deps.workflows.get(view, record.id);
   const isVersion = payload.version == null && versions.some((one) => one.id === id);
@@ -130,7 +130,7 @@ export async function prepareInvocations(
   };
 }
 
-function runsIn(payload: Body, definition: WorkflowDefinition): RequestedRun[] {
+function runsIn(payload: Body, definition: WorkflowDefinition): RequestedWorkflowRun[] {
   if (payload.parameters && payload.step_parameters) {
     throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be combined with parameters' });
   }
@@ -214,7 +214,7 @@ async function historyFor(
   { account, view }: { account: string; view: AccountView },
   payload: Body,
   workflow: string,
-  { chosen }: RequestedRun,
+  { chosen }: RequestedWorkflowRun,
 ): Promise<string> {
   const { history, history_id: id, new_history_name: name } = payload;
   if ([history, id, name].filter((one) => one != null).length > 1) {
@@ -222,7 +222,7 @@ async function historyFor(
     throw apiErrors('bad-parameter', { parameter: 'The history', reason });
   }
   const existing = id || (history?.startsWith('hist_id=') ? history.slice('hist_id='.length) : undefined);
-  if (existing) return (await histories.target(view, parse(entityId, existing))).id;
+  if (existing) return (await histories.target(view, parseRequestInput(entityId, existing))).id;
   const names = chosen.flatMap((value) => {
     const read = parseDataReferences(value);
     const [first] = 'references' in read ? read.references : [];
@@ -240,7 +240,7 @@ async function checkDataInputs(
   deps: Pick<ApiDeps, 'histories'>,
   caller: ReturnType<typeof requireAccount>,
   { steps }: WorkflowDefinition,
-  { inputs }: RequestedRun,
+  { inputs }: RequestedWorkflowRun,
 ): Promise<void> {
   for (const [index, value] of Object.entries(inputs)) {
     const step = steps[Number(index)];
@@ -256,7 +256,7 @@ async function checkDataInputs(
       throw apiErrors('bad-parameter', { parameter, reason: `cannot be read: ${read.wrong.replace(/\.$/, '')}` });
     if (read.references.length > 1) throw apiErrors('bad-parameter', { parameter, reason: 'accepts only one dataset' });
     for (const { src, id } of read.references) {
-      const reason = wrongKind(caller.view, { src, id: parse(entityId, id) }, step?.type);
+      const reason = wrongKind(caller.view, { src, id: parseRequestInput(entityId, id) }, step?.type);
       if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
       const holder = src === 'hdca' ? undefined : await deps.histories.holderOf(caller, id);
       const exists = src === 'hdca' ? caller.view.get('collection', id) : holder?.get('dataset', id);
@@ -287,7 +287,7 @@ function wrongKind(
 async function checkRemoteData(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   caller: ReturnType<typeof requireAccount>,
-  runs: readonly RequestedRun[],
+  runs: readonly RequestedWorkflowRun[],
 ): Promise<void> {
   // Share one size budget across all runs, because a batch repeats the workflow's default data for each.
   const budget = new InputBudget('request', 'The data to fetch');
@@ -306,7 +306,7 @@ async function resolveRunData(
   deps: Pick<ApiDeps, InvocationRequestDepKeys>,
   request: FastifyRequest,
   { steps }: WorkflowDefinition,
-  run: RequestedRun,
+  run: RequestedWorkflowRun,
   to: { history: string; isCopied: boolean },
 ): Promise<Pick<NewInvocation, 'inputs' | 'parameters' | 'fetched'>> {
   const fetched: NewInvocation['fetched'] = [];
@@ -341,14 +341,14 @@ async function resolveDataInput(
   if (remote) return startFetch(deps, caller, history, remote);
   const place = libraryDataset(value);
   if (place !== undefined) {
-    const found = await libraries.dataset(caller, parse(entityId, place));
+    const found = await libraries.dataset(caller, parseRequestInput(entityId, place));
     const [copy] = await libraries.copyDatasets(caller, found, [found.dataset], history);
     return { kind: 'dataset', id: copy?.id ?? '' };
   }
   const read = parseDataReferences(value);
   const [named] = 'references' in read ? read.references : [];
   if (named === undefined) return { kind: 'value', value: null };
-  const id = parse(entityId, named.id);
+  const id = parseRequestInput(entityId, named.id);
   if (named.src === 'hdca') {
     const record = collections.record(caller.view, id);
     if (!isCopied || record.history === history) return { kind: 'collection', id };
@@ -367,8 +367,9 @@ async function resolveDataInput(
 /** Parses an input given by URL (`src: url` or CWL-style `class: File`). Returns undefined for other inputs. */
 function remoteInput(value: JsonValue): UrlDataInput | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-  if (value.src === 'url') return parse(urlDataInputSchema, { to_posix_lines: true, ...value, class: 'File' });
-  return value.src === undefined && isDataDefault(value) ? parse(urlDataInputSchema, value) : undefined;
+  if (value.src === 'url')
+    return parseRequestInput(urlDataInputSchema, { to_posix_lines: true, ...value, class: 'File' });
+  return value.src === undefined && isDataDefault(value) ? parseRequestInput(urlDataInputSchema, value) : undefined;
 }
 
 async function plannedFetch(

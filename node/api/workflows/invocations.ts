@@ -17,9 +17,9 @@ import {
 import { buildInvocationReport } from '../../workflows/invocations/report.js';
 import { getLatestVersionIds } from '../../workflows/versions.js';
 import { requireAccount, requireAccountOrMasterKey, requireAuthenticated } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { booleanParam, entityId, entityIdParam, integerParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, entityIdParam, integerParam, parseRequestInput } from '../http/validation.js';
 import { buildBioComputeObject } from '../serializers/biocompute.js';
 import {
   buildInvocationRerunRequest,
@@ -70,7 +70,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
   };
 
   app.get('/api/invocations', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     // Allow anonymous accounts, because the client makes this request for every job that it displays.
     const { total, answers } = await list(deps, requireAccountOrMasterKey(request), query);
     reply.header('total_matches', total);
@@ -107,7 +107,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     app.get(`/api/workflows/:workflow/${segment}`, async (request, reply) => {
       const { workflow } = request.params as { workflow: string };
       const { record } = await deps.workflows.readable(request.caller, workflow);
-      const query = { ...parse(listQuery, request.query), workflow_id: record.id };
+      const query = { ...parseRequestInput(listQuery, request.query), workflow_id: record.id };
       const { total, answers } = await list(deps, requireAuthenticated(request), query);
       reply.header('total_matches', total);
       return answers;
@@ -118,7 +118,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     const one = `${path}/:invocation`;
 
     app.get(one, async (request) => {
-      const { step_details: withJobs, view, legacy_job_state: isByJob } = parse(showQuery, request.query);
+      const { step_details: withJobs, view, legacy_job_state: isByJob } = parseRequestInput(showQuery, request.query);
       const invocation = await found(request);
       if (view === 'collection') return invocationSummary(invocation.view, invocation.record);
       const waiting = waitingSteps(deps, invocation);
@@ -155,7 +155,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
 
     app.put(`${one}/steps/:step`, async (request) => {
       const { view, record, definition } = await found(request);
-      const { action } = parse(reviewBody, request.body);
+      const { action } = parseRequestInput(reviewBody, request.body);
       const id = entityIdParam(request.params, 'step');
       const index = definition.steps.findIndex((_, step) => deriveInvocationStepId(record.id, step) === id);
       if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
@@ -232,7 +232,7 @@ function stepNamed(
   return undefined;
 }
 
-async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, caller: Caller, query: ListQuery) {
+async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, caller: ApiCaller, query: ListQuery) {
   const { invocations, jobs, accounts } = deps;
   const { user_id: user, include_nested_invocations: nested } = query;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');

@@ -13,7 +13,7 @@ import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { booleanParam, parse } from '../http/validation.js';
+import { booleanParam, parseRequestInput } from '../http/validation.js';
 import { fetchWorkflowText } from './workflow-imports.js';
 
 const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
@@ -34,8 +34,8 @@ export const workflowRegistryRoutes: Routes<'options' | 'clock'> = (app, deps) =
   };
   const namedTool = (request: FastifyRequest) => {
     requireAccount(request);
-    const { server, tool } = parse(place, request.params);
-    const { tool_id_b64_encoded: isCoded } = parse(
+    const { server, tool } = parseRequestInput(place, request.params);
+    const { tool_id_b64_encoded: isCoded } = parseRequestInput(
       z.object({ tool_id_b64_encoded: booleanParam.nullish() }),
       request.query,
     );
@@ -46,7 +46,7 @@ export const workflowRegistryRoutes: Routes<'options' | 'clock'> = (app, deps) =
   };
   const describeTool = async (request: FastifyRequest, reply: FastifyReply) => {
     const { api, tool } = namedTool(request);
-    return parse(trsToolVersionsSchema, await fetchJson(buildTrsToolUrl({ api }, tool), reply));
+    return parseRequestInput(trsToolVersionsSchema, await fetchJson(buildTrsToolUrl({ api }, tool), reply));
   };
 
   app.get('/api/trs_consume/:server/tools/:tool', describeTool);
@@ -54,14 +54,17 @@ export const workflowRegistryRoutes: Routes<'options' | 'clock'> = (app, deps) =
     return (await describeTool(request, reply)).versions ?? [];
   });
   app.get('/api/trs_consume/:server/tools/:tool/versions/:version', async (request, reply) => {
-    const { version } = parse(z.object({ version: z.string().max(255) }), request.params);
-    return parse(z.looseObject({}), await fetchJson(buildTrsVersionUrl({ ...namedTool(request), version }), reply));
+    const { version } = parseRequestInput(z.object({ version: z.string().max(255) }), request.params);
+    return parseRequestInput(
+      z.looseObject({}),
+      await fetchJson(buildTrsVersionUrl({ ...namedTool(request), version }), reply),
+    );
   });
 
   app.get('/api/trs_search', async (request, reply) => {
     requireAccount(request);
-    const { trs_server: server, query } = parse(search, request.query);
-    return parse(
+    const { trs_server: server, query } = parseRequestInput(search, request.query);
+    return parseRequestInput(
       z.array(trsToolVersionsSchema),
       await fetchJson(buildTrsSearchUrl(getWorkflowRegistry(known(), server), query), reply),
     );

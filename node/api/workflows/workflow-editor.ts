@@ -3,12 +3,12 @@ import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { resolveWorkflowDefinition } from '../../workflows/from-editor.js';
 import { normalizeInputStepState, unflattenFormFields } from '../../workflows/input-state.js';
-import { buildStepModel } from '../../workflows/step-model.js';
+import { buildEditorStepModel } from '../../workflows/step-model.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { parseJsonField } from '../http/form-body.js';
-import { parse } from '../http/validation.js';
-import { createStepModelDeps, type WorkflowDepKeys } from './workflows.js';
+import { parseRequestInput } from '../http/validation.js';
+import { createEditorStepModelDeps, type WorkflowDepKeys } from './workflows.js';
 
 const json = z.record(z.string(), z.json());
 const moduleBody = z.looseObject({
@@ -24,12 +24,12 @@ const moduleBody = z.looseObject({
 export const workflowEditorRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   app.post('/api/workflows/build_module', async (request) => {
     const { view } = requireAccount(request);
-    const body = parse(moduleBody, request.body);
+    const body = parseRequestInput(moduleBody, request.body);
     const type = body.type ?? 'tool';
     const sent = (body.tool_state ? parseJsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
-    const given = parse(json, sent) as JsonObject;
+    const given = parseRequestInput(json, sent) as JsonObject;
     const id = body.content_id ?? body.tool_id ?? '';
-    const model = buildStepModel(
+    const model = buildEditorStepModel(
       {
         type,
         label: undefined,
@@ -47,7 +47,7 @@ export const workflowEditorRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
           : {}),
         ...(type === 'subworkflow' ? { subworkflow: resolveWorkflowDefinition(view, id) } : {}),
       },
-      createStepModelDeps(deps, request.caller),
+      createEditorStepModelDeps(deps, request.caller),
     );
     const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
     return {
@@ -67,7 +67,10 @@ export const workflowEditorRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
 
   // Galaxy predicts tools with a model trained on its usage data. This node has no such model.
   app.post('/api/workflows/get_tool_predictions', async (request) => {
-    const { tool_sequence: current } = parse(z.looseObject({ tool_sequence: z.unknown().optional() }), request.body);
+    const { tool_sequence: current } = parseRequestInput(
+      z.looseObject({ tool_sequence: z.unknown().optional() }),
+      request.body,
+    );
     return { current_tool: current ?? '', predicted_data: null };
   });
 };

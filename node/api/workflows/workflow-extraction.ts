@@ -5,8 +5,8 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryItemNumber } from '../../../protocol/account/records.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
 import {
-  type ExtractionInput,
   extractWorkflowFromJobs,
+  type WorkflowExtractionInput,
   type WorkflowExtractionRequest,
 } from '../../workflows/extract.js';
 import { findExtractionCandidates } from '../../workflows/extractable.js';
@@ -17,7 +17,7 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { repeatedFieldSchema, sendFormPage } from '../http/form-page.js';
 import { LazyJsonList } from '../http/long-json.js';
-import { acceptJsonString, entityId, entityIdParam, parse } from '../http/validation.js';
+import { acceptJsonString, entityId, entityIdParam, parseRequestInput } from '../http/validation.js';
 import { serializeExtractionJob } from '../serializers/extraction.js';
 import { renderWorkflowCreatedPage, renderWorkflowExtractionPage } from './extraction-page.js';
 
@@ -74,12 +74,17 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/histories/:id/extract_workflow', async (request) => {
     const { view } = requireAccount(request);
     const history = histories.own(view, entityIdParam(request.params)).id;
-    const { record } = await extractWorkflowByHids(deps, request, history, parse(extractByHidsSchema, request.body));
+    const { record } = await extractWorkflowByHids(
+      deps,
+      request,
+      history,
+      parseRequestInput(extractByHidsSchema, request.body),
+    );
     return { id: record.id };
   });
 
   app.post('/api/workflows/extract', async (request) => {
-    const selection = parse(byIds, request.body);
+    const selection = parseRequestInput(byIds, request.body);
     const { record } = await extract(deps, request, {
       name: selection.workflow_name,
       jobs: selection.job_ids ?? [],
@@ -94,14 +99,14 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/workflow/build_from_current_history', async (request, reply) => {
     const { view } = requireAccount(request);
-    const { history_id: id } = parse(z.object({ history_id: entityId.optional() }), request.query);
+    const { history_id: id } = parseRequestInput(z.object({ history_id: entityId.optional() }), request.query);
     const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
     return sendFormPage(reply, await renderPage(deps, view, history));
   });
 
   app.post('/workflow/build_from_current_history', async (request, reply) => {
     const { view } = requireAccount(request);
-    const selection = parse(form, request.body);
+    const selection = parseRequestInput(form, request.body);
     const history = histories.own(view, selection.history_id);
     const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = selection;
     if (!selection.workflow_name)
@@ -109,7 +114,7 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
     if (jobs.length + mapped.length === 0) {
       return sendFormPage(reply, await renderPage(deps, view, history, 'Choose at least one step.'));
     }
-    const chosen = (id: string): ExtractionInput => {
+    const chosen = (id: string): WorkflowExtractionInput => {
       const given = selection[`name|${id}`];
       return { id, name: typeof given === 'string' ? given.trim().slice(0, 1024) : undefined };
     };
@@ -175,7 +180,7 @@ async function extract(
 function named(
   ids: readonly string[] | null | undefined,
   given: readonly string[] | null | undefined,
-): ExtractionInput[] {
+): WorkflowExtractionInput[] {
   return (ids ?? []).map((id, index) => ({ id, name: given?.[index] }));
 }
 

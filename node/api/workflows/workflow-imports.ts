@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { rejectPrivateUploadUrl } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
@@ -29,10 +29,10 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, parseJsonField, readForm, releaseUploadedFiles } from '../http/form-body.js';
 import { getCallerFairShare } from '../http/request-share.js';
-import { booleanParam, entityId, parse } from '../http/validation.js';
+import { booleanParam, entityId, parseRequestInput } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
 import { extractByHidsSchema, extractWorkflowByHids } from './workflow-extraction.js';
-import { createStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
+import { createEditorStepModelDeps, type WorkflowDepKeys, withDefaultToolVersion } from './workflows.js';
 
 type Uses = WorkflowDepKeys | 'uploads';
 
@@ -79,24 +79,24 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
 
   // Legacy route with which older clients and BioBlend upload a workflow file's content.
   app.post('/api/workflows/upload', async (request) => {
-    const body = parse(z.looseObject({ workflow: z.unknown() }), request.body);
+    const body = parseRequestInput(z.looseObject({ workflow: z.unknown() }), request.body);
     return summary(request, await add(deps, request, parseJsonField(body.workflow, 'workflow'), body));
   });
   app.post('/api/workflows/import', async (request) => {
-    const { workflow_id: id } = parse(z.object({ workflow_id: entityId }), request.body);
+    const { workflow_id: id } = parseRequestInput(z.object({ workflow_id: entityId }), request.body);
     return summary(request, await copy(deps, request, id));
   });
 
   // Backs the "Import" link of a shared workflow.
   app.get('/workflow/imp', async (request, reply) => {
-    const { id } = parse(z.object({ id: entityId }), request.query);
+    const { id } = parseRequestInput(z.object({ id: entityId }), request.query);
     await copy(deps, request, id);
     return reply.redirect('/workflows/list', 302);
   });
 
   app.put('/workflow/create', async (request) => {
     const { account } = requireAccount(request);
-    const { workflow_name: name, workflow_annotation: annotation } = parse(created, request.body);
+    const { workflow_name: name, workflow_annotation: annotation } = parseRequestInput(created, request.body);
     if (!name?.trim()) throw apiErrors('bad-parameter', { parameter: 'workflow_name', reason: 'is missing' });
     const definition = readWorkflow({ name, annotation: annotation ?? '', steps: {} });
     const { record } = await workflows.create(account, { ...definition, uuid: workflows.newUuid() });
@@ -132,16 +132,21 @@ async function createFromRequest(
   }
   if (sourceField === 'from_history_id') {
     const { from_history_id: id, dataset_ids, dataset_collection_ids, ...params } = fields;
-    const history = deps.histories.own(requireAccount(request).view, parse(entityId, id)).id;
+    const history = deps.histories.own(requireAccount(request).view, parseRequestInput(entityId, id)).id;
     // Despite their names, `dataset_ids` and `dataset_collection_ids` hold history item numbers (hids).
     const numbers = { dataset_hids: dataset_ids, dataset_collection_hids: dataset_collection_ids };
     return summary(
       request,
-      await extractWorkflowByHids(deps, request, history, parse(extractByHidsSchema, { ...params, ...numbers })),
+      await extractWorkflowByHids(
+        deps,
+        request,
+        history,
+        parseRequestInput(extractByHidsSchema, { ...params, ...numbers }),
+      ),
     );
   }
   if (sourceField === 'shared_workflow_id')
-    return summary(request, await copy(deps, request, parse(entityId, fields[sourceField])));
+    return summary(request, await copy(deps, request, parseRequestInput(entityId, fields[sourceField])));
   if (sourceField === 'workflow') {
     return summary(request, await add(deps, request, parseJsonField(fields.workflow, 'workflow'), fields));
   }
@@ -154,9 +159,9 @@ async function createFromRequest(
     const text = Buffer.from(fields.archive_source.slice(BASE64_URL_SCHEME.length), 'base64').toString('utf8');
     return buildImportResponse(deps, request, await add(deps, request, text, fields));
   }
-  const url = parse(z.string().max(4096), fields.archive_source);
+  const url = parseRequestInput(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
-    const { text, source } = await fetchFromRegistry(deps, parse(registered, fields), signal);
+    const { text, source } = await fetchFromRegistry(deps, parseRequestInput(registered, fields), signal);
     return buildImportResponse(deps, request, await add(deps, request, text, { ...fields, source }));
   }
   const text = await fetchLinkedWorkflow(deps, url, signal);
@@ -199,7 +204,7 @@ async function fetchFromRegistry(
       tool: tool ?? '',
       version: version ?? '',
     });
-  const { content } = parse(
+  const { content } = parseRequestInput(
     trsDescriptorSchema,
     parseJsonField(await fetchWorkflowText(deps, buildTrsDescriptorUrl(address), signal), 'The registry’s response'),
   );
@@ -241,7 +246,7 @@ export async function fetchWorkflowText(
   const privateHosts = options['uploads.privateHosts'];
   rejectPrivateUploadUrl({ kind: 'url', url }, privateHosts);
   try {
-    return await within(clock, FETCH_MS, signal, (limit) =>
+    return await runWithTimeout(clock, FETCH_MS, signal, (limit) =>
       fetchText({ clock }, { url }, { privateHosts, bytesMax: WORKFLOW_BYTES_MAX, signal: limit }),
     );
   } catch (cause) {
@@ -257,7 +262,7 @@ async function add(
   fields: Record<string, unknown>,
 ): Promise<Workflow> {
   const { account, view } = requireAccount(request);
-  const { publish, importable, hidden, import_tools: installsTools } = parse(importFlags, fields);
+  const { publish, importable, hidden, import_tools: installsTools } = parseRequestInput(importFlags, fields);
   if (installsTools) requireAdmin(request);
   if (publish && importable === false) {
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
@@ -308,7 +313,7 @@ function summary(request: FastifyRequest, workflow: Workflow) {
 function buildImportResponse(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
   const { view } = requireAccount(request);
   const { definition } = deps.workflows.definition(view, record.id);
-  const tools = createStepModelDeps(deps, request.caller);
+  const tools = createEditorStepModelDeps(deps, request.caller);
   const missing = findMissingWorkflowTools(definition, tools);
   const named = missing.map(({ id, version }) => (version ? `${id} (${version})` : id)).join(', ');
   if (missing.length > 0) {

@@ -19,20 +19,20 @@ import {
   restoreNonEditorFields,
 } from '../../workflows/from-editor.js';
 import { serializeGaWorkflow } from '../../workflows/ga.js';
-import { findMissingRepositories } from '../../workflows/missing.js';
+import { findMissingShedRepositories } from '../../workflows/missing.js';
 import { renderWorkflowSvg } from '../../workflows/picture.js';
 import { createWorkflowSizeBudget, readWorkflow } from '../../workflows/read.js';
 import { applyRefactorActions, refactorActionSchema } from '../../workflows/refactor.js';
-import { findMissingWorkflowTools, getDefaultStepTitle, type StepModelDeps } from '../../workflows/step-model.js';
+import { type EditorStepModelDeps, findMissingWorkflowTools, getDefaultStepTitle } from '../../workflows/step-model.js';
 import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
-import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import type { ApiCaller, ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { failBackIfToolsMissing, listWorkflowToolRefs } from '../http/seek-tools.js';
 import { createSearchPredicate, getSearchableFields, listVisibleShareables } from '../http/shareable-lists.js';
 import { requestTagsSchema } from '../http/tag-texts.js';
 import { sendJsonString } from '../http/text.js';
-import { booleanParam, entityId, integerParam, parse } from '../http/validation.js';
+import { booleanParam, entityId, integerParam, parseRequestInput } from '../http/validation.js';
 import { invocationState } from '../serializers/invocation.js';
 import { formatGalaxyTime } from '../serializers/time.js';
 import {
@@ -115,20 +115,20 @@ const idParam = z.object({
 const pictureQuery = z.object({ ...idParam.shape, version: versionNumber });
 
 export function parseWorkflowIdParam(request: FastifyRequest): string {
-  return parse(idParam, request.params).id;
+  return parseRequestInput(idParam, request.params).id;
 }
 
 export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   const { workflows } = deps;
 
   app.get('/api/workflows', async (request, reply) => {
-    const query = parse(listQuery, request.query);
+    const query = parseRequestInput(listQuery, request.query);
     const found = await listWorkflows(deps, request.caller, query);
     reply.header('total_matches', found.length);
     const shown = applyOffsetAndLimit(found, query.offset ?? undefined, query.limit ?? undefined);
     if (!query.missing_tools) return shown.map(({ view, workflow }) => workflowSummary(view, workflow));
-    const tools = createStepModelDeps(deps, request.caller);
-    return findMissingRepositories(
+    const tools = createEditorStepModelDeps(deps, request.caller);
+    return findMissingShedRepositories(
       shown.map(({ view, workflow: { record } }) => {
         const { definition } = workflows.definition(view, record.id);
         return { name: record.name, missing: findMissingWorkflowTools(definition, tools).map((one) => one.id) };
@@ -147,7 +147,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
 
   app.put('/api/workflows/menu', async (request) => {
     const { account, view } = requireAccount(request);
-    const { workflow_ids: ids } = parse(
+    const { workflow_ids: ids } = parseRequestInput(
       z.object({ workflow_ids: z.array(entityId).max(1000).nullish() }),
       request.body,
     );
@@ -162,7 +162,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   });
 
   app.get('/api/workflows/:id', async (request) => {
-    const { version } = parse(showQuery, request.query);
+    const { version } = parseRequestInput(showQuery, request.query);
     const { view, workflow, found, isInner } = await loadRequestedWorkflow(deps, request, version);
     // For a subworkflow, echo the requested id, so that the client's later requests find the same subworkflow.
     return {
@@ -195,7 +195,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
   });
 
   const download = async (request: FastifyRequest, reply: FastifyReply) => {
-    const query = parse(downloadQuery, request.query);
+    const query = parseRequestInput(downloadQuery, request.query);
     const { view, workflow, found } = await loadRequestedWorkflow(deps, request, query.version);
     const { record } = workflow;
     const { definition } = found;
@@ -203,7 +203,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
       case 'editor':
         return serializeWorkflowForEditor(
           { ...found, definition: withImportSource(definition, record) },
-          createStepModelDeps(deps, request.caller),
+          createEditorStepModelDeps(deps, request.caller),
         );
       case 'instance':
       case 'legacy':
@@ -211,10 +211,10 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
       case 'run': {
         await failBackIfToolsMissing(deps, request, listWorkflowToolRefs(definition));
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
-        return buildWorkflowRunForm(view, workflow, found, createStepModelDeps(deps, request.caller, history));
+        return buildWorkflowRunForm(view, workflow, found, createEditorStepModelDeps(deps, request.caller, history));
       }
       case 'preview':
-        return previewWorkflow(definition, createStepModelDeps(deps, request.caller));
+        return previewWorkflow(definition, createEditorStepModelDeps(deps, request.caller));
       case 'format2':
         if (query.format === 'json-download') return toFormat2(definition);
         return reply.type('text/yaml; charset=utf-8').send(toFormat2Yaml(definition));
@@ -242,17 +242,17 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
 
   // Renders the workflow as an SVG image for reports, pages and the "Export" page.
   app.get('/workflow/gen_image', async (request, reply) => {
-    const { id, version } = parse(pictureQuery, request.query);
+    const { id, version } = parseRequestInput(pictureQuery, request.query);
     const { found } = await loadRequestedWorkflow(deps, request, version, id);
-    const tools = createStepModelDeps(deps, request.caller);
+    const tools = createEditorStepModelDeps(deps, request.caller);
     const picture = renderWorkflowSvg(found.definition, (step) => getDefaultStepTitle(step, tools));
     return reply.type('image/svg+xml').header('cache-control', 'private, no-cache').send(picture);
   });
 
   app.put('/api/workflows/:id', async (request) => {
     const { account, view, id } = await requireOwnWorkflow(deps, request);
-    const { workflow, ...beside } = parse(changeBody, request.body);
-    const sent = parse(changeBody, { ...beside, ...workflow });
+    const { workflow, ...beside } = parseRequestInput(changeBody, request.body);
+    const sent = parseRequestInput(changeBody, { ...beside, ...workflow });
     const hasContent = ['steps', 'comments', 'yaml_content', '$graph'].some((name) => sent[name] !== undefined);
     const isEmpty = workflow && Object.keys(workflow).length === 0;
     if (!hasContent && !isEmpty && !Object.keys(changeBody.shape).some((name) => Object.hasOwn(sent, name))) {
@@ -265,7 +265,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
 
   app.put('/api/workflows/:id/refactor', async (request) => {
     const { account, view, id } = await requireOwnWorkflow(deps, request);
-    const { actions, dry_run: isDryRun, style } = parse(refactorBody, request.body);
+    const { actions, dry_run: isDryRun, style } = parseRequestInput(refactorBody, request.body);
     const { version, definition: before } = workflows.definition(view, id);
     // One action may upgrade every step, so charge each upgrade against the workflow size limit as it happens.
     const budget = createWorkflowSizeBudget();
@@ -275,7 +275,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
     };
     const executions: object[] = [];
     const file = applyRefactorActions(serializeGaWorkflow(before), before, actions, {
-      tools: createStepModelDeps(deps, request.caller),
+      tools: createEditorStepModelDeps(deps, request.caller),
       count: counted,
       report: (action, messages) => executions.push({ action, messages }),
       namedWorkflow: (one) =>
@@ -297,7 +297,7 @@ export const workflowRoutes: Routes<WorkflowDepKeys> = (app, deps) => {
       action_executions: executions,
       workflow:
         style === 'editor'
-          ? serializeWorkflowForEditor(changed, createStepModelDeps(deps, request.caller))
+          ? serializeWorkflowForEditor(changed, createEditorStepModelDeps(deps, request.caller))
           : { ...serializeGaWorkflow(changed.definition), version: changed.version },
       dry_run: isDryRun ?? false,
     };
@@ -325,11 +325,11 @@ export async function requireOwnWorkflow({ workflows }: Pick<ApiDeps, 'workflows
   return { ...caller, id };
 }
 
-export function createStepModelDeps(
+export function createEditorStepModelDeps(
   deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'datatypes' | 'blobs' | 'tables'>,
-  caller: Caller,
+  caller: ApiCaller,
   history = '',
-): StepModelDeps & Pick<ApiDeps, 'datatypes'> {
+): EditorStepModelDeps & Pick<ApiDeps, 'datatypes'> {
   const { toolbox, datatypes, userTools } = deps;
   const { view } = caller;
   return {
@@ -343,7 +343,11 @@ export function createStepModelDeps(
 /** Empty tool context for a caller without an account. */
 const NO_CONTEXT = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
 
-async function runHistory({ histories }: Pick<ApiDeps, 'histories'>, { view }: Caller, requested: string | undefined) {
+async function runHistory(
+  { histories }: Pick<ApiDeps, 'histories'>,
+  { view }: ApiCaller,
+  requested: string | undefined,
+) {
   if (view === undefined) return '';
   const history = requested ? histories.own(view, requested) : histories.pickCurrent(view);
   if (history) await histories.catchUp(view, [history]);
@@ -428,7 +432,7 @@ const ORDERS: Record<'create_time' | 'update_time' | 'name', (a: Workflow, b: Wo
 /** Lists the matching workflows in order, without loading their definitions, which is slow. */
 async function listWorkflows(
   { workflows }: Pick<ApiDeps, 'workflows'>,
-  caller: Caller,
+  caller: ApiCaller,
   query: z.output<typeof listQuery>,
 ): Promise<Listed[]> {
   const isSearched = createSearchPredicate(query.search);

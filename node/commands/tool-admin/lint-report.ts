@@ -7,7 +7,7 @@ import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { type LintFinding, lintFile } from '../../toolbox/lint/lint.js';
 import { listWrapperFiles } from '../../toolbox/wrapper/tool-folder.js';
 
-export interface LintReport {
+export interface ToolLintReport {
   counts: { files: number; errors: number; warnings: number; infos: number };
   findings: LintFinding[];
 }
@@ -15,7 +15,7 @@ export interface LintReport {
 const LINE_CHARS = 160;
 
 /** Lints wrapper files and folders. XML files in a folder that are not wrappers are skipped. */
-export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
+export async function lintToolWrappers(paths: readonly string[]): Promise<ToolLintReport> {
   const findings: LintFinding[] = [];
   const seen = new Set<string>();
   let files = 0;
@@ -39,7 +39,7 @@ export async function lintPaths(paths: readonly string[]): Promise<LintReport> {
 }
 
 /** Formats a lint report. Paths inside the folder `from` are printed relative to it. */
-export function formatLintReport({ counts, findings }: LintReport, from: string): string[] {
+export function formatLintReport({ counts, findings }: ToolLintReport, from: string): string[] {
   const sources = new Map<string, string[]>();
   const lines = findings.flatMap((finding) => [...findingLines(finding, from, sources), '']);
   const { files, errors, warnings, infos } = counts;

@@ -10,30 +10,34 @@ import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
 import {
-  CondaCreator,
-  type EnvironmentOutcome,
+  CondaEnvironmentCreator,
+  type CondaEnvironmentResult,
   needsCondaEnvironment,
 } from '../../toolbox/requirements/conda-create.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { shedErrors } from '../../toolbox/shed/errors.js';
-import type { InstalledRepository } from '../../toolbox/shed/installed.js';
-import { Installer, type NewRepository, type RepositoryInstallRequest } from '../../toolbox/shed/installer.js';
+import type { InstalledShedRepository } from '../../toolbox/shed/installed.js';
+import {
+  type NewlyInstalledShedRepository,
+  ToolShedInstaller,
+  type ToolShedInstallRequest,
+} from '../../toolbox/shed/installer.js';
 import {
   formatRepositoryLabel,
   getShedRepositoryKey,
-  parseRepositoryName,
   parseShedOrigin,
+  parseShedRepositoryName,
   shedHost,
 } from '../../toolbox/shed/names.js';
-import type { RepositoryFetchOptions } from '../../toolbox/shed/repository-files.js';
-import type { ToolListEntry } from '../../toolbox/shed/tool-list-file.js';
+import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
+import type { EphemerisToolListEntry } from '../../toolbox/shed/tool-list-file.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
 import { openToolbox } from './toolbox-offline.js';
 import { findUnmetRequirements, type UnmetToolRequirement } from './unmet-requirements.js';
 
-export interface NodeFolder {
+export interface NodeOptionsAndDataFolder {
   options: NodeOptions;
   folder: string;
 }
@@ -42,11 +46,11 @@ export interface ShedInstallOutcome {
   /** The repository's name, including the resolved revision if known. */
   repository: string;
   state: 'installed' | 'already-installed' | 'failed';
-  added: NewRepository[];
+  added: NewlyInstalledShedRepository[];
   error?: { code: string; message: string };
 }
 
-export interface InstallReport {
+export interface ShedInstallReport {
   outcomes: ShedInstallOutcome[];
   tools: { id: string; section: string }[];
   lacking: UnmetToolRequirement[];
@@ -58,12 +62,12 @@ export interface InstallReport {
  */
 const CONNECTION_FAILURES_MAX = 3;
 
-export function getDataTableLocations({ options, folder }: NodeFolder) {
+export function getDataTableLocations({ options, folder }: NodeOptionsAndDataFolder) {
   return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
-export function createOfflineShedInstaller(clock: Clock, node: NodeFolder): Installer {
-  return new Installer(
+export function createOfflineShedInstaller(clock: Clock, node: NodeOptionsAndDataFolder): ToolShedInstaller {
+  return new ToolShedInstaller(
     { clock, path: getJobSearchPath(), datatypes: createDatatypes() },
     {
       tools: join(node.folder, TOOL_FOLDERS.installed),
@@ -74,14 +78,14 @@ export function createOfflineShedInstaller(clock: Clock, node: NodeFolder): Inst
 }
 
 /** Installs the entries in sequence, recording failures and continuing. Rejects only if the signal aborts. */
-export async function installRepositories(
-  installer: Pick<Installer, 'install'>,
-  entries: readonly ToolListEntry[],
-  fetching: RepositoryFetchOptions,
+export async function installShedRepositories(
+  installer: Pick<ToolShedInstaller, 'install'>,
+  entries: readonly EphemerisToolListEntry[],
+  fetching: ToolShedFetchOptions,
 ): Promise<ShedInstallOutcome[]> {
   const outcomes: ShedInstallOutcome[] = [];
   const failuresByShed = new Map<string, { count: number; error: unknown }>();
-  const one = async (request: RepositoryInstallRequest): Promise<ShedInstallOutcome> => {
+  const one = async (request: ToolShedInstallRequest): Promise<ShedInstallOutcome> => {
     const failures = failuresByShed.get(request.shed) ?? { count: 0, error: undefined };
     if (failures.count >= CONNECTION_FAILURES_MAX) return failed(formatRepositoryLabel(request), failures.error);
     failuresByShed.delete(request.shed);
@@ -115,23 +119,23 @@ function failed(repository: string, error: unknown): ShedInstallOutcome {
 }
 
 /** Creates conda environments for the chosen tools that need one. */
-export async function installPrograms(
+export async function installToolCondaEnvironments(
   clock: Clock,
-  node: NodeFolder,
+  node: NodeOptionsAndDataFolder,
   choose: (toolbox: Toolbox) => Tool[],
-  fetching: RepositoryFetchOptions,
-): Promise<EnvironmentOutcome[]> {
+  fetching: ToolShedFetchOptions,
+): Promise<CondaEnvironmentResult[]> {
   const { options, folder } = node;
   const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
   const tools = choose(toolbox).filter((tool) => needsCondaEnvironment(tool, resolver));
   const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
-  return new CondaCreator(
+  return new CondaEnvironmentCreator(
     { clock, random: systemRandom },
     { ...settings, path: getJobSearchPath(), environment: process.env },
   ).provide(tools, fetching);
 }
 
-export function formatCondaOutcomes(environments: readonly EnvironmentOutcome[]): string[] {
+export function formatCondaOutcomes(environments: readonly CondaEnvironmentResult[]): string[] {
   return environments.flatMap(({ state, packages, error }) => {
     if (state === 'present') return [];
     return state === 'created'
@@ -141,7 +145,10 @@ export function formatCondaOutcomes(environments: readonly EnvironmentOutcome[])
 }
 
 /** Reports the tool panel sections and unmet requirements of the newly installed tools. */
-export async function buildInstallReport(outcomes: ShedInstallOutcome[], node: NodeFolder): Promise<InstallReport> {
+export async function buildShedInstallReport(
+  outcomes: ShedInstallOutcome[],
+  node: NodeOptionsAndDataFolder,
+): Promise<ShedInstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
   if (ids.size === 0) return { outcomes, tools: [], lacking: [] };
   const { toolbox, resolver } = await openToolbox(node.options, node.folder, silentLogger);
@@ -153,7 +160,7 @@ export async function buildInstallReport(outcomes: ShedInstallOutcome[], node: N
   return { outcomes, lacking, tools: tools.map(({ id, section }) => ({ id, section: section.name })) };
 }
 
-export function formatInstallReport({ outcomes, tools, lacking }: InstallReport): string[] {
+export function formatShedInstallReport({ outcomes, tools, lacking }: ShedInstallReport): string[] {
   const sections = new Map(tools.map(({ id, section }) => [id, section]));
   const count = (state: ShedInstallOutcome['state']) => outcomes.filter((one) => one.state === state).length;
   const [only] = outcomes;
@@ -182,11 +189,11 @@ export function formatInstallReport({ outcomes, tools, lacking }: InstallReport)
  * @throws `shed/bad-name`, `shed/not-installed`
  */
 export function findInstalledRevisions(
-  all: readonly InstalledRepository[],
+  all: readonly InstalledShedRepository[],
   text: string,
   shed: string | undefined,
-): InstalledRepository[] {
-  const named = parseRepositoryName(text);
+): InstalledShedRepository[] {
+  const named = parseShedRepositoryName(text);
   if (named === undefined) throw shedErrors('bad-name', { text });
   const found = all
     .filter(({ owner, name }) => owner === named.owner && name === named.name)
@@ -198,9 +205,9 @@ export function findInstalledRevisions(
 
 /** Builds an install request for the newest revision of each repository. */
 export function buildShedUpdateRequests(
-  installed: readonly InstalledRepository[],
+  installed: readonly InstalledShedRepository[],
   withDependencies: boolean,
-): RepositoryInstallRequest[] {
+): ToolShedInstallRequest[] {
   const newest = new Map(installed.map((one) => [getShedRepositoryKey(one), one]));
   return Array.from(newest.values(), ({ shed, owner, name, section }) => {
     return { shed, owner, name, section, withDependencies };

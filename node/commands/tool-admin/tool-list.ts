@@ -1,6 +1,6 @@
 /** Builds and formats the output of `galaxy-node tool list`, grouped by section. */
 import { asLoadedTool } from '../../toolbox/loaded.js';
-import type { ToolProblem } from '../../toolbox/problem.js';
+import type { ToolLoadProblem } from '../../toolbox/problem.js';
 import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
 import { listMissingRequirements } from './tool-show.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
@@ -22,7 +22,7 @@ export interface ToolListRow {
 
 export interface ToolList {
   tools: ToolListRow[];
-  problems: ToolProblem[];
+  problems: ToolLoadProblem[];
 }
 
 export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolList {

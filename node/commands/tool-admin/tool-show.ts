@@ -1,7 +1,7 @@
 /** Builds and formats the output of `galaxy-node tool show`: a tool's parameters, outputs and packages. */
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { asLoadedTool, type LoadedParameter } from '../../toolbox/loaded.js';
-import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
+import { asLoadedTool, type LoadedToolParameter } from '../../toolbox/loaded.js';
+import type { ContainerImageSource } from '../../toolbox/requirements/image-choice.js';
 import type { RequirementResolution } from '../../toolbox/requirements/requirements.js';
 import type { ResolvedPackage } from '../../toolbox/tool.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
@@ -21,7 +21,7 @@ export interface ToolShowReport {
   packages: RequirementResolution['packages'];
   container: string | null;
   /** How the tool's container image was found. */
-  imageFrom?: ImageSource;
+  imageFrom?: ContainerImageSource;
   missing: string[];
   /** Why the missing requirements could not be resolved. */
   reasons?: string[];
@@ -78,7 +78,7 @@ export function listMissingRequirements({ missing, missingEngine, missingImage }
   return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
 }
 
-const IMAGE_SOURCES: Record<ImageSource, string> = {
+const IMAGE_SOURCES: Record<ContainerImageSource, string> = {
   wrapper: 'the wrapper names the image',
   images: 'tools.container names the image',
   folder: 'the image is in the folder of tools.container',
@@ -141,7 +141,7 @@ function sourceOf({ by, programs, prefix }: ResolvedPackage): string {
   }
 }
 
-function parameters(inputs: readonly LoadedParameter[], prefix: string): ShownParameter[] {
+function parameters(inputs: readonly LoadedToolParameter[], prefix: string): ShownParameter[] {
   return inputs.flatMap((one): ShownParameter[] => {
     const path = `${prefix}${one.name}`;
     const base = { path, type: one.type, label: one.label, optional: one.optional };
@@ -166,7 +166,7 @@ function parameters(inputs: readonly LoadedParameter[], prefix: string): ShownPa
   });
 }
 
-function detailOf({ formats, options, multiple, value }: LoadedParameter): string {
+function detailOf({ formats, options, multiple, value }: LoadedToolParameter): string {
   const parts: string[] = [];
   if (formats?.length) parts.push(formats.join('/'));
   if (multiple) parts.push('several');

@@ -10,8 +10,8 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
-import { defineSampleTables } from '../../toolbox/data-tables/sample-tables.js';
-import type { ToolProblem } from '../../toolbox/problem.js';
+import { defineDataTablesFromSampleConfigs } from '../../toolbox/data-tables/sample-tables.js';
+import type { ToolLoadProblem } from '../../toolbox/problem.js';
 import { getJobSearchPath } from '../../toolbox/requirements/job-path.js';
 import { createRequirementResolver, type ToolDependencyOptions } from '../../toolbox/requirements/programs.js';
 import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
@@ -66,12 +66,12 @@ async function resolverOf(
   return programs;
 }
 
-export interface InstalledTools {
+export interface LocalToolInstallResult {
   folder: string;
   replaced: boolean;
   tools: { id: string; version: string; section: string }[];
   /** Wrappers that were left out, with the reason. */
-  refused: ToolProblem[];
+  refused: ToolLoadProblem[];
   /** Names of the data tables that this installation defined. */
   tables: string[];
   /** Unmet requirements of the installed tools. */
@@ -92,7 +92,7 @@ export async function installLocalWrappers(
   section: string | undefined,
   log: Logger,
   context?: LocalToolInstallContext,
-): Promise<InstalledTools> {
+): Promise<LocalToolInstallResult> {
   const installed = await installTools({ datatypes: createDatatypes(), log }, source, tools);
   const { folder, replaced, tools: copied, refused, sampleTables } = installed;
   const ids = [...new Set(copied.map(({ id }) => id))];
@@ -107,7 +107,7 @@ export async function installLocalWrappers(
     const { toolData, options } = context;
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     const adopted = options['tools.dataTables'];
-    tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);
+    tables = defineDataTablesFromSampleConfigs(sampleTables, toolData, basename(folder), adopted);
     const programs = await resolverOf(options, log, dirname(toolData));
     lacking = findUnmetRequirements(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }

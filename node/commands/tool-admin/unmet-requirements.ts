@@ -1,6 +1,6 @@
 /** Finds the unmet requirements of newly installed tools: missing programs, and missing or empty data tables. */
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import type { LoadedParameter } from '../../toolbox/loaded.js';
+import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
 import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
@@ -53,9 +53,9 @@ export function findUnmetRequirements(
 }
 
 /** Returns the names of the data tables from which the parameters take their options. */
-function tablesOf(parameters: readonly LoadedParameter[]): Set<string> {
+function tablesOf(parameters: readonly LoadedToolParameter[]): Set<string> {
   const names = new Set<string>();
-  const visit = (given: readonly LoadedParameter[]): void => {
+  const visit = (given: readonly LoadedToolParameter[]): void => {
     for (const { dynamic, test, inputs = [], cases = [] } of given) {
       if (dynamic?.source.kind === 'table') names.add(dynamic.source.table);
       visit([...(test ? [test] : []), ...inputs, ...cases.flatMap((one) => one.inputs)]);

@@ -3,21 +3,21 @@
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createDataTables, type DataTables } from '../../toolbox/data-tables/data-tables.js';
-import type { LoadedParameter } from '../../toolbox/loaded.js';
+import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { followStatePath } from '../../toolbox/parameters/scope.js';
-import type { Installer, RepositoryInstallRequest } from '../../toolbox/shed/installer.js';
+import type { ToolShedInstaller, ToolShedInstallRequest } from '../../toolbox/shed/installer.js';
 import {
+  changesetRevisionSchema,
   getShedRepositoryKey,
   MAIN_TOOL_SHED_URL,
   parseShedOrigin,
   requireAllowedShed,
-  revision,
   shedHost,
   toolIdToRevisionSelector,
 } from '../../toolbox/shed/names.js';
-import type { RepositoryFetchOptions } from '../../toolbox/shed/repository-files.js';
+import type { ToolShedFetchOptions } from '../../toolbox/shed/repository-files.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStep } from '../../workflows/definition.js';
 import { buildStateWithoutData } from '../../workflows/invocations/step-state.js';
@@ -25,8 +25,8 @@ import { findMissingToolVersion } from '../../workflows/missing.js';
 import { resolveStepTool } from '../../workflows/step-model.js';
 import {
   getDataTableLocations,
-  installRepositories,
-  type NodeFolder,
+  installShedRepositories,
+  type NodeOptionsAndDataFolder,
   type ShedInstallOutcome,
 } from './shed-offline.js';
 import { openToolbox } from './toolbox-offline.js';
@@ -59,8 +59,8 @@ export function planWorkflowToolInstalls(
   toolbox: Toolbox,
   listed: readonly string[],
   mirror?: string,
-): RepositoryInstallRequest[] {
-  const planned = new Map<string, RepositoryInstallRequest>();
+): ToolShedInstallRequest[] {
+  const planned = new Map<string, ToolShedInstallRequest>();
   for (const step of flattenWorkflowSteps(definition)) {
     const id = findMissingToolVersion(step, toolbox);
     const named = id === undefined ? undefined : toolIdToRevisionSelector(id);
@@ -74,7 +74,7 @@ export function planWorkflowToolInstalls(
     planned.set(id, {
       ...named,
       shed,
-      revision: revision.safeParse(isObject(recorded) && recorded.changeset_revision).data,
+      revision: changesetRevisionSchema.safeParse(isObject(recorded) && recorded.changeset_revision).data,
       withDependencies: true,
     });
   }
@@ -86,17 +86,17 @@ export function planWorkflowToolInstalls(
  * version.
  */
 export function installWorkflowTools(
-  installer: Installer,
-  planned: readonly RepositoryInstallRequest[],
-  fetching: RepositoryFetchOptions,
+  installer: ToolShedInstaller,
+  planned: readonly ToolShedInstallRequest[],
+  fetching: ToolShedFetchOptions,
 ): Promise<ShedInstallOutcome[]> {
-  const hasTool = async (request: RepositoryInstallRequest, at: string) => {
+  const hasTool = async (request: ToolShedInstallRequest, at: string) => {
     const info = await installer.client.info({ ...request, revision: at }, fetching.signal).catch((error: unknown) => {
       if (!isDomainError(error, 'shed/no-revision')) throw error;
     });
     return info?.tools.some(({ id, version }) => id === request.tool?.id && version === request.tool.version);
   };
-  const install = async (request: RepositoryInstallRequest) => {
+  const install = async (request: ToolShedInstallRequest) => {
     if (request.revision === undefined || (await hasTool(request, request.revision)))
       return installer.install(request, fetching);
     fetching.say(
@@ -104,7 +104,7 @@ export function installWorkflowTools(
     );
     return installer.install({ ...request, revision: undefined }, fetching);
   };
-  return installRepositories(
+  return installShedRepositories(
     { install },
     planned.map((request) => ({ wish: request })),
     fetching,
@@ -113,7 +113,7 @@ export function installWorkflowTools(
 
 export async function checkWorkflowReadiness(
   definition: WorkflowDefinition,
-  place: NodeFolder,
+  place: NodeOptionsAndDataFolder,
 ): Promise<WorkflowReadiness> {
   const { toolbox, resolver } = await openToolbox(place.options, place.folder, silentLogger);
   const tables = createDataTables(getDataTableLocations(place));
@@ -149,7 +149,7 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
   const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '', tables };
   const finder = createParameterFinder(tool.inputs, state);
   return Object.keys(toolbox.expand(tool, state, context).errors).flatMap((path) => {
-    const source = (finder(path)[0] as LoadedParameter | undefined)?.dynamic?.source;
+    const source = (finder(path)[0] as LoadedToolParameter | undefined)?.dynamic?.source;
     if (source?.kind !== 'table') return [];
     const { rows = [], columns = new Map([['value', 0]]) } = tables.table(source.table) ?? {};
     const values = [state[path] ?? followStatePath(state, path.split('|'))]

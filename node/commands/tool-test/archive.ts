@@ -1,6 +1,7 @@
 /**
  * Reads the members of a zip or tar output in memory, within size limits. The zip directory is parsed in this file
- * because `listArchiveMembersSync` and `checkAssertions` were released as synchronous functions, and `yauzl` is asynchronous.
+ * because `listArchiveMembersSync` and `checkAssertions` were released as synchronous functions, and `yauzl` is
+ * asynchronous.
  */
 import { inflateRawSync } from 'node:zlib';
 import { TAR_BLOCK_BYTES, TarCursor } from '../../formats/archives/tar.js';

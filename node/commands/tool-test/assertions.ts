@@ -6,7 +6,7 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
 import { splitLines } from '../../toolbox/cheetah/string-methods.js';
-import type { Assertion } from '../../toolbox/wrapper/test-case.js';
+import type { ToolTestAssertion } from '../../toolbox/wrapper/test-case.js';
 import { parseXmlBoolean } from '../../toolbox/wrapper/wrapper-xml.js';
 import { listArchiveMembersSync } from './archive.js';
 import { checkAssertionBounds, InvalidAssertionBoundError, isAssertionNegated } from './bounds.js';
@@ -21,10 +21,10 @@ export interface AssertionResults {
 }
 
 type Attributes = Readonly<Record<string, string>>;
-type Check = (file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]) => string[];
+type Check = (file: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]) => string[];
 
 /** Checks all assertions against a file. Nested assertions apply to the content that their parent selected. */
-export function checkAssertions(file: ToolTestFile, assertions: readonly Assertion[]): AssertionResults {
+export function checkAssertions(file: ToolTestFile, assertions: readonly ToolTestAssertion[]): AssertionResults {
   const all: AssertionResults = { problems: [], notRun: [] };
   for (const { name, attributes, children } of assertions) {
     const needed =
@@ -49,7 +49,7 @@ export function listSupportedAssertions(): string[] {
   return [...CHECKS.keys()];
 }
 
-function run(name: string, file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]) {
+function run(name: string, file: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]) {
   const check = CHECKS.get(name);
   return check ? check(file, attributes, children) : [`this assertion type is not supported`];
 }
@@ -169,7 +169,7 @@ function columns(text: string, attributes: Attributes): string | undefined {
   return checkAssertionBounds((line ?? '').split(separator).length, 'columns', attributes);
 }
 
-function archiveMember(file: ToolTestFile, attributes: Attributes, children: readonly Assertion[]): string[] {
+function archiveMember(file: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]): string[] {
   const members = listArchiveMembersSync(file.bytes, file.name);
   if (members === undefined) return ['the output is neither a zip nor a tar archive'];
   const pattern = new ToolTestRegex(attributes.path ?? '');
@@ -180,11 +180,11 @@ function archiveMember(file: ToolTestFile, attributes: Attributes, children: rea
   return chosen.flatMap(({ name, bytes }) => within(new ToolTestFile(bytes(), name), children));
 }
 
-function inside(text: string, name: string, children: readonly Assertion[]): string[] {
+function inside(text: string, name: string, children: readonly ToolTestAssertion[]): string[] {
   return within(new ToolTestFile(Buffer.from(text), name), children);
 }
 
-function within(file: ToolTestFile, children: readonly Assertion[]): string[] {
+function within(file: ToolTestFile, children: readonly ToolTestAssertion[]): string[] {
   return checkAssertions(file, children).problems.map((problem) => `${file.name}: ${problem}`);
 }
 
@@ -210,7 +210,7 @@ function matches(found: string, expression: string, how: { negate: string | unde
   return [`the actual value is "${found.slice(0, 200)}"`];
 }
 
-function xmlElement({ text }: ToolTestFile, attributes: Attributes, children: readonly Assertion[]): string[] {
+function xmlElement({ text }: ToolTestFile, attributes: Attributes, children: readonly ToolTestAssertion[]): string[] {
   const found = findXmlElements(parseOutputXml(text), attributes.path ?? '');
   const wrong = checkCount(found.length, 'elements', attributes);
   if (wrong.length > 0 || children.length === 0 || isAssertionNegated(attributes)) return wrong;

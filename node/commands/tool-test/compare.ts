@@ -5,13 +5,13 @@
 
 import { createHash, getHashes } from 'node:crypto';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
+import type { ToolTestDatasetChecks } from '../../toolbox/wrapper/test-case.js';
 import { diffLines } from './line-diff.js';
 import { TestRegexError, ToolTestRegex } from './pattern.js';
 import { type ToolTestFile, UnreadableTestFileError } from './test-file.js';
 
 export type FileComparisonOptions = Pick<
-  TestExpectation,
+  ToolTestDatasetChecks,
   'compare' | 'linesDiff' | 'delta' | 'deltaFrac' | 'sort' | 'decompress'
 >;
 
@@ -139,7 +139,7 @@ function matchWhole(
 /** Verifies the `md5` and `checksum="sha256$…"` attributes. Returns a message on a mismatch. */
 export function verifyOutputChecksums(
   produced: ToolTestFile,
-  { md5, checksum }: Pick<TestExpectation, 'md5' | 'checksum'>,
+  { md5, checksum }: Pick<ToolTestDatasetChecks, 'md5' | 'checksum'>,
 ): string | undefined {
   const wanted: [string, string][] = [];
   if (md5 !== undefined) wanted.push(['md5', md5]);

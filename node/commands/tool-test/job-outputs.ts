@@ -5,7 +5,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { discoveredDatasetId } from '../../jobs/outputs/found.js';
 import type { TestOutputDataset } from './verify.js';
 
-export class JobOutputs {
+export class ToolTestJobOutputs {
   constructor(
     private readonly view: AccountView,
     private readonly job: JobRecord,

@@ -2,7 +2,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 
 /** Outcome of a test. `skip`: not run or not fully checked on this node. `error`: the test could not be executed. */
-export type TestStatus = 'success' | 'failure' | 'error' | 'skip';
+export type ToolTestStatus = 'success' | 'failure' | 'error' | 'skip';
 
 export interface ToolTestJobInfo {
   id: string;
@@ -13,13 +13,13 @@ export interface ToolTestJobInfo {
   stderr: string;
 }
 
-export interface TestResult {
+export interface ToolTestResult {
   tool: string;
   version: string;
   file: string;
   /** The test's 1-based number, or 0 for a result about the whole wrapper. */
   number: number;
-  status: TestStatus;
+  status: ToolTestStatus;
   seconds: number;
   /** Failure messages, each optionally followed by diff lines. */
   problems: string[];
@@ -36,8 +36,8 @@ export interface ToolTestTotals {
   notRun: number;
 }
 
-export function countTestResults(results: readonly TestResult[]): ToolTestTotals {
-  const count = (status: TestStatus) => results.filter((result) => result.status === status).length;
+export function countTestResults(results: readonly ToolTestResult[]): ToolTestTotals {
+  const count = (status: ToolTestStatus) => results.filter((result) => result.status === status).length;
   return {
     tests: results.length,
     passed: count('success'),
@@ -48,16 +48,16 @@ export function countTestResults(results: readonly TestResult[]): ToolTestTotals
 }
 
 /** Returns 0 if all runnable tests passed, 1 if any failed, and 2 if none ran. */
-export function getToolTestExitCode(results: readonly TestResult[]): 0 | 1 | 2 {
+export function getToolTestExitCode(results: readonly ToolTestResult[]): 0 | 1 | 2 {
   const { passed, failed, errors } = countTestResults(results);
   if (failed + errors > 0) return 1;
   return passed > 0 ? 0 : 2;
 }
 
-const LABELS: Record<TestStatus, string> = { success: 'ok', failure: 'FAILED', error: 'ERROR', skip: 'not run' };
+const LABELS: Record<ToolTestStatus, string> = { success: 'ok', failure: 'FAILED', error: 'ERROR', skip: 'not run' };
 
 /** Formats a status line, followed by the reasons if the test did not pass. `progress` is a prefix such as `[3/20]`. */
-export function formatTestResult(result: TestResult, progress: string): string[] {
+export function formatTestResult(result: ToolTestResult, progress: string): string[] {
   const { tool, number, status, seconds, problems, notRun, job } = result;
   const name = number > 0 ? `${tool} test ${number}` : tool;
   const lines = [`${progress} ${LABELS[status].padEnd(7)} ${name} (${seconds.toFixed(1)} s)`];
@@ -72,7 +72,7 @@ export function formatTestResult(result: TestResult, progress: string): string[]
   return lines;
 }
 
-export function formatTestTotals(results: readonly TestResult[], seconds: number): string {
+export function formatTestTotals(results: readonly ToolTestResult[], seconds: number): string {
   const { tests, passed, failed, errors, notRun } = countTestResults(results);
   if (tests === 0) return 'There was no test to run.';
   const parts = [`${passed} passed`];
@@ -83,7 +83,7 @@ export function formatTestTotals(results: readonly TestResult[], seconds: number
 }
 
 /** The object that `--json` prints. */
-export function testResultsToJson(results: readonly TestResult[]): JsonObject {
+export function testResultsToJson(results: readonly ToolTestResult[]): JsonObject {
   const { tests, failed, errors, notRun } = countTestResults(results);
   return {
     version: '0.1',

@@ -11,21 +11,21 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { JobService } from '../../jobs/job.js';
-import { readDiscoveredList } from '../../jobs/outputs/found.js';
+import { readDiscoveredOutputList } from '../../jobs/outputs/found.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
 import { planToolRunAsync } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import type { TestElement, TestOutputCollection, ToolTest } from '../../toolbox/wrapper/test-case.js';
+import type { ExpectedCollectionElement, ExpectedOutputCollection, ToolTest } from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
-import { JobOutputs } from './job-outputs.js';
-import type { TestResult, TestStatus, ToolTestJobInfo } from './result.js';
+import { ToolTestJobOutputs } from './job-outputs.js';
+import type { ToolTestJobInfo, ToolTestResult, ToolTestStatus } from './result.js';
 import { TestInputStager, type TestInputStagerDeps, TestInputStagingError } from './staging.js';
 import { TestDataLocator } from './test-data.js';
 import { ToolTestFile } from './test-file.js';
 import { fillInputPlaceholders, planTestInputs } from './test-inputs.js';
-import { emptyOutputCheckResult, type OutputCheckResult, verifyDataset } from './verify.js';
+import { emptyOutputCheckResult, type OutputCheckResult, verifyTestOutputDataset } from './verify.js';
 
 export interface ToolTestDeps extends TestInputStagerDeps {
   jobs: Pick<JobService, 'submit' | 'submitFetch' | 'cancel' | 'onChange'>;
@@ -71,7 +71,7 @@ export class ToolTestRunner {
   }
 
   /** Runs the tests and calls `onResult` after each. Rejects only if the signal aborts. */
-  async run(candidates: readonly ToolTestSelection[], onResult: (result: TestResult) => void): Promise<void> {
+  async run(candidates: readonly ToolTestSelection[], onResult: (result: ToolTestResult) => void): Promise<void> {
     const { signal } = this.options;
     let next = 0;
     const worker = async () => {
@@ -93,7 +93,7 @@ export class ToolTestRunner {
     }
   }
 
-  private async runTest(tool: LoadedTool, test: ToolTest, data: TestDataLocator): Promise<TestResult> {
+  private async runTest(tool: LoadedTool, test: ToolTest, data: TestDataLocator): Promise<ToolTestResult> {
     const { clock } = this.deps;
     const { signal } = this.options;
     const startedAt = clock.monotonic();
@@ -213,8 +213,8 @@ export class ToolTestRunner {
     this.verifyTexts(test, jobInfo, first.outcome, result);
     // Check the outputs of a failed job only if the test expects the failure.
     if (result.problems.length > 0 && !test.expectFailure) return result;
-    const list = await readDiscoveredList(this.deps.blobs, first.outcome ?? {});
-    const outputs = new JobOutputs(view, first, {
+    const list = await readDiscoveredOutputList(this.deps.blobs, first.outcome ?? {});
+    const outputs = new ToolTestJobOutputs(view, first, {
       blobs: this.deps.blobs,
       found: list?.datasets.map(({ key }) => key) ?? [],
       implicit: jobs.find((one) => one.implicit !== undefined)?.implicit ?? {},
@@ -232,7 +232,7 @@ export class ToolTestRunner {
         result.problems.push(`there is no output ${expected.name}; there are: ${outputs.names}`);
         continue;
       }
-      add(result, await verifyDataset(expected.name, expected, produced, context));
+      add(result, await verifyTestOutputDataset(expected.name, expected, produced, context));
       const { discovered, count } = expected;
       const found = outputs.countOf(expected.name);
       if (count !== undefined && count !== found) {
@@ -244,7 +244,7 @@ export class ToolTestRunner {
         const what = `${expected.name} → ${one.designation}`;
         const dataset = outputs.discovered(expected.name, one.designation);
         if (dataset === undefined) result.problems.push(`${what}: the dataset was not discovered`);
-        else add(result, await verifyDataset(what, one, dataset, context));
+        else add(result, await verifyTestOutputDataset(what, one, dataset, context));
       }
     }
     const inOrder = tool.rules.elementOrder;
@@ -299,8 +299,8 @@ export class ToolTestRunner {
   }
 
   private async verifyCollection(
-    expected: TestOutputCollection,
-    outputs: JobOutputs,
+    expected: ExpectedOutputCollection,
+    outputs: ToolTestJobOutputs,
     context: Context,
     result: AttemptResult,
   ): Promise<void> {
@@ -324,9 +324,9 @@ export class ToolTestRunner {
 
   private async verifyElements(
     what: string,
-    expected: readonly TestElement[],
+    expected: readonly ExpectedCollectionElement[],
     collection: CollectionRecord,
-    outputs: JobOutputs,
+    outputs: ToolTestJobOutputs,
     context: Context,
     result: AttemptResult,
   ): Promise<void> {
@@ -356,7 +356,7 @@ export class ToolTestRunner {
       } else if (element.elements.length > 0) {
         result.problems.push(`${here}: the element is a dataset, not a collection`);
       } else {
-        add(result, await verifyDataset(here, element, one.dataset, context));
+        add(result, await verifyTestOutputDataset(here, element, one.dataset, context));
       }
     }
   }
@@ -403,13 +403,16 @@ function add(result: AttemptResult, { problems, notRun }: OutputCheckResult): vo
   result.notRun.push(...notRun);
 }
 
-function statusOf(problems: readonly string[], notRun: readonly string[], broken: boolean): TestStatus {
+function statusOf(problems: readonly string[], notRun: readonly string[], broken: boolean): ToolTestStatus {
   if (problems.length > 0) return broken ? 'error' : 'failure';
   return notRun.length > 0 ? 'skip' : 'success';
 }
 
 /** Inverts the status for `expect_test_failure`, which tests of the test framework itself use. */
-function inverted(status: TestStatus, { expectTestFailure }: ToolTest): { status: TestStatus; problem?: string } {
+function inverted(
+  status: ToolTestStatus,
+  { expectTestFailure }: ToolTest,
+): { status: ToolTestStatus; problem?: string } {
   if (!expectTestFailure || status === 'skip') return { status };
   if (status === 'success') return { status: 'failure', problem: 'the test was expected to fail, and passed' };
   return { status: 'success' };

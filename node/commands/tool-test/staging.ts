@@ -11,7 +11,7 @@ import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Collections } from '../../data/collections/collections.js';
-import type { NewElement } from '../../data/collections/new-collection.js';
+import type { NewCollectionElement } from '../../data/collections/new-collection.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
 import { TERMINAL_JOB_STATES } from '../../data/datasets/job-state.js';
 import { COMPRESSION_HEAD_BYTES, detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
@@ -105,9 +105,13 @@ export class TestInputStager {
     return collection.id;
   }
 
-  private elements(wanted: TestInputCollection, data: TestDataLocator, signal: AbortSignal): Promise<NewElement[]> {
+  private elements(
+    wanted: TestInputCollection,
+    data: TestDataLocator,
+    signal: AbortSignal,
+  ): Promise<NewCollectionElement[]> {
     return Promise.all(
-      wanted.elements.map(async ({ identifier, file, collection }): Promise<NewElement> => {
+      wanted.elements.map(async ({ identifier, file, collection }): Promise<NewCollectionElement> => {
         if (collection) return { identifier, elements: await this.elements(collection, data, signal) };
         return { identifier, dataset: await this.file(file as TestInputFile, data, signal) };
       }),

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { getImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 
 const NAMES = ['test-data', 'test_data'];
 const FILES_MAX = 10_000;
@@ -48,7 +48,7 @@ export class TestDataLocator {
 }
 
 function foldersFor(wrapper: string, root: string): string[] {
-  const top = getImportRootFolder(wrapper, 'file');
+  const top = getMacroImportRootFolder(wrapper, 'file');
   const found: string[] = [];
   for (let folder = dirname(wrapper); ; folder = dirname(folder)) {
     for (const name of NAMES) if (existsSync(join(folder, name))) found.push(join(folder, name));

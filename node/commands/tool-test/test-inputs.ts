@@ -5,8 +5,8 @@
  * name given twice fills two instances of a repeat.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { LoadedParameter } from '../../toolbox/loaded.js';
-import type { TestCollection, TestInput } from '../../toolbox/wrapper/test-case.js';
+import type { LoadedToolParameter } from '../../toolbox/loaded.js';
+import type { ToolTestInput, ToolTestInputCollection } from '../../toolbox/wrapper/test-case.js';
 
 /** An input file that must be uploaded before the test runs. */
 export interface TestInputFile {
@@ -44,7 +44,10 @@ const DATA = new Set(['data', 'hidden_data']);
 /** Maximum number of repeat instances to build, which is more than a node accepts. */
 const INSTANCES_MAX = 1001;
 
-export function planTestInputs(parameters: readonly LoadedParameter[], inputs: readonly TestInput[]): TestInputPlan {
+export function planTestInputs(
+  parameters: readonly LoadedToolParameter[],
+  inputs: readonly ToolTestInput[],
+): TestInputPlan {
   const planner = new Planner(inputs);
   const state = planner.group(parameters, []);
   return {
@@ -57,7 +60,7 @@ export function planTestInputs(parameters: readonly LoadedParameter[], inputs: r
 }
 
 /** Returns the names of unmatched inputs. An input overridden by a later one of the same name counts as matched. */
-function unknownOf(inputs: readonly TestInput[], used: ReadonlySet<TestInput>): string[] {
+function unknownOf(inputs: readonly ToolTestInput[], used: ReadonlySet<ToolTestInput>): string[] {
   const known = new Set([...used].map(({ path }) => path));
   return inputs.filter(({ path }) => !known.has(path)).map(({ path }) => path);
 }
@@ -79,11 +82,11 @@ class Planner {
   readonly files: TestInputFile[] = [];
   readonly collections: TestInputCollection[] = [];
   readonly notRun: string[] = [];
-  readonly used = new Set<TestInput>();
+  readonly used = new Set<ToolTestInput>();
 
-  constructor(private readonly inputs: readonly TestInput[]) {}
+  constructor(private readonly inputs: readonly ToolTestInput[]) {}
 
-  group(parameters: readonly LoadedParameter[], path: readonly string[]): JsonObject {
+  group(parameters: readonly LoadedToolParameter[], path: readonly string[]): JsonObject {
     const state: JsonObject = {};
     for (const parameter of parameters) {
       const value = this.one(parameter, [...path, parameter.name]);
@@ -92,7 +95,7 @@ class Planner {
     return state;
   }
 
-  private one(parameter: LoadedParameter, path: readonly string[]): JsonValue | undefined {
+  private one(parameter: LoadedToolParameter, path: readonly string[]): JsonValue | undefined {
     switch (parameter.type) {
       case 'section':
         return this.group(parameter.inputs ?? [], path);
@@ -107,7 +110,7 @@ class Planner {
     }
   }
 
-  private conditional(parameter: LoadedParameter, path: readonly string[]): JsonValue {
+  private conditional(parameter: LoadedToolParameter, path: readonly string[]): JsonValue {
     const { test, cases = [] } = parameter;
     if (!test) return {};
     const selected = this.one(test, [...path, test.name]);
@@ -123,7 +126,7 @@ class Planner {
    * Infers a conditional's case from the parameters that the test sets, when the selector is unset and has no known
    * default.
    */
-  private caseOf(parameter: LoadedParameter, path: readonly string[], selected: JsonValue | undefined) {
+  private caseOf(parameter: LoadedToolParameter, path: readonly string[], selected: JsonValue | undefined) {
     if (selected !== undefined) return undefined;
     const prefix = `${path.join('|')}|`;
     const named = this.inputs.filter((input) => input.path.startsWith(prefix));
@@ -133,7 +136,7 @@ class Planner {
   }
 
   /** Builds repeat instances for as long as the test has inputs for them. */
-  private repeat(parameter: LoadedParameter, path: readonly string[]): JsonValue | undefined {
+  private repeat(parameter: LoadedToolParameter, path: readonly string[]): JsonValue | undefined {
     const head = path.slice(0, -1);
     const name = path.at(-1) as string;
     const instances: JsonObject[] = [];
@@ -146,7 +149,7 @@ class Planner {
     return instances.length > 0 ? instances : undefined;
   }
 
-  private take(path: readonly string[]): TestInput | undefined {
+  private take(path: readonly string[]): ToolTestInput | undefined {
     for (const name of suffixes(path)) {
       const found = this.inputs.findLast((input) => input.path === name && !this.used.has(input));
       if (!found) continue;
@@ -156,7 +159,7 @@ class Planner {
     return undefined;
   }
 
-  private value(parameter: LoadedParameter, input: TestInput): JsonValue {
+  private value(parameter: LoadedToolParameter, input: ToolTestInput): JsonValue {
     if (input.json !== undefined) return input.json;
     if (input.collection) return this.collection(input.collection);
     if (DATA.has(parameter.type)) return this.data(parameter, input);
@@ -178,7 +181,7 @@ class Planner {
     }
   }
 
-  private data(parameter: LoadedParameter, input: TestInput): JsonValue {
+  private data(parameter: LoadedToolParameter, input: ToolTestInput): JsonValue {
     if (input.attributes.class === 'Directory') return this.refuse('a directory as input');
     if (input.compositeData.length > 0) return this.refuse('a composite dataset as input');
     const name = input.value ?? input.location?.split('/').at(-1) ?? '';
@@ -188,12 +191,12 @@ class Planner {
     return parameter.multiple ? references : (references[0] ?? null);
   }
 
-  private collection(given: TestCollection): JsonValue {
+  private collection(given: ToolTestInputCollection): JsonValue {
     this.collections.push(this.wanted(given));
     return { [COLLECTION]: this.collections.length - 1 };
   }
 
-  private wanted({ type, name, elements }: TestCollection): TestInputCollection {
+  private wanted({ type, name, elements }: ToolTestInputCollection): TestInputCollection {
     return {
       type,
       name,
@@ -206,7 +209,7 @@ class Planner {
     };
   }
 
-  private file(input: TestInput, file: string): number {
+  private file(input: ToolTestInput, file: string): number {
     this.files.push(wantedFile(input, file));
     return this.files.length - 1;
   }
@@ -217,7 +220,10 @@ class Planner {
   }
 }
 
-function wantedFile({ ftype, dbkey, location, attributes, metadata, edits }: TestInput, file: string): TestInputFile {
+function wantedFile(
+  { ftype, dbkey, location, attributes, metadata, edits }: ToolTestInput,
+  file: string,
+): TestInputFile {
   const tags = (attributes.tags ?? '').split(',').filter((tag) => tag.trim() !== '');
   const named = edits.find(({ type }) => type === 'name')?.value;
   const name = attributes.name ?? named ?? file.split('/').at(-1) ?? file;
@@ -229,7 +235,7 @@ function suffixes(path: readonly string[]): string[] {
   return path.map((_, index) => path.slice(index).join('|'));
 }
 
-function booleanOf(parameter: LoadedParameter, value: string): JsonValue {
+function booleanOf(parameter: LoadedToolParameter, value: string): JsonValue {
   const { truevalue, falsevalue } = parameter.attributes;
   // Older tests give the `truevalue` or `falsevalue` instead of a boolean.
   if (truevalue !== undefined && value === truevalue && value !== falsevalue) return true;
@@ -238,7 +244,7 @@ function booleanOf(parameter: LoadedParameter, value: string): JsonValue {
 }
 
 /** Resolves a test's value for a select parameter, matching options by value and then by label. */
-function choiceOf({ options = [], multiple }: LoadedParameter, given: string | undefined): JsonValue {
+function choiceOf({ options = [], multiple }: LoadedToolParameter, given: string | undefined): JsonValue {
   const known = (text: string) =>
     options.some(({ value }) => value === text) ? text : (options.find(({ label }) => label === text)?.value ?? text);
   if (!multiple) return given === undefined ? null : known(given);
@@ -247,14 +253,14 @@ function choiceOf({ options = [], multiple }: LoadedParameter, given: string | u
   return given.split(',').map((one) => known(one.trim()));
 }
 
-function caseTexts(test: LoadedParameter, selected: JsonValue): string[] {
+function caseTexts(test: LoadedToolParameter, selected: JsonValue): string[] {
   const { truevalue = 'true', falsevalue = 'false' } = test.attributes;
   if (selected === true) return ['true', truevalue];
   if (selected === false) return ['false', falsevalue];
   return [String(selected ?? '')];
 }
 
-function defaultCase(test: LoadedParameter): string[] {
+function defaultCase(test: LoadedToolParameter): string[] {
   if (test.type === 'boolean') return caseTexts(test, test.value === true || test.value === 'true');
   const options = test.options ?? [];
   const chosen = options.filter(({ selected }) => selected).at(-1) ?? options[0];

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { getImportRootFolder } from '../../toolbox/wrapper/sources.js';
+import { getMacroImportRootFolder } from '../../toolbox/wrapper/sources.js';
 
 const NAME = 'tool_data_table_conf.xml.test';
 const HERE = /\$\{__HERE__\}/g;
@@ -18,7 +18,7 @@ export function findTestDataTableFiles(paths: readonly string[]): string[] {
   for (const path of paths) {
     const isFolder = statSync(path).isDirectory();
     if (isFolder) below(path, 0, found);
-    above(isFolder ? path : dirname(path), getImportRootFolder(path, isFolder ? 'folder' : 'file'), found);
+    above(isFolder ? path : dirname(path), getMacroImportRootFolder(path, isFolder ? 'folder' : 'file'), found);
   }
   return [...found].sort().slice(0, FILES_MAX);
 }

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
-import type { TestExpectation } from '../../toolbox/wrapper/test-case.js';
+import type { ToolTestDatasetChecks } from '../../toolbox/wrapper/test-case.js';
 import { checkAssertions } from './assertions.js';
 import { compareFiles, verifyOutputChecksums } from './compare.js';
 import { convertBamToSam, isBam } from './sam.js';
@@ -33,9 +33,9 @@ export function emptyOutputCheckResult(): OutputCheckResult {
   return { problems: [], notRun: [] };
 }
 
-export async function verifyDataset(
+export async function verifyTestOutputDataset(
   what: string,
-  expected: TestExpectation,
+  expected: ToolTestDatasetChecks,
   produced: TestOutputDataset,
   context: { data: TestDataLocator; signal: AbortSignal },
 ): Promise<OutputCheckResult> {
@@ -52,7 +52,7 @@ export async function verifyDataset(
     if (readsContent(expected)) result.problems.push(`${what}: there is no file${info(produced)}`);
     return result;
   }
-  await verifyFile(what, expected, produced.path, { ...context, extension: produced.extension }, result);
+  await verifyTestOutputFile(what, expected, produced.path, { ...context, extension: produced.extension }, result);
   for (const extra of expected.extraFiles) {
     const named = extra.name ?? '';
     if (extra.kind === 'directory') {
@@ -61,7 +61,7 @@ export async function verifyDataset(
     }
     const path = produced.extraFiles.get(named);
     if (path === undefined) result.problems.push(`${what}: there is no extra file ${named}`);
-    else await verifyFile(`${what}/${named}`, extra, path, { ...context, extension: undefined }, result);
+    else await verifyTestOutputFile(`${what}/${named}`, extra, path, { ...context, extension: undefined }, result);
   }
   return result;
 }
@@ -69,7 +69,7 @@ export async function verifyDataset(
 /** Checks that every file in the expected folder matches the extra file at the same relative path. */
 async function verifyFolder(
   what: string,
-  expected: TestExpectation,
+  expected: ToolTestDatasetChecks,
   { extraFiles }: TestOutputDataset,
   context: { data: TestDataLocator; signal: AbortSignal },
   result: OutputCheckResult,
@@ -81,14 +81,21 @@ async function verifyFolder(
     const path = extraFiles.get(name);
     const file = join(expected.file ?? '', name);
     if (path === undefined) result.problems.push(`${what}: there is no extra file ${name}`);
-    else await verifyFile(`${what}/${name}`, { ...expected, file }, path, { ...context, extension: undefined }, result);
+    else
+      await verifyTestOutputFile(
+        `${what}/${name}`,
+        { ...expected, file },
+        path,
+        { ...context, extension: undefined },
+        result,
+      );
   }
 }
 
 /** Verifies a file's content, without its metadata, and adds any failures to the result. */
-export async function verifyFile(
+export async function verifyTestOutputFile(
   what: string,
-  expected: TestExpectation,
+  expected: ToolTestDatasetChecks,
   path: string,
   context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
   result: OutputCheckResult,
@@ -117,7 +124,7 @@ export async function verifyFile(
 
 async function compareWith(
   name: string,
-  expected: TestExpectation,
+  expected: ToolTestDatasetChecks,
   produced: ToolTestFile,
   context: { data: TestDataLocator; signal: AbortSignal; extension: string | undefined },
   result: OutputCheckResult,
@@ -170,7 +177,7 @@ async function bothAsSam(
   }
 }
 
-function readsContent({ file, md5, checksum, json, assertions, extraFiles }: TestExpectation): boolean {
+function readsContent({ file, md5, checksum, json, assertions, extraFiles }: ToolTestDatasetChecks): boolean {
   return [file, md5, checksum, json, assertions].some((one) => one !== undefined) || extraFiles.length > 0;
 }
 

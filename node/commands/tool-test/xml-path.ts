@@ -1,6 +1,6 @@
 /**
- * Parses XML outputs and finds elements by Python ElementTree paths (`./a/b`, `.//b`, `*`, `..`, `[@x]`, `[@x='1']`,
- * `[b]`, `[b='text']`, `[.='text']`, `[2]`, `[last()]`, `{namespace}b`).
+ * Parses XML outputs and finds elements by Python CollectionElementTree paths (`./a/b`, `.//b`, `*`, `..`, `[@x]`,
+ * `[@x='1']`, `[b]`, `[b='text']`, `[.='text']`, `[2]`, `[last()]`, `{namespace}b`).
  */
 
 import { escapeXml } from '../../../protocol/runtime/text/text.js';
@@ -13,7 +13,7 @@ export interface XmlNode {
   /** The element's name, as `{namespace}name` if it has a namespace. */
   tag: string;
   attributes: Readonly<Record<string, string>>;
-  /** The text before the first child element, as in ElementTree. */
+  /** The text before the first child element, as in CollectionElementTree. */
   text: string;
   children: XmlNode[];
   parent: XmlNode | undefined;
@@ -45,7 +45,7 @@ export function serializeXmlNode(node: XmlNode): string {
 
 export function findXmlElements(root: XmlNode, path: string): XmlNode[] {
   let current: XmlNode[] = [root];
-  // Treat an absolute path as relative to the root element, as ElementTree does.
+  // Treat an absolute path as relative to the root element, as CollectionElementTree does.
   const steps = splitSteps(path.replace(/^\/(?!\/)/, ''));
   for (const step of steps) {
     if (step === '' || step === '.') continue;

@@ -5,9 +5,9 @@
  * nothing is written if validation fails. The later slices are then saved in the store, the first slice's batch records
  * that the change has started, and each later batch deletes the slice that it writes. After a crash or a failed write,
  * the store therefore holds exactly the remaining slices, which are written as soon as possible. They are dropped if
- * the account has had another home node since, because the user may have made newer changes there.
- * Namespace `changes`: `account/change/0` → `storedChangeHeaderSchema`; `account/change/number` → `storedSliceSchema`. Slices without a
- * header row belong to a change that never started.
+ * the account has had another home node since, because the user may have made newer changes there. Namespace `changes`:
+ * `account/change/0` → `storedBulkChangeHeaderSchema`; `account/change/number` → `storedBulkChangeSliceSchema`. Slices
+ * without a header row belong to a change that never started.
  */
 import { requiresHomeNode } from '../../../protocol/account/home-only.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -24,15 +24,15 @@ import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/st
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import {
   BULK_SLICE_WEIGHT_MAX,
-  type BulkPlan,
-  type BulkStep,
+  type BulkChangePlan,
+  type BulkChangeStep,
   belongsWithPreviousStep,
   buildDeletedFlagSteps,
   convertStepsToDrafts,
-  getEntryWeight,
+  getLogEntryWriteCost,
   isCreationStep,
-  storedChangeHeaderSchema,
-  storedSliceSchema,
+  storedBulkChangeHeaderSchema,
+  storedBulkChangeSliceSchema,
 } from './plan.js';
 
 const changeErrors = defineErrors('changes', {
@@ -43,20 +43,20 @@ const changeErrors = defineErrors('changes', {
   },
 });
 
-export interface ChangeWriter {
+export interface BulkChangeWriter {
   /**
    * Writes the planned change to the account log, and resolves once all entries are fsynced.
    * @throws `changes/cut-short`, and any error from the plan or from `AccountLog.append`
    */
-  write(account: string, plan: BulkPlan): Promise<AccountView>;
+  write(account: string, plan: BulkChangePlan): Promise<AccountView>;
 }
 
 /** Returns `deps.changes`, or, for services used outside a node, a writer that uses one append for any size. */
-export function getChangeWriter(deps: {
+export function getBulkChangeWriter(deps: {
   log: Pick<AccountLog, 'append'>;
-  changes?: ChangeWriter | undefined;
-}): ChangeWriter {
-  const whole = (plan: BulkPlan) => (now: AccountView) =>
+  changes?: BulkChangeWriter | undefined;
+}): BulkChangeWriter {
+  const whole = (plan: BulkChangePlan) => (now: AccountView) =>
     convertStepsToDrafts(
       now,
       [...plan.steps(now)].filter((step) => step !== undefined),
@@ -80,7 +80,7 @@ export interface BulkChangesDeps {
 
 /** A partly evaluated plan that turned out to be larger than one slice. */
 interface StartedPlan {
-  steps: Iterable<BulkStep | undefined>;
+  steps: Iterable<BulkChangeStep | undefined>;
   firstHid: number;
 }
 
@@ -89,7 +89,7 @@ const RETRY_DELAY_MS = 5000;
 /** Approximate limit on the slice text saved in one commit, because other users' commits wait for that commit. */
 const CHARS_PER_COMMIT = 512 * 1024;
 
-export class BulkChanges implements ChangeWriter, LifecycleService {
+export class BulkChanges implements BulkChangeWriter, LifecycleService {
   private readonly background: BackgroundTasks;
   /** Unfinished changes left by an earlier process, as `account/change` keys. */
   private readonly unfinished = new Set<string>();
@@ -114,7 +114,7 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
     return this.background.stop();
   }
 
-  async write(account: string, plan: BulkPlan): Promise<AccountView> {
+  async write(account: string, plan: BulkChangePlan): Promise<AccountView> {
     let begun: StartedPlan | undefined;
     let end = () => {};
     const appended = this.deps.log.append(account, (now) => {
@@ -164,7 +164,11 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
     };
   }
 
-  private async writeSlices(account: string, plan: BulkPlan, { steps, firstHid }: StartedPlan): Promise<AccountView> {
+  private async writeSlices(
+    account: string,
+    plan: BulkChangePlan,
+    { steps, firstHid }: StartedPlan,
+  ): Promise<AccountView> {
     const { log, leases, ids } = this.deps;
     const slices = new EventLoopYielder(plan.name);
     await slices.pause();
@@ -185,7 +189,7 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
       for (const [index, key] of keys.entries()) {
         await slices.pause();
         const done = key === keys.at(-1) ? [key, head] : [key];
-        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as BulkStep[], shift);
+        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as BulkChangeStep[], shift);
       }
       return view;
     } catch (error) {
@@ -219,17 +223,17 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
    */
   private async splitIntoSlices(
     account: string,
-    { makes }: BulkPlan,
-    steps: Iterable<BulkStep | undefined>,
+    { makes }: BulkChangePlan,
+    steps: Iterable<BulkChangeStep | undefined>,
     slices: EventLoopYielder,
   ) {
     const isFailedOver = this.deps.leases.current(account)?.standIn !== undefined;
     const texts: string[] = [];
-    let opening: BulkStep[] = [];
-    let slice: BulkStep[] = [];
+    let opening: BulkChangeStep[] = [];
+    let slice: BulkChangeStep[] = [];
     let weight = 0;
     for (const step of steps) {
-      const cost = step === undefined ? 1 : getEntryWeight(validateDraftEntry(step).bytes.byteLength);
+      const cost = step === undefined ? 1 : getLogEntryWriteCost(validateDraftEntry(step).bytes.byteLength);
       if (step !== undefined && isFailedOver && requiresHomeNode(step)) throw accountLogErrors('home-only');
       if (step !== undefined && isCreationStep(makes, step)) opening = [step, ...buildDeletedFlagSteps(makes, true)];
       else if (step !== undefined) {
@@ -244,11 +248,11 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
     }
     const [first = '[]', ...later] = [...texts, JSON.stringify([...slice, ...buildDeletedFlagSteps(makes, false)])];
     await slices.pause();
-    return { first: [...opening, ...(JSON.parse(first) as BulkStep[])], later };
+    return { first: [...opening, ...(JSON.parse(first) as BulkChangeStep[])], later };
   }
 
   /** Appends one slice to the account log, and deletes the store rows with the keys `done` in the same batch. */
-  private async writeSlice(account: string, done: readonly string[], steps: readonly BulkStep[], shift: number) {
+  private async writeSlice(account: string, done: readonly string[], steps: readonly BulkChangeStep[], shift: number) {
     const { view } = await this.deps.log.append(account, (now) => ({
       drafts: convertStepsToDrafts(now, steps, shift),
       also: done.map(removal),
@@ -282,13 +286,13 @@ export class BulkChanges implements ChangeWriter, LifecycleService {
     for await (const [key] of store.iterate(NS, keyRangeUnder(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = storedChangeHeaderSchema.parse(readJson(begun));
+    const { epoch, shift } = storedBulkChangeHeaderSchema.parse(readJson(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = storedSliceSchema.parse(readJson(bytes));
+      const steps = storedBulkChangeSliceSchema.parse(readJson(bytes));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw accountLogErrors('not-home', { account });
@@ -318,7 +322,7 @@ function removal(key: string): StoreOp {
   return { ns: NS, key, delete: true };
 }
 
-function nextHid(view: AccountView, { numbersIn }: BulkPlan): number {
+function nextHid(view: AccountView, { numbersIn }: BulkChangePlan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);
 }
 
@@ -326,19 +330,22 @@ function nextHid(view: AccountView, { numbersIn }: BulkPlan): number {
  * Takes as many steps of a bulk change as fit in one slice (a batch of log entries) and one event-loop turn. `isAll` is
  * true if no steps remain.
  */
-function takeFirstSlice(steps: Iterator<BulkStep | undefined>): { taken: BulkStep[]; isAll: boolean } {
-  const taken: BulkStep[] = [];
+function takeFirstSlice(steps: Iterator<BulkChangeStep | undefined>): { taken: BulkChangeStep[]; isAll: boolean } {
+  const taken: BulkChangeStep[] = [];
   for (let looked = 0, weight = 0; looked <= 2 * STEPS_PER_YIELD && weight <= BULK_SLICE_WEIGHT_MAX; looked++) {
     const { done, value } = steps.next();
     if (done) return { taken, isAll: true };
     if (value === undefined) continue;
     taken.push(value);
-    weight += getEntryWeight(JSON.stringify(value.payload).length);
+    weight += getLogEntryWriteCost(JSON.stringify(value.payload).length);
   }
   return { taken, isAll: false };
 }
 
-function* resumed(taken: readonly BulkStep[], rest: Iterator<BulkStep | undefined>): Iterable<BulkStep | undefined> {
+function* resumed(
+  taken: readonly BulkChangeStep[],
+  rest: Iterator<BulkChangeStep | undefined>,
+): Iterable<BulkChangeStep | undefined> {
   yield* taken;
   for (let next = rest.next(); !next.done; next = rest.next()) yield next.value;
 }

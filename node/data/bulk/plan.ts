@@ -9,18 +9,18 @@ const retag = z.object({ add: z.array(z.string()), remove: z.array(z.string()) }
  * One log entry of a bulk change. New tags depend on the item's current tags, so `retag` is only applied when the slice
  * is written.
  */
-export interface BulkStep extends DraftEntry {
+export interface BulkChangeStep extends DraftEntry {
   retag?: z.output<typeof retag> | undefined;
 }
 
-export interface BulkPlan {
+export interface BulkChangePlan {
   /** Constant label of the operation, for log messages. */
   name: string;
   /**
    * Generates the steps of the change. Called once; throws to reject the whole change. Yields `undefined` for each item
    * that is inspected but not changed, because other requests can only run between two values.
    */
-  steps(view: AccountView): Iterable<BulkStep | undefined>;
+  steps(view: AccountView): Iterable<BulkChangeStep | undefined>;
   /** The history or collection that the steps create. It is marked deleted while incomplete, so that it is not used. */
   makes?: { kind: 'history' | 'collection'; id: string };
   /**
@@ -31,14 +31,14 @@ export interface BulkPlan {
 }
 
 /** Schema of the store row which records that a bulk change has started. */
-export const storedChangeHeaderSchema = z.object({
+export const storedBulkChangeHeaderSchema = z.object({
   epoch: z.number(),
   /** Offset to add to the planned hids: the number of hids assigned to other items during planning. */
   shift: z.number(),
 });
 
 /** Schema of a stored slice: a batch of a bulk change's entries that has not yet been written to the account log. */
-export const storedSliceSchema = z.array(
+export const storedBulkChangeSliceSchema = z.array(
   z.object({
     type: z.string(),
     payload: z.custom<JsonObject>((value) => typeof value === 'object' && value !== null),
@@ -54,7 +54,7 @@ export const BULK_SLICE_WEIGHT_MAX = 64;
 /** Number of bytes in an entry that cost as much to write as one additional entry. */
 const BYTES_PER_WEIGHT = 512;
 
-export function getEntryWeight(bytes: number): number {
+export function getLogEntryWriteCost(bytes: number): number {
   return 1 + Math.floor(bytes / BYTES_PER_WEIGHT);
 }
 
@@ -62,19 +62,19 @@ export function getEntryWeight(bytes: number): number {
  * Whether the step must be in the same slice as the previous step. Otherwise an imported job without its outcome would
  * be run, or a dataset would lack files.
  */
-export function belongsWithPreviousStep({ type }: BulkStep): boolean {
+export function belongsWithPreviousStep({ type }: BulkChangeStep): boolean {
   return type === 'job.outcome' || type === 'dataset.files';
 }
 
-export function isCreationStep(created: BulkPlan['makes'], { type, payload }: BulkStep): boolean {
+export function isCreationStep(created: BulkChangePlan['makes'], { type, payload }: BulkChangeStep): boolean {
   return created !== undefined && type === `${created.kind}.created` && payload.id === created.id;
 }
 
-export function buildDeletedFlagSteps(created: BulkPlan['makes'], deleted: boolean): BulkStep[] {
+export function buildDeletedFlagSteps(created: BulkChangePlan['makes'], deleted: boolean): BulkChangeStep[] {
   return created === undefined ? [] : [{ type: `${created.kind}.updated`, payload: { id: created.id, deleted } }];
 }
 
-export function convertStepsToDrafts(now: AccountView, steps: readonly BulkStep[], shift = 0): DraftEntry[] {
+export function convertStepsToDrafts(now: AccountView, steps: readonly BulkChangeStep[], shift = 0): DraftEntry[] {
   return steps.map(({ type, payload, retag }) => {
     if (retag !== undefined) {
       const before = now.get(type === 'dataset.updated' ? 'dataset' : 'collection', String(payload.id))?.tags ?? [];

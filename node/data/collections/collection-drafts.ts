@@ -1,6 +1,6 @@
 /** Builds the log entries for the elements of a new or copied collection, at any nesting depth. No I/O. */
 
-import { createDraftEntry, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type LogEntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
@@ -23,7 +23,10 @@ interface Item {
  * The elements at one nesting level of a collection. `inner` is a nested collection, possibly empty, that is created
  * along with it; `fields` are added to the nested collection's entry.
  */
-export type ElementTree = ({ identifier: string } & (Item | { inner: ElementTree; fields?: JsonObject }))[];
+export type CollectionElementTree = ({ identifier: string } & (
+  | Item
+  | { inner: CollectionElementTree; fields?: JsonObject }
+))[];
 
 /** A collection element with its path of identifiers, from the outermost list down to the element. */
 export interface ElementWithPath extends Item {
@@ -38,7 +41,7 @@ export function createEmptyListElement({ identifiers }: Pick<ElementWithPath, 'i
 }
 
 /** Fields shared by a collection and its nested collections. `collectionType` is shortened at each level. */
-export interface SharedCollectionFields {
+export interface InheritedCollectionFields {
   history: string;
   hid: number;
   createdAt: number;
@@ -47,7 +50,7 @@ export interface SharedCollectionFields {
 }
 
 /** Builds the `collection.created` entry, followed by separate row entries if the sample sheet is too large for it. */
-export function buildNewCollectionDrafts(created: EntryPayload<'collection.created'>): DraftEntry[] {
+export function buildNewCollectionDrafts(created: LogEntryPayload<'collection.created'>): DraftEntry[] {
   const { id, sheet } = created;
   if (sheet === undefined || getJsonByteLength(sheet) <= ENTRY_PART_BYTES_MAX)
     return [createDraftEntry('collection.created', created)];
@@ -69,8 +72,8 @@ export function buildSheetRowDrafts(id: string, byIdentifier: SampleSheet['rows'
 /** Builds the entries for a collection's elements and nested collections, each small enough for the account log. */
 export function buildElementTreeDrafts(
   id: string,
-  level: ElementTree,
-  base: SharedCollectionFields,
+  level: CollectionElementTree,
+  base: InheritedCollectionFields,
   precedence: JsonObject = AT_CREATION,
 ): DraftEntry[] {
   return [...generateElementTreeDrafts(id, level, base, precedence)];
@@ -79,8 +82,8 @@ export function buildElementTreeDrafts(
 /** Lazily generates the log entries for a collection's elements and nested collections. */
 export function* generateElementTreeDrafts(
   id: string,
-  level: ElementTree,
-  base: SharedCollectionFields,
+  level: CollectionElementTree,
+  base: InheritedCollectionFields,
   precedence: JsonObject = AT_CREATION,
 ): Iterable<DraftEntry> {
   const inner = { ...base, collectionType: base.collectionType.split(':').slice(1).join(':') || 'list' };
@@ -119,7 +122,7 @@ export function buildElementDrafts(id: string, elements: readonly JsonValue[], p
  * Builds the nested element tree from identifier paths. Nested lists come first, in order of first appearance. If two
  * elements have the same path, the last one wins.
  */
-export function buildElementTree(members: readonly ElementWithPath[]): ElementTree {
+export function buildElementTree(members: readonly ElementWithPath[]): CollectionElementTree {
   const lists = new Map<string, ElementWithPath[]>();
   const items = new Map<string, Item>();
   for (const { identifiers, kind, id } of members) {
@@ -148,8 +151,8 @@ export function mapCollectionDatasets(
   record: CollectionRecord,
   replace: (dataset: string) => string | undefined,
   depth = 0,
-): ElementTree | undefined {
-  const level: ElementTree = [];
+): CollectionElementTree | undefined {
+  const level: CollectionElementTree = [];
   for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
     const other = dataset && replace(dataset.id);
     const inner =

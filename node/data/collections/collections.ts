@@ -3,24 +3,24 @@
  * that reads, creates and changes them. A nested collection is a separate record with the hid of the outer one.
  */
 
-import type { EntryPayload, SampleSheet } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload, SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
-import type { BulkStep } from '../bulk/plan.js';
+import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeStep } from '../bulk/plan.js';
 import { splitLongFileLists } from '../datasets/content-files.js';
 import { buildDatasetCopyDraft } from '../datasets/copies.js';
-import type { DeletionListener } from '../datasets/deletion-listener.js';
+import type { RecordDeletionListener } from '../datasets/deletion-listener.js';
 import { datasetErrors } from '../datasets/errors.js';
 import {
   type CollectionInfo,
   type DatasetInfo,
   getCollectionInfo,
   getDatasetInfo,
-  type JobActivity,
+  type LiveJobStates,
 } from '../datasets/item-info.js';
 import { preloadCollectionElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
@@ -28,8 +28,17 @@ import { requireMutableHistory } from '../histories/mutable.js';
 import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
-import { buildNewCollectionDrafts, type ElementTree, generateElementTreeDrafts } from './collection-drafts.js';
-import { getElementsForCopy, type NewElement, type ResolvedElement, resolveNewElements } from './new-collection.js';
+import {
+  buildNewCollectionDrafts,
+  type CollectionElementTree,
+  generateElementTreeDrafts,
+} from './collection-drafts.js';
+import {
+  getElementsForCopy,
+  type NewCollectionElement,
+  type ResolvedCollectionElement,
+  resolveNewElements,
+} from './new-collection.js';
 import {
   COLLECTION_NESTING_MAX,
   type CollectionSlot,
@@ -43,18 +52,18 @@ import {
 
 export interface CollectionsDeps {
   log: Pick<AccountLog, 'append'>;
-  changes?: ChangeWriter;
+  changes?: BulkChangeWriter;
   ids: IdSource;
   clock: Clock;
-  activity: JobActivity;
-  unwanted: DeletionListener;
+  activity: LiveJobStates;
+  unwanted: RecordDeletionListener;
 }
 
 export interface NewCollection {
   history: string;
   name: string;
   type: string;
-  elements: readonly NewElement[];
+  elements: readonly NewCollectionElement[];
   /** Whether to copy the datasets, as Galaxy does, so that deleting an original does not empty the collection. */
   copyElements: boolean;
   hideSource: boolean;
@@ -63,7 +72,7 @@ export interface NewCollection {
 }
 
 /** The account from which a collection is copied, and the copying user's read permissions in it. */
-export interface CollectionSource {
+export interface CollectionCopySource {
   view: AccountView;
   mayRead?: ReadPermissionCheck;
 }
@@ -197,7 +206,7 @@ export class Collections {
   copy(
     account: string,
     source: string,
-    options: { history: string; copyElements: boolean; from?: CollectionSource },
+    options: { history: string; copyElements: boolean; from?: CollectionCopySource },
   ): Promise<CollectionInfo> {
     return this.writeCollection(account, options.history, (now, id) => {
       const from = options.from ?? { view: now };
@@ -228,10 +237,10 @@ export class Collections {
   private async writeCollection(
     account: string,
     history: string,
-    steps: (now: AccountView, id: string) => Iterable<BulkStep | undefined>,
+    steps: (now: AccountView, id: string) => Iterable<BulkChangeStep | undefined>,
   ): Promise<CollectionInfo> {
     const id = this.deps.ids.next();
-    const view = await getChangeWriter(this.deps).write(account, {
+    const view = await getBulkChangeWriter(this.deps).write(account, {
       name: 'creating a collection',
       makes: { kind: 'collection', id },
       numbersIn: history,
@@ -244,8 +253,8 @@ export class Collections {
     now: AccountView,
     id: string,
     request: NewCollection,
-    { view: source, mayRead, original }: CollectionSource & { original?: CollectionRecord } = { view: now },
-  ): Iterable<BulkStep | undefined> {
+    { view: source, mayRead, original }: CollectionCopySource & { original?: CollectionRecord } = { view: now },
+  ): Iterable<BulkChangeStep | undefined> {
     const { history, name, type } = request;
     const { ids, clock } = this.deps;
     const at = clock.now();
@@ -257,7 +266,7 @@ export class Collections {
       identifier,
       dataset,
       tags,
-    }: Extract<ResolvedElement, { dataset: string }>): Generator<BulkStep | undefined, string> {
+    }: Extract<ResolvedCollectionElement, { dataset: string }>): Generator<BulkChangeStep | undefined, string> {
       const record = source.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (!sharesJob && !mayRead?.('dataset', dataset)) throw datasetErrors('not-accessible');
@@ -276,8 +285,10 @@ export class Collections {
       hid += 1;
       return copy;
     }
-    function* levelOf(elements: readonly ResolvedElement[]): Generator<BulkStep | undefined, ElementTree> {
-      const level: ElementTree = [];
+    function* levelOf(
+      elements: readonly ResolvedCollectionElement[],
+    ): Generator<BulkChangeStep | undefined, CollectionElementTree> {
+      const level: CollectionElementTree = [];
       for (const element of elements) {
         const { identifier } = element;
         if ('elements' in element) level.push({ identifier, inner: yield* levelOf(element.elements) });
@@ -311,7 +322,7 @@ export class Collections {
   async update(
     account: string,
     id: string,
-    change: Omit<EntryPayload<'collection.updated'>, 'id'>,
+    change: Omit<LogEntryPayload<'collection.updated'>, 'id'>,
   ): Promise<CollectionInfo> {
     const { view } = await this.deps.log.append(account, (now) => {
       requireMutableHistory(now, requireCollection(now, id).history);
@@ -324,9 +335,9 @@ export class Collections {
 
   /** Marks a collection as deleted. `recursive` also deletes its datasets; `purge` purges them. */
   async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionInfo> {
-    const view = await getChangeWriter(this.deps).write(account, {
+    const view = await getBulkChangeWriter(this.deps).write(account, {
       name: 'deleting a collection',
-      *steps(now): Iterable<BulkStep> {
+      *steps(now): Iterable<BulkChangeStep> {
         const record = requireCollection(now, id);
         requireMutableHistory(now, record.history);
         yield { type: 'collection.updated', payload: { id, deleted: true } };

@@ -4,18 +4,18 @@ import { isSampleSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { listCollectionSlots } from './traversal.js';
 
-export type NewElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
+export type NewCollectionElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
   | { dataset: string; tags?: readonly string[] }
   /** Id of an existing collection whose elements are reused. That collection is not changed. */
   | { collection: string }
   /** A new nested collection. `type` is its collection type, if the request specifies one. */
-  | { elements: readonly NewElement[]; type?: string | undefined }
+  | { elements: readonly NewCollectionElement[]; type?: string | undefined }
 );
 
 /** An element of a new collection, with references to existing collections replaced by their elements. */
-export type ResolvedElement = { identifier: string } & (
+export type ResolvedCollectionElement = { identifier: string } & (
   | { dataset: string; tags?: readonly string[] }
-  | { elements: ResolvedElement[] }
+  | { elements: ResolvedCollectionElement[] }
 );
 
 export const COLLECTION_ELEMENTS_MAX = 10_000;
@@ -30,8 +30,8 @@ const RANKS = ['list', 'paired', 'paired_or_unpaired'] as const;
 export function resolveNewElements(
   view: AccountView,
   type: string,
-  elements: readonly NewElement[],
-): ResolvedElement[] {
+  elements: readonly NewCollectionElement[],
+): ResolvedCollectionElement[] {
   return new ElementResolver(view).group(elements, splitCollectionType(type));
 }
 
@@ -89,7 +89,7 @@ class ElementResolver {
 
   constructor(private readonly view: AccountView) {}
 
-  group(elements: readonly NewElement[], ranks: readonly string[]): ResolvedElement[] {
+  group(elements: readonly NewCollectionElement[], ranks: readonly string[]): ResolvedCollectionElement[] {
     this.count += elements.length;
     if (this.count > COLLECTION_ELEMENTS_MAX)
       throw badCollection(`it would have more than ${COLLECTION_ELEMENTS_MAX} elements`);
@@ -102,7 +102,7 @@ class ElementResolver {
     return (isSwapped ? [...elements].reverse() : elements).map((element) => this.one(element, ranks.slice(1)));
   }
 
-  private one(element: NewElement, inner: readonly string[]): ResolvedElement {
+  private one(element: NewCollectionElement, inner: readonly string[]): ResolvedCollectionElement {
     const { identifier } = element;
     const type = inner.join(':');
     if ('dataset' in element) {
@@ -129,10 +129,10 @@ class ElementResolver {
  * Returns an existing collection's elements in the form used by a creation request.
  * @throws `datasets/collection-not-found`
  */
-export function getElementsForCopy(view: AccountView, id: string): NewElement[] {
+export function getElementsForCopy(view: AccountView, id: string): NewCollectionElement[] {
   const record = view.get('collection', id);
   if (record === undefined) throw datasetErrors('collection-not-found', { id });
-  return listCollectionSlots(view, record).flatMap(({ identifier, dataset, collection }): NewElement[] => {
+  return listCollectionSlots(view, record).flatMap(({ identifier, dataset, collection }): NewCollectionElement[] => {
     if (dataset) return [{ identifier, dataset: dataset.id }];
     return collection ? [{ identifier, collection: collection.id }] : [];
   });

@@ -6,13 +6,13 @@
 
 import { z } from 'zod';
 import { type SampleSheet, sampleSheet } from '../../../protocol/account/entries.js';
-import { InvalidPatternError, StepBudget, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { InterpreterStepBudget, InvalidPatternError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
-export type SheetColumn = SampleSheet['columns'][number];
-export type SheetCell = SampleSheet['rows'][string][number];
+export type SampleSheetColumn = SampleSheet['columns'][number];
+export type SampleSheetCell = SampleSheet['rows'][string][number];
 
 const PATTERN_CHARS_MAX = 2000;
 /** Regex step budget for validating all values of one sample sheet. */
@@ -55,17 +55,17 @@ const column = sampleSheet.shape.columns.element
   });
 
 /** Strict schema of the column definitions in a request. Definitions in the account log are parsed more leniently. */
-export const columnDefinitionsSchema = z.preprocess((columns) => {
+export const sampleSheetColumnsSchema = z.preprocess((columns) => {
   enforceRegexBudget(columns, 'The list of columns');
   return columns;
 }, z.array(column).max(100));
 
 /** Validates a cell. Returns the problem as a phrase to follow the column name, or undefined if the cell is valid. */
-export type CellValidator = (value: SheetCell) => string | undefined;
+export type CellValidator = (value: SampleSheetCell) => string | undefined;
 
 /** Creates the validator for a column. `identifiers` are the element names; all columns share the `effort` budget. */
 export function createColumnValidator(
-  { type, optional, restrictions, validators }: SheetColumn,
+  { type, optional, restrictions, validators }: SampleSheetColumn,
   identifiers: ReadonlySet<string>,
   effort = createSheetRegexBudget(),
 ): CellValidator {
@@ -85,16 +85,16 @@ export function createColumnValidator(
   };
 }
 
-export function createSheetRegexBudget(rows = 0): StepBudget {
-  return new StepBudget(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
+export function createSheetRegexBudget(rows = 0): InterpreterStepBudget {
+  return new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
 }
 
-function isOfType(value: SheetCell, type: Exclude<SheetColumn['type'], 'element_identifier'>): boolean {
+function isOfType(value: SampleSheetCell, type: Exclude<SampleSheetColumn['type'], 'element_identifier'>): boolean {
   if (type === 'int') return Number.isInteger(value);
   return typeof value === { string: 'string', float: 'number', boolean: 'boolean' }[type];
 }
 
-function ruleOf({ type, ...options }: ColumnValidator, effort: StepBudget): CellValidator[] {
+function ruleOf({ type, ...options }: ColumnValidator, effort: InterpreterStepBudget): CellValidator[] {
   const spot = { file: 'column_definitions', line: 1 };
   const text = 'expression' in options ? options.expression : '';
   const attributes = Object.entries(options).flatMap(([name, value]) =>

@@ -3,16 +3,16 @@
  * page would not see that a dataset is paused until something else in the history changed.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { JobActivity, JobActivityListener } from './item-info.js';
+import type { LiveJobStateListener, LiveJobStates } from './item-info.js';
 import { type JobStateSource, type LocalJobState, TERMINAL_JOB_STATES } from './job-state.js';
 
-export class LocalJobActivity implements JobActivity {
+export class LiveJobStateTracker implements LiveJobStates {
   /**
    * Time of the last state change, by job id. Holds only unfinished jobs, so the queue's limit also limits this map.
    */
   private readonly touched = new Map<string, number>();
   /** Job listeners by account. Held weakly, because each references an account view that must remain collectable. */
-  private readonly followers = new Map<string, WeakRef<JobActivityListener>[]>();
+  private readonly followers = new Map<string, WeakRef<LiveJobStateListener>[]>();
   private readonly collected = new FinalizationRegistry<string>((account) => {
     const left = this.followers.get(account)?.filter((follower) => follower.deref() !== undefined) ?? [];
     if (left.length > 0) this.followers.set(account, left);
@@ -43,7 +43,7 @@ export class LocalJobActivity implements JobActivity {
     return at > 0 && at > (this.deps.times?.ceiling ?? at) ? 0 : at;
   }
 
-  follow(account: string, follower: JobActivityListener): void {
+  follow(account: string, follower: LiveJobStateListener): void {
     this.followers.set(account, [...(this.followers.get(account) ?? []), new WeakRef(follower)]);
     this.collected.register(follower, account);
   }

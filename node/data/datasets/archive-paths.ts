@@ -9,7 +9,7 @@ import type { DatasetInfo, HistoryItemInfo } from './item-info.js';
 /** Maximum length of a file name, in characters. */
 const NAME_CHARS_MAX = 150;
 
-export interface ArchivedDataset {
+export interface DatasetWithArchivePath {
   id: string;
   path: string;
 }
@@ -44,8 +44,8 @@ export function getCollectionArchivePaths(
   facts: (id: string) => DatasetInfo,
   paths = new UniquePathAllocator(),
   prefix = '',
-): ArchivedDataset[] {
-  const found: ArchivedDataset[] = [];
+): DatasetWithArchivePath[] {
+  const found: DatasetWithArchivePath[] = [];
   const visit = (record: typeof item.record, folder: string, depth: number) => {
     for (const { identifier, dataset, collection } of listCollectionSlots(view, record)) {
       const name = sanitizePathSegment(identifier);
@@ -65,7 +65,7 @@ export function* iterateHistoryArchivePaths(
   items: Iterable<HistoryItemInfo>,
   facts: (id: string) => DatasetInfo,
   folder: string,
-): Iterable<ArchivedDataset[]> {
+): Iterable<DatasetWithArchivePath[]> {
   const paths = new UniquePathAllocator();
   const prefix = `${sanitizePathSegment(folder)}/`;
   for (const item of items) {

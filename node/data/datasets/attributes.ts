@@ -6,7 +6,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { DatasetInfo } from './item-info.js';
 
-export interface EditableAttribute {
+export interface EditableMetadataAttribute {
   name: string;
   label: string;
   /** Whether the value is a 1-based column number or a line count. */
@@ -17,14 +17,14 @@ export interface EditableAttribute {
   usual?: number;
 }
 
-const INTERVAL: readonly EditableAttribute[] = [
+const INTERVAL: readonly EditableMetadataAttribute[] = [
   { name: 'chromCol', label: 'Chrom column', kind: 'column', optional: false, usual: 1 },
   { name: 'startCol', label: 'Start column', kind: 'column', optional: false, usual: 2 },
   { name: 'endCol', label: 'End column', kind: 'column', optional: false, usual: 3 },
   { name: 'strandCol', label: 'Strand column', kind: 'column', optional: true },
   { name: 'nameCol', label: 'Name/Identifier column', kind: 'column', optional: true },
 ];
-const TABLE: readonly EditableAttribute[] = [
+const TABLE: readonly EditableMetadataAttribute[] = [
   { name: 'comment_lines', label: 'Number of comment lines', kind: 'count', optional: true },
 ];
 /** Highest accepted column number when the dataset's column count is unknown. */
@@ -33,7 +33,7 @@ const COLUMNS_MAX = 10_000;
 export function getEditableAttributes(
   extension: string,
   datatypes: Pick<Datatypes, 'get'>,
-): readonly EditableAttribute[] {
+): readonly EditableMetadataAttribute[] {
   const kinds = [extension, ...(datatypes.get(extension)?.parents ?? [])];
   return [
     ...(kinds.includes('interval') ? INTERVAL : []),
@@ -45,7 +45,7 @@ export function getDatasetColumnCount({ metadata }: Pick<DatasetInfo, 'metadata'
   return typeof metadata.columns === 'number' ? metadata.columns : undefined;
 }
 
-export type AttributeChange =
+export type MetadataAttributeChange =
   | { change: JsonObject; problem?: undefined }
   | { change?: undefined; problem: { name: string; reason: string } };
 
@@ -55,9 +55,9 @@ export type AttributeChange =
  */
 export function computeAttributeChange(
   facts: Pick<DatasetInfo, 'metadata'>,
-  attributes: readonly EditableAttribute[],
+  attributes: readonly EditableMetadataAttribute[],
   requested: Readonly<Record<string, unknown>>,
-): AttributeChange {
+): MetadataAttributeChange {
   const change: JsonObject = {};
   for (const attribute of attributes) {
     const { name, optional } = attribute;
@@ -71,7 +71,7 @@ export function computeAttributeChange(
 }
 
 function readAttribute(
-  { kind }: EditableAttribute,
+  { kind }: EditableMetadataAttribute,
   given: unknown,
   columns: number,
 ): { value: number | null; reason?: undefined } | { reason: string } {

@@ -3,11 +3,11 @@
 import type { RecomputedMetadata } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
-import type { BulkStep } from '../bulk/plan.js';
+import type { BulkChangeStep } from '../bulk/plan.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import { buildInspectionFields } from './inspection.js';
 
-export type BulkOperation =
+export type HistoryItemBulkOperation =
   | { operation: 'hide' | 'unhide' | 'delete' | 'undelete' | 'purge' }
   | { operation: 'change_datatype'; datatype: string }
   | { operation: 'change_dbkey'; dbkey: string }
@@ -18,7 +18,7 @@ export interface BulkResult {
   errors: { item: { kind: 'dataset' | 'collection'; id: string }; message: string }[];
 }
 
-export interface ItemRef {
+export interface HistoryItemRef {
   kind: 'dataset' | 'collection';
   id: string;
 }
@@ -33,10 +33,10 @@ export function buildDatasetDeletionDrafts(record: DatasetRecord, purge: boolean
 /** Generates the steps of a bulk operation on history items. Items that fail are appended to `errors`. */
 export function* generateBulkSteps(
   view: AccountView,
-  { history, items, action }: { history: string; items: readonly ItemRef[]; action: BulkOperation },
+  { history, items, action }: { history: string; items: readonly HistoryItemRef[]; action: HistoryItemBulkOperation },
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
   errors: BulkResult['errors'],
-): Iterable<BulkStep | undefined> {
+): Iterable<BulkChangeStep | undefined> {
   const tags = 'tags' in action ? [...action.tags] : undefined;
   const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
   const isDeep = ['purge', 'change_datatype', 'change_dbkey'].includes(action.operation);
@@ -55,8 +55,8 @@ export function* generateBulkSteps(
 export function buildBulkItemDrafts(
   view: AccountView,
   history: string,
-  item: ItemRef,
-  action: BulkOperation,
+  item: HistoryItemRef,
+  action: HistoryItemBulkOperation,
   /** Result of inspecting each dataset's content, or a message explaining why its datatype cannot be changed. */
   inspected: ReadonlyMap<string, RecomputedMetadata | string>,
 ): DraftEntry[] | string {

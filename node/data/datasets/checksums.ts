@@ -4,7 +4,7 @@
  * the dataset changes.
  */
 import { createHash } from 'node:crypto';
-import { type FileHash, getPrimaryFile, HASH_NAMES } from '../../../protocol/account/entries.js';
+import { type FileHash, GALAXY_HASH_ALGORITHM_NAMES, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -177,7 +177,7 @@ export function getKnownChecksums({ content, record }: Pick<DatasetInfo, 'conten
   return [...uploaded, ...computed.filter(isNew)];
 }
 
-const HASH_FUNCTIONS = Object.keys(HASH_NAMES) as HashFunction[];
+const HASH_FUNCTIONS = Object.keys(GALAXY_HASH_ALGORITHM_NAMES) as HashFunction[];
 
 function keyOf(algorithm: HashFunction, blob: string): string {
   return `${algorithm} ${blob}`;

@@ -2,7 +2,7 @@
  * Splits a dataset's file list into log entries. The first files are stored inline with the content, and the rest in
  * separate entries. No I/O.
  */
-import { type ContentFile, createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import { type ContentFile, createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import { splitIntoEntryParts } from './portions.js';
 
@@ -18,7 +18,7 @@ const AT_CREATION = { epoch: 0, attempt: 0 };
 export function splitLongFileLists(drafts: readonly DraftEntry[]): DraftEntry[] {
   return drafts.flatMap((draft) => {
     if (draft.type !== 'dataset.created') return [draft];
-    const payload = draft.payload as EntryPayload<'dataset.created'>;
+    const payload = draft.payload as LogEntryPayload<'dataset.created'>;
     const { id, content, made = AT_CREATION } = payload;
     if (content === undefined) return [draft];
     const [files = [], ...more] = splitIntoEntryParts(content.files, FILES_INLINE, INLINE_FILE_LIST_BYTES_MAX);

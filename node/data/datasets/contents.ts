@@ -2,7 +2,7 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from '../histories/query.js';
 import { DATASET_STATES, type HistoryItemInfo } from './item-info.js';
-import { type DatasetRow, type ItemRow, toItemRow } from './item-row.js';
+import { type DatasetIndexRow, type HistoryIndexRow, toHistoryIndexRow } from './item-row.js';
 
 /**
  * Margin subtracted from `update_time-ge` and `-gt` filters. The client polls for changes since its last response, by
@@ -10,7 +10,7 @@ import { type DatasetRow, type ItemRow, toItemRow } from './item-row.js';
  */
 export const UPDATE_TIME_SLACK_MS = 60_000;
 
-export interface ContentsQuery {
+export interface HistoryContentsQuery {
   q?: readonly string[];
   qv?: readonly string[];
   order?: string;
@@ -23,7 +23,7 @@ export interface ContentsQuery {
   visible?: boolean;
 }
 
-export interface ContentsPage {
+export interface HistoryContentsPage {
   items: HistoryItemInfo[];
   /** Number of matching items, before limit and offset are applied. */
   total: number;
@@ -31,20 +31,20 @@ export interface ContentsPage {
   size: number;
 }
 
-export interface RowPage extends Omit<ContentsPage, 'items'> {
-  rows: ItemRow[];
+export interface HistoryIndexRowPage extends Omit<HistoryContentsPage, 'items'> {
+  rows: HistoryIndexRow[];
 }
 
 /** A compiled contents query, with hints that allow whole blocks of rows to be matched or skipped. */
-export interface RowQuery {
-  fits(row: ItemRow): boolean;
+export interface CompiledHistoryContentsQuery {
+  fits(row: HistoryIndexRow): boolean;
   /** The query's range filters: lower or upper limits on the hid or the update time. */
-  bounds: { of: 'hid' | 'updatedAt'; holds(row: ItemRow): boolean }[];
+  bounds: { of: 'hid' | 'updatedAt'; holds(row: HistoryIndexRow): boolean }[];
   /**
    * All non-range filters combined. Only set if they depend solely on a row's kind and deleted/purged/visible flags.
    */
-  fitsMarks: ((row: ItemRow) => boolean) | undefined;
-  order(a: ItemRow, b: ItemRow): number;
+  fitsMarks: ((row: HistoryIndexRow) => boolean) | undefined;
+  order(a: HistoryIndexRow, b: HistoryIndexRow): number;
   /** The sort direction, if the primary sort key is the hid. */
   byHid: 'asc' | 'dsc' | undefined;
   offset: number | undefined;
@@ -60,11 +60,11 @@ export function formatItemTypeId(item: Pick<HistoryItemInfo, 'kind' | 'id'>): st
 }
 
 const ofDataset =
-  (of: (row: DatasetRow) => string | null | undefined, otherwise = '') =>
-  (row: ItemRow) =>
+  (of: (row: DatasetIndexRow) => string | null | undefined, otherwise = '') =>
+  (row: HistoryIndexRow) =>
     row.kind === 'dataset' ? of(row) : otherwise;
 
-const FIELDS: QueryFields<ItemRow> = {
+const FIELDS: QueryFields<HistoryIndexRow> = {
   id: { kind: 'text', of: (row) => row.id },
   dataset_id: { kind: 'text', of: (row) => row.id },
   history_id: { kind: 'text', of: (row) => row.history, order: 'asc' },
@@ -112,13 +112,16 @@ const RELATED = /^related(-eq)?$/;
  * Compiles a contents query into filter and comparison functions.
  * @throws `histories/bad-filter`, `histories/bad-order`
  */
-export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
+export function compileHistoryContentsQuery(
+  query: HistoryContentsQuery,
+  fields = FIELDS,
+): CompiledHistoryContentsQuery {
   const { q = [], qv = [], types, deleted, visible, offset, limit, order: keys = 'hid-asc' } = query;
   const fitsFilters = compileFilters(fields, q, qv);
   const filters = q.map((name, index) => ({ name, holds: compileFilters(fields, [name], qv.slice(index, index + 1)) }));
   const others = filters.filter(({ name }) => !RANGE_FILTER.test(name));
   const ids = query.ids ? new Set(query.ids) : undefined;
-  const matchesLegacy = (row: ItemRow) =>
+  const matchesLegacy = (row: HistoryIndexRow) =>
     (types === undefined || types.includes(getHistoryContentType(row))) &&
     (deleted === undefined || row.deleted === deleted) &&
     (visible === undefined || row.visible === visible);
@@ -140,28 +143,37 @@ export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
 }
 
 /** Sorts the matching rows and returns the requested page, with totals. */
-export function paginateRows(matching: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
+export function paginateRows(
+  matching: HistoryIndexRow[],
+  { order, offset, limit }: CompiledHistoryContentsQuery,
+): HistoryIndexRowPage {
   const size = matching.reduce((sum, row) => sum + row.size, 0);
   return { rows: applyOffsetAndLimit(matching.sort(order), offset, limit), total: matching.length, size };
 }
 
-export function selectItems(items: readonly HistoryItemInfo[], query: ContentsQuery, view?: AccountView): ContentsPage {
+export function selectHistoryItems(
+  items: readonly HistoryItemInfo[],
+  query: HistoryContentsQuery,
+  view?: AccountView,
+): HistoryContentsPage {
   const hid = view && getRelatedHidFilter(query);
   const fields =
-    hid === undefined ? FIELDS : createFieldsWithRelated(hid, new Set([...iterateRelatedItemIds(items, hid)].flat()));
-  const wanted = compileQuery(query, fields);
-  const byRow = new Map(items.map((item) => [toItemRow(item), item]));
+    hid === undefined
+      ? FIELDS
+      : createRelatedItemQueryFields(hid, new Set([...iterateRelatedItemIds(items, hid)].flat()));
+  const wanted = compileHistoryContentsQuery(query, fields);
+  const byRow = new Map(items.map((item) => [toHistoryIndexRow(item), item]));
   const { rows, total, size } = paginateRows([...byRow.keys()].filter(wanted.fits), wanted);
   return { items: rows.map((row) => byRow.get(row) as HistoryItemInfo), total, size };
 }
 
 /** Returns the value of the `related-eq=HID` filter, which selects an item's inputs and the items derived from it. */
-export function getRelatedHidFilter({ q = [], qv = [] }: ContentsQuery): string | undefined {
+export function getRelatedHidFilter({ q = [], qv = [] }: HistoryContentsQuery): string | undefined {
   const wanted = q.findIndex((name) => RELATED.test(name));
   return wanted < 0 ? undefined : (qv[wanted] ?? '');
 }
 
-export function createFieldsWithRelated(hid: string, related: ReadonlySet<string>): QueryFields<ItemRow> {
+export function createRelatedItemQueryFields(hid: string, related: ReadonlySet<string>): QueryFields<HistoryIndexRow> {
   return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
 }
 

@@ -6,7 +6,7 @@ import type { DatasetPrimaryFile } from '../../../protocol/account/entries.js';
 import type { BlobStore, IncomingBlobCallback } from '../../../protocol/blobs/blob.js';
 import { type BlobReadRequest, ReadThroughBlobReader } from '../../../protocol/blobs/read-through.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fileSourceErrors } from '../../remote/errors.js';
 import type { LinkedFiles } from '../file-sources/linked-files.js';
 import { datasetErrors } from './errors.js';
@@ -72,7 +72,7 @@ export class DatasetFiles {
     if (!blobs.has(id) || !(await this.isIntact(id))) {
       if (bringBlob === undefined) throw datasetErrors('elsewhere', { name });
       try {
-        await within(clock, ms, signal, (limit) => bringBlob(account, id, limit));
+        await runWithTimeout(clock, ms, signal, (limit) => bringBlob(account, id, limit));
       } catch (cause) {
         throw datasetErrors('elsewhere', { name }, { cause });
       }

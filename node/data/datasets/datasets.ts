@@ -6,8 +6,8 @@
 
 import {
   type ContentFile,
-  type EntryPayload,
   getPrimaryFile,
+  type LogEntryPayload,
   type RecomputedMetadata,
 } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -18,7 +18,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
 import { iterateCollectionDatasets } from '../collections/traversal.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
@@ -27,19 +27,19 @@ import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
-  type BulkOperation,
   type BulkResult,
   buildDatasetDeletionDrafts,
   generateBulkSteps,
-  type ItemRef,
+  type HistoryItemBulkOperation,
+  type HistoryItemRef,
 } from './bulk.js';
 import { splitLongFileLists } from './content-files.js';
-import type { ContentsPage, ContentsQuery } from './contents.js';
+import type { HistoryContentsPage, HistoryContentsQuery } from './contents.js';
 import { buildDatasetCopyDraft } from './copies.js';
 import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
-import type { DeletionListener } from './deletion-listener.js';
+import type { RecordDeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
-import { fetchAhead } from './fetch-ahead.js';
+import { createArchivePrefetcher } from './fetch-ahead.js';
 import {
   buildInspectionFields,
   findCompressionMismatch,
@@ -51,22 +51,22 @@ import {
   getDatasetInfo,
   getHistoryItems,
   type HistoryItemInfo,
-  type JobActivity,
+  type LiveJobStates,
 } from './item-info.js';
-import { listItems } from './listing.js';
-import { type LazyItemPage, listItemsLazily, loadAllHistoryItems } from './long-lists.js';
+import { listHistoryItems } from './listing.js';
+import { type LazyHistoryContentsPage, listHistoryItemsLazily, loadAllHistoryItems } from './long-lists.js';
 
 export interface DatasetsDeps extends DatasetFilesDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: ChangeWriter;
+  changes?: BulkChangeWriter;
   ids: IdSource;
   clock: Clock;
-  activity: JobActivity;
-  unwanted: DeletionListener;
+  activity: LiveJobStates;
+  unwanted: RecordDeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 }
 
-export type DatasetChange = Omit<EntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
+export type DatasetChange = Omit<LogEntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
 
 /** A dataset whose content has been opened for streaming. */
 export interface OpenDataset {
@@ -141,8 +141,8 @@ export class Datasets {
     return getHistoryItems(view, history, this.deps.activity);
   }
 
-  list(view: AccountView, history: string, query: ContentsQuery): ContentsPage {
-    return listItems(view, [history], query, this.deps.activity);
+  list(view: AccountView, history: string, query: HistoryContentsQuery): HistoryContentsPage {
+    return listHistoryItems(view, [history], query, this.deps.activity);
   }
 
   /** Returns all items of a history, loading them in batches that yield to the event loop. */
@@ -151,15 +151,19 @@ export class Datasets {
   }
 
   /** Returns a lazily loaded page of items, of any length. Searches all histories if `history` is undefined. */
-  longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LazyItemPage> {
+  longPage(
+    view: AccountView,
+    history: string | undefined,
+    query: HistoryContentsQuery,
+  ): Promise<LazyHistoryContentsPage> {
     const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
-    return listItemsLazily(view, histories, query, this.deps.activity);
+    return listHistoryItemsLazily(view, histories, query, this.deps.activity);
   }
 
   /** Lists the matching datasets and collections across all of the account's histories. */
-  listAll(view: AccountView, query: ContentsQuery): ContentsPage {
+  listAll(view: AccountView, query: HistoryContentsQuery): HistoryContentsPage {
     const histories = Array.from(view.list('history'), ({ id }) => id);
-    return listItems(view, histories, query, this.deps.activity);
+    return listHistoryItems(view, histories, query, this.deps.activity);
   }
 
   async update(account: string, id: string, change: DatasetChange): Promise<DatasetInfo> {
@@ -261,7 +265,7 @@ export class Datasets {
   async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
     if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const errors: BulkResult['errors'] = [];
-    await getChangeWriter(this.deps).write(account, {
+    await getBulkChangeWriter(this.deps).write(account, {
       name: 'deleting datasets',
       *steps(now) {
         for (const id of ids) {
@@ -293,8 +297,8 @@ export class Datasets {
   }
 
   /**
-   * Copies a dataset from the account view `source` into one of the account's histories. See `CopyTarget` for
-   * `mayRead`.
+   * Copies a dataset from the account view `source` into one of the account's histories. See `HistoryItemCopyTarget`
+   * for `mayRead`.
    */
   async copy(
     account: string,
@@ -329,7 +333,12 @@ export class Datasets {
    * Applies an operation to many items. Each succeeds or fails independently, and the node resumes the operation after
    * a crash (decision 051).
    */
-  async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
+  async bulk(
+    account: string,
+    history: string,
+    items: readonly HistoryItemRef[],
+    action: HistoryItemBulkOperation,
+  ): Promise<BulkResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const inspected = new Map<string, RecomputedMetadata | string>();
     if (action.operation === 'change_datatype') {
@@ -337,7 +346,7 @@ export class Datasets {
       await this.inspectAll(account, items, action.datatype, inspected);
     }
     const errors: BulkResult['errors'] = [];
-    await getChangeWriter(this.deps).write(account, {
+    await getBulkChangeWriter(this.deps).write(account, {
       name: 'changing many items',
       steps(now) {
         requireMutableHistory(now, history);
@@ -380,7 +389,10 @@ export class Datasets {
     };
   }
 
-  /** Prefetches archive members that will be read in order; see `fetchAhead`. Members without a dataset are skipped. */
+  /**
+   * Prefetches archive members that will be read in order; see `createArchivePrefetcher`. Members without a dataset are
+   * skipped.
+   */
   fetchAhead(members: readonly ArchiveMember[], signal: AbortSignal): (index: number) => void {
     const { blobs, bringBlob } = this.deps;
     const missing = ({ view, dataset, file }: ArchiveMember) => {
@@ -388,7 +400,7 @@ export class Datasets {
       const stored = facts?.content && !facts.purged ? storedFile(facts.content.files, file) : undefined;
       return stored && !blobs.has(stored.blob) ? stored : undefined;
     };
-    return fetchAhead(
+    return createArchivePrefetcher(
       {
         missing,
         fetch: async ({ view }, { blob, size }, stop) => bringBlob?.(view.account, blob, stop, undefined, size),
@@ -417,7 +429,7 @@ export class Datasets {
    */
   private async inspectAll(
     account: string,
-    items: readonly ItemRef[],
+    items: readonly HistoryItemRef[],
     extension: string,
     inspected: Map<string, RecomputedMetadata | string>,
   ): Promise<void> {
@@ -447,7 +459,7 @@ export class Datasets {
   }
 }
 
-function* datasetsAmong(view: AccountView, items: readonly ItemRef[]): Iterable<DatasetRecord> {
+function* datasetsAmong(view: AccountView, items: readonly HistoryItemRef[]): Iterable<DatasetRecord> {
   for (const { kind, id } of items) {
     const record = view.get(kind, id);
     if (record) yield* 'elements' in record ? iterateCollectionDatasets(view, record) : [record];

@@ -1,10 +1,10 @@
 /** Reports deleted items to the job layer, which cancels jobs whose outputs are no longer wanted. */
 
-export interface DeletedItem {
+export interface DeletedRecordRef {
   kind: 'dataset' | 'collection' | 'history' | 'account';
   id: string;
 }
 
-export interface DeletionListener {
-  deleted(account: string, items: readonly DeletedItem[]): void;
+export interface RecordDeletionListener {
+  deleted(account: string, items: readonly DeletedRecordRef[]): void;
 }

@@ -7,15 +7,15 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 export const FETCH_AHEAD_BYTES_MAX = 64 * 2 ** 20;
 export const FETCH_AHEAD_FILES_MAX = 1024;
 
-export interface FetchAheadDeps<T> {
+export interface ArchivePrefetcherDeps<T> {
   /** Returns the archive member's blob if this node lacks it. */
   missing(member: T): BlobRef | undefined;
   fetch(member: T, file: BlobRef, signal: AbortSignal): Promise<void>;
 }
 
 /** Creates a prefetcher. Call it with each member's index as reading reaches that member; the first call starts it. */
-export function fetchAhead<T>(
-  deps: FetchAheadDeps<T>,
+export function createArchivePrefetcher<T>(
+  deps: ArchivePrefetcherDeps<T>,
   members: readonly T[],
   signal: AbortSignal,
 ): (index: number) => void {

@@ -51,21 +51,21 @@ export const TERMINAL_DATASET_STATES: ReadonlySet<DatasetState> = new Set([
 ]);
 
 /** In-memory state of the jobs that this node is processing. */
-export interface JobActivity {
+export interface LiveJobStates {
   /** PeerId of this node. If undefined, all linked files are assumed to be on this node. */
   readonly node?: string | undefined;
   local(job: string): LocalJobState | undefined;
   /** Returns the time of the job's last local state change in milliseconds, or 0 if there was none. */
   touchedAt(job: string): number;
   /** Subscribes to state changes of the account's jobs. The listener is held weakly, so the caller must retain it. */
-  follow?(account: string, follower: JobActivityListener): void;
+  follow?(account: string, follower: LiveJobStateListener): void;
 }
 
-/** An empty `JobActivity`, for callers that do not need the state of unfinished jobs. */
-export const NO_JOB_ACTIVITY: JobActivity = { local: () => undefined, touchedAt: () => 0 };
+/** An empty `LiveJobStates`, for callers that do not need the state of unfinished jobs. */
+export const NO_LIVE_JOB_STATES: LiveJobStates = { local: () => undefined, touchedAt: () => 0 };
 
-export interface JobActivityListener {
-  /** Called when `JobActivity.local` or `JobActivity.touchedAt` may have changed for the job. */
+export interface LiveJobStateListener {
+  /** Called when `LiveJobStates.local` or `LiveJobStates.touchedAt` may have changed for the job. */
   jobMoved(job: string): void;
 }
 
@@ -113,7 +113,7 @@ export interface CollectionInfo {
 
 export type HistoryItemInfo = DatasetInfo | CollectionInfo;
 
-export function getDatasetState(view: AccountView, dataset: DatasetRecord, activity: JobActivity): DatasetState {
+export function getDatasetState(view: AccountView, dataset: DatasetRecord, activity: LiveJobStates): DatasetState {
   const content = getDatasetContent(view, dataset);
   // The account log marks a zero-byte file as `empty`. Galaxy calls it `ok`, and its clients reject any other state.
   if (content) return content.deferred ? 'deferred' : content.state === 'empty' ? 'ok' : content.state;
@@ -146,7 +146,7 @@ function stateWithoutContent(state: JobState): DatasetState {
 
 const UNDECIDED = new Set(['auto', '_sniff_', '']);
 
-export function getDatasetInfo(view: AccountView, record: DatasetRecord, activity: JobActivity): DatasetInfo {
+export function getDatasetInfo(view: AccountView, record: DatasetRecord, activity: LiveJobStates): DatasetInfo {
   const content = getDatasetContent(view, record);
   const producer = findProducingJob(view, record);
   const job = producer && view.get('job', producer.job);
@@ -193,7 +193,7 @@ function infoOf(content: DatasetContent | undefined, job: JobRecord | undefined)
 }
 
 /** Returns the reason why a job is blocked or paused, so that the user can resolve it; otherwise an empty string. */
-function getWaitReason(job: JobRecord | undefined, activity: JobActivity): string {
+function getWaitReason(job: JobRecord | undefined, activity: LiveJobStates): string {
   const local = job && activity.local(job.id);
   if (!job || local === undefined || job.outcome) return '';
   return local.notice ?? (getJobState(job, local) === 'paused' ? local.reason : '');
@@ -212,7 +212,11 @@ export function getJobOutcomeMessage(job: JobRecord | undefined): string {
   return [message, text].filter(Boolean).join('\n');
 }
 
-export function getCollectionInfo(view: AccountView, record: CollectionRecord, activity: JobActivity): CollectionInfo {
+export function getCollectionInfo(
+  view: AccountView,
+  record: CollectionRecord,
+  activity: LiveJobStates,
+): CollectionInfo {
   const states: Partial<Record<DatasetState, number>> = {};
   const extensions = new Set<string>();
   const genomeBuilds = new Set<string>();
@@ -280,7 +284,7 @@ function worst(states: Partial<Record<DatasetState, number>>): DatasetState {
 }
 
 /** Returns all datasets and collections of a history, with their computed state. */
-export function getHistoryItems(view: AccountView, history: string, activity: JobActivity): HistoryItemInfo[] {
+export function getHistoryItems(view: AccountView, history: string, activity: LiveJobStates): HistoryItemInfo[] {
   const { datasets, collections } = view.items(history);
   return [
     ...datasets.map((record) => getDatasetInfo(view, record, activity)),

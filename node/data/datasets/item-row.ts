@@ -20,7 +20,7 @@ interface Row {
   updatedAt: number;
 }
 
-export interface DatasetRow extends Row {
+export interface DatasetIndexRow extends Row {
   kind: 'dataset';
   state: DatasetState;
   extension: string;
@@ -32,7 +32,7 @@ export interface DatasetRow extends Row {
   files: readonly ContentFile[];
 }
 
-export interface CollectionRow extends Row {
+export interface CollectionIndexRow extends Row {
   kind: 'collection';
   collectionType: string;
   /**
@@ -41,15 +41,17 @@ export interface CollectionRow extends Row {
   facts(): CollectionInfo;
 }
 
-export type ItemRow = DatasetRow | CollectionRow;
+export type HistoryIndexRow = DatasetIndexRow | CollectionIndexRow;
 
 const NONE: readonly never[] = [];
 
-export function toItemRow(item: HistoryItemInfo): ItemRow {
-  return item.kind === 'dataset' ? toDatasetRow(item) : toCollectionRow(item.record, item.updatedAt, () => item);
+export function toHistoryIndexRow(item: HistoryItemInfo): HistoryIndexRow {
+  return item.kind === 'dataset'
+    ? toDatasetIndexRow(item)
+    : toCollectionIndexRow(item.record, item.updatedAt, () => item);
 }
 
-export function toDatasetRow(facts: DatasetInfo): DatasetRow {
+export function toDatasetIndexRow(facts: DatasetInfo): DatasetIndexRow {
   const { record } = facts;
   return {
     kind: 'dataset',
@@ -75,11 +77,11 @@ export function toDatasetRow(facts: DatasetInfo): DatasetRow {
 }
 
 /** Builds a collection's index row. The callback that computes its state is called lazily, at most once. */
-export function toCollectionRow(
+export function toCollectionIndexRow(
   record: CollectionRecord,
   updatedAt: number,
   computeInfo: () => CollectionInfo,
-): CollectionRow {
+): CollectionIndexRow {
   let facts: CollectionInfo | undefined;
   return {
     kind: 'collection',

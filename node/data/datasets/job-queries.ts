@@ -5,7 +5,7 @@ import { type AccountView, getLastChangeTime, type JobRecord } from '../../../pr
 import { MaterialisedAccountView } from '../../../protocol/log/view.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { EXPORT_HISTORY_TOOL_ID, IMPORT_HISTORY_TOOL_ID } from '../model-store/import-job.js';
-import { compareJobRowsOldestFirst, getSortedJobIndex, type JobRow, toJobRow } from './job-rows.js';
+import { compareJobRowsOldestFirst, getSortedJobIndex, type JobIndexRow, toJobIndexRow } from './job-rows.js';
 import type { JobState } from './job-state.js';
 import { normalizeJobInputs, hasMatchingInputs as ranWithIn } from './same-inputs.js';
 
@@ -33,11 +33,11 @@ export interface JobQuery {
 export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobRecord) => JobState): JobRecord[] {
   const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
   const matchesSearch = compileJobSearch(query.words, query.email);
-  const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
+  const recordOf = ({ id }: JobIndexRow) => view.get('job', id) as JobRecord;
   // Import and export jobs are not part of a history's analysis, so they are only listed when filtering by tool id.
-  const isListed = ({ tool }: JobRow) =>
+  const isListed = ({ tool }: JobIndexRow) =>
     query.tools !== undefined || (tool !== IMPORT_HISTORY_TOOL_ID && tool !== EXPORT_HISTORY_TOOL_ID);
-  const fits = (job: JobRow) =>
+  const fits = (job: JobIndexRow) =>
     (query.history === undefined || (job.history === query.history && isListed(job))) &&
     (query.tools === undefined || query.tools.includes(job.tool)) &&
     (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
@@ -46,9 +46,9 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
     (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
     matchesSearch(job);
   const rows = rowsFor(view, query);
-  const kept: JobRow[] = [];
+  const kept: JobIndexRow[] = [];
   for (let index = rows.length - 1; index >= 0 && kept.length < offset + limit; index--) {
-    const row = rows[index] as JobRow;
+    const row = rows[index] as JobIndexRow;
     if (fits(row)) kept.push(row);
   }
   return kept.slice(offset).map(recordOf);
@@ -84,11 +84,11 @@ export async function countAccountJobs(view: AccountView): Promise<number> {
   return rowsFor(view, { orderBy: 'create_time' }).length;
 }
 
-function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobRow[] {
+function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobIndexRow[] {
   const kept = among === undefined ? getSortedJobIndex(view)?.by(orderBy) : undefined;
   if (kept !== undefined) return kept;
   const jobs = among === undefined ? [...view.list('job')] : [...among].flatMap((id) => view.get('job', id) ?? []);
-  return jobs.map(toJobRow).sort(compareJobRowsOldestFirst(orderBy));
+  return jobs.map(toJobIndexRow).sort(compareJobRowsOldestFirst(orderBy));
 }
 
 export function compareJobsNewestFirst(orderBy: JobQuery['orderBy']): (a: JobRecord, b: JobRecord) => number {

@@ -1,11 +1,11 @@
 /** An index of a user's jobs, sorted by creation and by update time, and updated from the view's change tracking. */
 
-import type { ViewChanges } from '../../../protocol/account/changes.js';
+import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import { type AccountView, getLastChangeTime, type JobRecord } from '../../../protocol/account/records.js';
 import { IndexBacklog } from '../histories/backlog.js';
 
 /** The fields by which jobs are filtered and sorted without loading their records. */
-export interface JobRow {
+export interface JobIndexRow {
   id: string;
   history: string;
   tool: string;
@@ -18,34 +18,34 @@ export type JobOrder = 'create_time' | 'update_time';
 
 const ORDERS: readonly JobOrder[] = ['create_time', 'update_time'];
 
-export function toJobRow(job: JobRecord): JobRow {
+export function toJobIndexRow(job: JobRecord): JobIndexRow {
   const { id, history, tool, createdAt, outcome } = job;
   return { id, history, tool, create_time: createdAt, update_time: getLastChangeTime(job), outcome: outcome?.state };
 }
 
-export function compareJobRowsOldestFirst(order: JobOrder): (a: JobRow, b: JobRow) => number {
+export function compareJobRowsOldestFirst(order: JobOrder): (a: JobIndexRow, b: JobIndexRow) => number {
   return (a, b) => a[order] - b[order] || (a.id < b.id ? -1 : Number(a.id > b.id));
 }
 
 export class SortedJobIndex {
   readonly backlog: IndexBacklog;
-  private readonly rows = new Map<string, JobRow>();
+  private readonly rows = new Map<string, JobIndexRow>();
   /** Rows in each order, oldest first, so that most insertions are near the end and move few rows. */
-  private readonly sorted: Record<JobOrder, JobRow[]> = { create_time: [], update_time: [] };
+  private readonly sorted: Record<JobOrder, JobIndexRow[]> = { create_time: [], update_time: [] };
 
   constructor(view: AccountView, changed: Set<string>) {
     this.backlog = new IndexBacklog([{ ids: changed, look: (id) => this.replace(view.get('job', id)) }]);
   }
 
   /** Returns the rows in the given order, oldest first. The array is valid until the account view changes. */
-  by(order: JobOrder): readonly JobRow[] {
+  by(order: JobOrder): readonly JobIndexRow[] {
     this.backlog.clear();
     return this.sorted[order];
   }
 
   private replace(job: JobRecord | undefined): void {
     if (job === undefined) return;
-    const [before, row] = [this.rows.get(job.id), toJobRow(job)];
+    const [before, row] = [this.rows.get(job.id), toJobIndexRow(job)];
     this.rows.set(job.id, row);
     for (const order of ORDERS) {
       const rows = this.sorted[order];
@@ -60,18 +60,18 @@ export class SortedJobIndex {
 }
 
 /** Finds the row's index, or its insertion point, by binary search. */
-function findPosition(rows: readonly JobRow[], row: JobRow, order: JobOrder): number {
+function findPosition(rows: readonly JobIndexRow[], row: JobIndexRow, order: JobOrder): number {
   const compare = compareJobRowsOldestFirst(order);
   let [from, to] = [0, rows.length];
   while (from < to) {
     const middle = (from + to) >>> 1;
-    if (compare(rows[middle] as JobRow, row) < 0) from = middle + 1;
+    if (compare(rows[middle] as JobIndexRow, row) < 0) from = middle + 1;
     else to = middle;
   }
   return from;
 }
 
-const indexCache = new WeakMap<ViewChanges, SortedJobIndex>();
+const indexCache = new WeakMap<AccountViewChangeFeed, SortedJobIndex>();
 
 /** Returns the cached job index of an account view, or undefined if the view does not track changes. */
 export function getSortedJobIndex(view: AccountView): SortedJobIndex | undefined {

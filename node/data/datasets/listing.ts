@@ -2,32 +2,32 @@
 import type { AccountView } from '../../../protocol/account/records.js';
 import { getHistoryIndexes } from '../histories/account-indexes.js';
 import {
-  type ContentsPage,
-  type ContentsQuery,
-  compileQuery,
+  compileHistoryContentsQuery,
   getRelatedHidFilter,
+  type HistoryContentsPage,
+  type HistoryContentsQuery,
   paginateRows,
-  selectItems,
+  selectHistoryItems,
 } from './contents.js';
-import { getDatasetInfo, getHistoryItems, type HistoryItemInfo, type JobActivity } from './item-info.js';
-import type { ItemRow } from './item-row.js';
+import { getDatasetInfo, getHistoryItems, type HistoryItemInfo, type LiveJobStates } from './item-info.js';
+import type { HistoryIndexRow } from './item-row.js';
 
 /**
  * Returns one page of the matching items in the given histories.
  * @throws `histories/bad-filter`, `histories/bad-order`
  */
-export function listItems(
+export function listHistoryItems(
   view: AccountView,
   histories: readonly string[],
-  query: ContentsQuery,
-  activity: JobActivity,
-): ContentsPage {
+  query: HistoryContentsQuery,
+  activity: LiveJobStates,
+): HistoryContentsPage {
   const indexes = getRelatedHidFilter(query) === undefined ? getHistoryIndexes(view, activity) : undefined;
   if (indexes === undefined) {
     const items = histories.flatMap((history) => getHistoryItems(view, history, activity));
-    return selectItems(items, query, view);
+    return selectHistoryItems(items, query, view);
   }
-  const compiled = compileQuery(query);
+  const compiled = compileHistoryContentsQuery(query);
   const all = histories.map((history) => indexes.of(history).now().blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
   const matching = () => all.flatMap((blocks) => blocks.matching(compiled));
@@ -35,7 +35,7 @@ export function listItems(
   return { items: rows.map((row) => loadItemInfo(view, row, activity)), total, size };
 }
 
-export function loadItemInfo(view: AccountView, row: ItemRow, activity: JobActivity): HistoryItemInfo {
+export function loadItemInfo(view: AccountView, row: HistoryIndexRow, activity: LiveJobStates): HistoryItemInfo {
   if (row.kind === 'collection') return row.facts();
   const record = view.get('dataset', row.id);
   if (record === undefined) throw new Error(`dataset ${row.id} is in the history index but has no record`);

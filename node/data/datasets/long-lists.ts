@@ -7,49 +7,50 @@ import { getHistoryIndexes } from '../histories/account-indexes.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { applyOffsetAndLimit } from '../histories/query.js';
 import { findProducingJob } from '../provenance/lineage.js';
-import type { ItemRef } from './bulk.js';
+import type { HistoryItemRef } from './bulk.js';
 import {
-  type ContentsPage,
-  type ContentsQuery,
-  compileQuery,
-  createFieldsWithRelated,
+  compileHistoryContentsQuery,
+  createRelatedItemQueryFields,
   getRelatedHidFilter,
+  type HistoryContentsPage,
+  type HistoryContentsQuery,
   iterateRelatedItemIds,
-  selectItems,
+  selectHistoryItems,
 } from './contents.js';
-import { getCollectionInfo, getDatasetInfo, type HistoryItemInfo, type JobActivity } from './item-info.js';
-import type { ItemRow } from './item-row.js';
+import { getCollectionInfo, getDatasetInfo, type HistoryItemInfo, type LiveJobStates } from './item-info.js';
+import type { HistoryIndexRow } from './item-row.js';
 import { loadItemInfo } from './listing.js';
 
 /** A page whose items and order are fixed, but whose item details are loaded during iteration. */
-export interface LazyItemPage extends Omit<ContentsPage, 'items'> {
+export interface LazyHistoryContentsPage extends Omit<HistoryContentsPage, 'items'> {
   items: Iterable<HistoryItemInfo>;
   /** Returns the kind and id of each item, without loading any record. */
-  refs(): ItemRef[];
+  refs(): HistoryItemRef[];
 }
 
 /**
- * Like `listItems`, but sorts in batches and loads items lazily. Call it once the history indexes are up to date.
+ * Like `listHistoryItems`, but sorts in batches and loads items lazily. Call it once the history indexes are up to
+ * date.
  * @throws `histories/bad-filter`, `histories/bad-order`
  */
-export async function listItemsLazily(
+export async function listHistoryItemsLazily(
   view: AccountView,
   histories: readonly string[],
-  query: ContentsQuery,
-  activity: JobActivity,
-): Promise<LazyItemPage> {
+  query: HistoryContentsQuery,
+  activity: LiveJobStates,
+): Promise<LazyHistoryContentsPage> {
   const indexes = getHistoryIndexes(view, activity);
   if (indexes === undefined) {
-    const found = selectItems(await loadAllHistoryItems(view, histories, activity), query, view);
+    const found = selectHistoryItems(await loadAllHistoryItems(view, histories, activity), query, view);
     return { ...found, refs: () => found.items.map(refOf) };
   }
   const hid = getRelatedHidFilter(query);
   const fields =
     hid === undefined ? undefined : await relatedFields(await loadAllHistoryItems(view, histories, activity), hid);
-  const compiled = compileQuery(query, fields);
+  const compiled = compileHistoryContentsQuery(query, fields);
   const all = histories.map((history) => indexes.of(history).now().blocks);
   const only = all.length === 1 && compiled.byHid !== undefined ? all[0] : undefined;
-  const sorted = async (matching: ItemRow[]) => ({
+  const sorted = async (matching: HistoryIndexRow[]) => ({
     rows: applyOffsetAndLimit(
       await new EventLoopYielder(LISTING).sorted(matching, compiled.order),
       compiled.offset,
@@ -77,10 +78,10 @@ async function relatedFields(items: readonly HistoryItemInfo[], hid: string) {
   await new EventLoopYielder(LISTING).each(iterateRelatedItemIds(items, hid), (ids) => {
     for (const id of ids) related.add(id);
   });
-  return createFieldsWithRelated(hid, related);
+  return createRelatedItemQueryFields(hid, related);
 }
 
-function refOf({ kind, id }: ItemRef): ItemRef {
+function refOf({ kind, id }: HistoryItemRef): HistoryItemRef {
   return { kind, id };
 }
 
@@ -88,7 +89,7 @@ function refOf({ kind, id }: ItemRef): ItemRef {
 export async function loadAllHistoryItems(
   view: AccountView,
   histories: readonly string[],
-  activity: JobActivity,
+  activity: LiveJobStates,
 ): Promise<HistoryItemInfo[]> {
   const slices = new EventLoopYielder(LISTING);
   const items: HistoryItemInfo[] = [];

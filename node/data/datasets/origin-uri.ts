@@ -4,7 +4,7 @@ import { resolveDownloadUrl } from '../../remote/zip-member.js';
 import { isFileSourceUri } from '../file-sources/file-sources.js';
 
 /** Limits the length of a source URI, because a job's outcome must fit into one log entry. */
-export const ORIGIN_URI_CHARS_MAX = 1024;
+export const DATASET_SOURCE_URI_CHARS_MAX = 1024;
 
 /** Scheme of a URL that embeds its content as base64. */
 export const BASE64_URL_SCHEME = 'base64://';
@@ -13,5 +13,5 @@ export const BASE64_URL_SCHEME = 'base64://';
 export function getStorableUri(url: string): string | undefined {
   const web = isFileSourceUri(url) ? undefined : resolveDownloadUrl(url);
   const isSecret = web !== undefined && (web.username !== '' || web.password !== '');
-  return isSecret || url.length > ORIGIN_URI_CHARS_MAX ? undefined : url;
+  return isSecret || url.length > DATASET_SOURCE_URI_CHARS_MAX ? undefined : url;
 }

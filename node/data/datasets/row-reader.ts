@@ -6,7 +6,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
 import type { OpenDataset } from './datasets.js';
 
-export const rowErrors = defineErrors('rows', {
+export const datasetRowErrors = defineErrors('rows', {
   'too-many': {
     kind: 'too-large',
     say: 'The requested rows of "{name}" exceed the response size limit of {mebibytes} MiB.',
@@ -47,7 +47,7 @@ interface Checkpoint {
   at: number;
 }
 
-export class RowReader {
+export class DatasetRowReader {
   /** Cached row offsets for each table, least recently used first. */
   private readonly checkpoints = new Map<string, Checkpoint[]>();
 
@@ -69,9 +69,10 @@ export class RowReader {
       if (!isRow(line, request)) continue;
       if (row >= request.offset) {
         held += line.length + ROW_BYTES;
-        if (held > RESPONSE_BYTES_MAX) throw rowErrors('too-many', { name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
+        if (held > RESPONSE_BYTES_MAX)
+          throw datasetRowErrors('too-many', { name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
         rows.push(decodeText(line));
-      } else if (at - from.at > SKIPPED_BYTES_MAX) throw rowErrors('too-far', { name, row: request.offset });
+      } else if (at - from.at > SKIPPED_BYTES_MAX) throw datasetRowErrors('too-far', { name, row: request.offset });
       row += 1;
       if (row >= end) break;
     }
@@ -118,7 +119,7 @@ async function* linesFrom(open: OpenDataset, start: number): AsyncGenerator<{ li
     parts.push(Buffer.from(bytes.subarray(from)));
     held += bytes.length - from;
     if (held > RESPONSE_BYTES_MAX) {
-      throw rowErrors('too-many', { name: open.facts.record.name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
+      throw datasetRowErrors('too-many', { name: open.facts.record.name, mebibytes: RESPONSE_BYTES_MAX / 2 ** 20 });
     }
   }
   if (held > 0) yield { line: Buffer.concat(parts), next: open.size };

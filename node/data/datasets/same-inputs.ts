@@ -32,7 +32,9 @@ interface Leaf {
   identifier: string | undefined;
   /** The dataset that was given, which may be a copy of `dataset`. */
   record?: DatasetRecord | undefined;
-  /** The properties of the enclosing collection that a tool can read: name, type, outer identifiers, sample sheet row. */
+  /**
+   * The properties of the enclosing collection that a tool can read: name, type, outer identifiers, sample sheet row.
+   */
   context?: unknown[] | undefined;
   /** Whether the dataset or collection that the parameter names is deleted. */
   isDeleted?: boolean | undefined;
@@ -66,8 +68,9 @@ export function computeInputsDigest(view: AccountView, params: JsonObject): stri
 }
 
 /**
- * Like `hasMatchingInputs`, but the requested datasets must not be deleted, and must have the properties that the job's inputs
- * had when it ran. A job without a digest, such as an unfinished one, is compared by its inputs' current properties.
+ * Like `hasMatchingInputs`, but the requested datasets must not be deleted, and must have the properties that the job's
+ * inputs had when it ran. A job without a digest, such as an unfinished one, is compared by its inputs' current
+ * properties.
  */
 export function hasMatchingUnchangedInputs(
   view: AccountView,

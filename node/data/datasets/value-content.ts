@@ -27,6 +27,6 @@ export function createJsonValueContent(blob: string, json: string): DatasetConte
   return { state: 'ok', extension: JSON_VALUE_DATATYPE, files, size, peek, blurb: 'value', info: '', metadata: {} };
 }
 
-export function createSkippedContent(blob: string): DatasetContent {
+export function createSkippedOutputContent(blob: string): DatasetContent {
   return { ...createJsonValueContent(blob, JSON_NULL_TEXT), blurb: 'skipped' };
 }

@@ -32,7 +32,7 @@ const bucketSourceSchema = z.strictObject({
 });
 const fileSource = z.union([folderSourceSchema, bucketSourceSchema]);
 
-export type FolderSource = z.output<typeof folderSourceSchema>;
+export type FolderFileSource = z.output<typeof folderSourceSchema>;
 export type BucketFileSource = z.output<typeof bucketSourceSchema>;
 export type FileSource = z.output<typeof fileSource>;
 
@@ -55,7 +55,7 @@ export interface FileSourceListing {
   total: number;
 }
 
-export interface ListOptions {
+export interface FileSourceListOptions {
   recursive: boolean;
   /** Case-insensitive substring that the listed names must contain. */
   query?: string | undefined;

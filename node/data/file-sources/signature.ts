@@ -13,8 +13,8 @@ const EMPTY = createHash('sha256').update('').digest('hex');
 const SIGNED = 'host;x-amz-content-sha256;x-amz-date';
 
 /**
- * Returns the signature headers for a GET. The URL's path and query must be escaped with `encodeS3UriComponent`, and the query
- * sorted.
+ * Returns the signature headers for a GET. The URL's path and query must be escaped with `encodeS3UriComponent`, and
+ * the query sorted.
  */
 export function signS3Request(
   url: URL,

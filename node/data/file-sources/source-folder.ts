@@ -11,10 +11,10 @@ import {
   type FileSource,
   type FileSourceEntry,
   type FileSourceListing,
+  type FileSourceListOptions,
   type FileSourceLocation,
-  type FolderSource,
+  type FolderFileSource,
   formatFileSourceUri,
-  type ListOptions,
 } from './file-sources.js';
 
 /** Maximum number of directory entries scanned by one request. */
@@ -28,8 +28,8 @@ const CHUNK_BYTES = 256 * 1024;
  * @throws `file-sources/not-there`, `file-sources/unreadable`, `file-sources/too-many`
  */
 export async function listFolder(
-  location: FileSourceLocation<FolderSource>,
-  options: ListOptions,
+  location: FileSourceLocation<FolderFileSource>,
+  options: FileSourceListOptions,
   scannedMax = SCANNED_MAX,
 ) {
   const uri = formatFileSourceUri(location.source, location.path);
@@ -67,7 +67,7 @@ export async function listFolder(
  * Returns the type, size and change time of a path in a folder file source.
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
-export async function statFileSourcePath(location: FileSourceLocation<FolderSource>): Promise<FileSourceEntry> {
+export async function statFileSourcePath(location: FileSourceLocation<FolderFileSource>): Promise<FileSourceEntry> {
   const { root } = await resolveInside(location, 'file');
   const entry = await entryOf(root, location.path);
   if (entry === undefined)
@@ -80,7 +80,7 @@ export async function statFileSourcePath(location: FileSourceLocation<FolderSour
  * @throws `file-sources/not-there`, `file-sources/unreadable`, or a plain `Error` if the file is too large
  */
 export async function* readFromFolder(
-  location: FileSourceLocation<FolderSource>,
+  location: FileSourceLocation<FolderFileSource>,
   { bytesMax, signal, onSize, onProgress }: Omit<DownloadOptions, 'privateHosts'>,
 ): AsyncGenerator<Buffer> {
   const { file, stat: opened } = await openInFolder(location);
@@ -106,7 +106,7 @@ export async function* readFromFolder(
  * @throws `file-sources/not-there`, `file-sources/unreadable`
  */
 export async function openInFolder(
-  location: FileSourceLocation<FolderSource>,
+  location: FileSourceLocation<FolderFileSource>,
 ): Promise<{ file: FileHandle; stat: Stats; real: string }> {
   const uri = formatFileSourceUri(location.source, location.path);
   const { real } = await resolveInside(location, 'file');
@@ -167,7 +167,7 @@ async function realOf(folder: string): Promise<string> {
 }
 
 async function resolveInside(
-  { source, path }: FileSourceLocation<FolderSource>,
+  { source, path }: FileSourceLocation<FolderFileSource>,
   what: string,
 ): Promise<{ root: string; real: string }> {
   const uri = formatFileSourceUri(source, path);

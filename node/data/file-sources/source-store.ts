@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
 import { type DownloadDeps, type DownloadOptions, download } from '../../remote/download.js';
 import { fileSourceErrors } from '../../remote/errors.js';
@@ -20,9 +20,9 @@ import {
   type BucketFileSource,
   type FileSourceEntry,
   type FileSourceListing,
+  type FileSourceListOptions,
   type FileSourceLocation,
   formatFileSourceUri,
-  type ListOptions,
 } from './file-sources.js';
 import { encodeS3UriComponent, signS3Request } from './signature.js';
 
@@ -40,10 +40,12 @@ type Deps = DownloadDeps & { clock: Clock };
 export async function listBucket(
   deps: Deps,
   { source, path }: FileSourceLocation<BucketFileSource>,
-  options: ListOptions,
+  options: FileSourceListOptions,
 ): Promise<FileSourceListing> {
   const location = { source, path };
-  const found = await within(deps.clock, LIST_MS, undefined, (limit) => allEntries(deps, location, options, limit));
+  const found = await runWithTimeout(deps.clock, LIST_MS, undefined, (limit) =>
+    allEntries(deps, location, options, limit),
+  );
   if (found.length === 0 && path !== '') {
     throw fileSourceErrors('not-there', { uri: formatFileSourceUri(source, path), what: 'folder' });
   }
@@ -63,7 +65,7 @@ export async function listBucket(
 async function allEntries(
   deps: Deps,
   { source, path }: FileSourceLocation<BucketFileSource>,
-  options: Pick<ListOptions, 'recursive'>,
+  options: Pick<FileSourceListOptions, 'recursive'>,
   signal: AbortSignal,
 ): Promise<FileSourceEntry[]> {
   const uri = formatFileSourceUri(source, path);

@@ -4,9 +4,9 @@ import type { DownloadDeps, DownloadOptions } from '../../remote/download.js';
 import type {
   BucketFileSource,
   FileSourceListing,
+  FileSourceListOptions,
   FileSourceLocation,
-  FolderSource,
-  ListOptions,
+  FolderFileSource,
 } from './file-sources.js';
 import { listFolder, readFromFolder } from './source-folder.js';
 import { listBucket, readFromBucket } from './source-store.js';
@@ -18,7 +18,7 @@ import { listBucket, readFromBucket } from './source-store.js';
 export function listFileSource(
   deps: { clock: Clock },
   location: FileSourceLocation,
-  options: ListOptions,
+  options: FileSourceListOptions,
 ): Promise<FileSourceListing> {
   return isFolder(location)
     ? listFolder(location, options)
@@ -39,6 +39,6 @@ export function readFromFileSource(
     : readFromBucket(deps, location as FileSourceLocation<BucketFileSource>, options);
 }
 
-function isFolder(location: FileSourceLocation): location is FileSourceLocation<FolderSource> {
+function isFolder(location: FileSourceLocation): location is FileSourceLocation<FolderFileSource> {
   return 'folder' in location.source;
 }

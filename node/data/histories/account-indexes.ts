@@ -2,14 +2,14 @@
  * The indexes of one account's histories. Each is built on first use, and all are released with the account view. They
  * track changes to the view and in-memory job state changes. See docs/design/decisions/050-running-totals.md.
  */
-import type { ViewChanges } from '../../../protocol/account/changes.js';
+import type { AccountViewChangeFeed } from '../../../protocol/account/changes.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
-import type { JobActivity, JobActivityListener } from '../datasets/item-info.js';
+import type { LiveJobStateListener, LiveJobStates } from '../datasets/item-info.js';
 import { type IndexBacklog, processIndexBacklogs } from './backlog.js';
 import { HistoryIndex } from './history-index.js';
 
-export class AccountHistoryIndexes implements JobActivityListener {
+export class AccountHistoryIndexes implements LiveJobStateListener {
   private readonly indexes = new Map<string, HistoryIndex>();
   /**
    * Time of the last local job state change in each history and collection. Tracked even for unindexed histories,
@@ -17,7 +17,7 @@ export class AccountHistoryIndexes implements JobActivityListener {
    */
   private readonly touched = { history: new Map<string, number>(), collection: new Map<string, number>() };
 
-  constructor(private readonly deps: { view: AccountView; changes: ViewChanges; activity: JobActivity }) {
+  constructor(private readonly deps: { view: AccountView; changes: AccountViewChangeFeed; activity: LiveJobStates }) {
     for (const job of deps.changes.openJobIds()) if (deps.activity.touchedAt(job) > 0) this.jobMoved(job);
   }
 
@@ -51,12 +51,12 @@ function raise(times: Map<string, number>, id: string, at: number): void {
 }
 
 /** Cached indexes, keyed by the view's `changes` object, which is replaced when all derived data becomes stale. */
-const indexCache = new WeakMap<JobActivity, WeakMap<ViewChanges, AccountHistoryIndexes>>();
+const indexCache = new WeakMap<LiveJobStates, WeakMap<AccountViewChangeFeed, AccountHistoryIndexes>>();
 
 /**
  * Returns an account's cached history indexes, or undefined if the view or the job activity does not report changes.
  */
-export function getHistoryIndexes(view: AccountView, activity: JobActivity): AccountHistoryIndexes | undefined {
+export function getHistoryIndexes(view: AccountView, activity: LiveJobStates): AccountHistoryIndexes | undefined {
   const { changes } = view;
   if (changes === undefined || activity.follow === undefined) return undefined;
   const found = indexCache.get(activity)?.get(changes);
@@ -72,7 +72,7 @@ export function getHistoryIndexes(view: AccountView, activity: JobActivity): Acc
  */
 export async function refreshHistoryIndexes(
   histories: readonly { view: AccountView; record: { id: string } }[],
-  activity: JobActivity,
+  activity: LiveJobStates,
 ): Promise<void> {
   for (const { view } of histories) while (view.changes?.prepareSome()) await yieldToEventLoop();
   function* backlogs(): Iterable<IndexBacklog> {

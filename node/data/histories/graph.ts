@@ -9,16 +9,16 @@ import { getProducingJobIds, iterateCollectionDatasets } from '../collections/tr
 import type { CollectionInfo, HistoryItemInfo } from '../datasets/item-info.js';
 import { isUploadJob } from '../datasets/job-state.js';
 
-export interface GraphNodeRef {
+export interface HistoryGraphNodeRef {
   src: 'hda' | 'hdca' | 'tool_request';
   id: string;
 }
 
-export type GraphNode = { ref: GraphNodeRef } & ({ item: HistoryItemInfo } | { job: JobRecord });
+export type HistoryGraphNode = { ref: HistoryGraphNodeRef } & ({ item: HistoryItemInfo } | { job: JobRecord });
 
-export interface GraphEdge {
-  source: GraphNodeRef;
-  target: GraphNodeRef;
+export interface HistoryGraphEdge {
+  source: HistoryGraphNodeRef;
+  target: HistoryGraphNodeRef;
   type: 'dataset_input' | 'dataset_output' | 'collection_input' | 'collection_output';
 }
 
@@ -27,14 +27,14 @@ export interface HistoryGraphOptions {
   includeDeleted: boolean;
   maySee(item: HistoryItemInfo): boolean;
   /** Item on which to centre the selection, instead of selecting the newest items. */
-  around?: GraphNodeRef | undefined;
+  around?: HistoryGraphNodeRef | undefined;
   /** Restricts the graph to the nodes connected to this node. */
-  seed?: (GraphNodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
+  seed?: (HistoryGraphNodeRef & { direction: 'backward' | 'forward' | 'both'; depth: number }) | undefined;
 }
 
 export interface HistoryGraph {
-  nodes: GraphNode[];
-  edges: GraphEdge[];
+  nodes: HistoryGraphNode[];
+  edges: HistoryGraphEdge[];
   isCapped: boolean;
   /** Whether the seed node is in the graph; undefined if no seed was given. */
   isSeedThere: boolean | undefined;
@@ -65,17 +65,17 @@ export async function buildHistoryGraph(
   await slices.each(view.list('toolRequest'), ({ id, jobs = [] }) => {
     for (const job of jobs) requests.set(job, id);
   });
-  const nodes = new Map<string, GraphNode>();
-  const edges = new Map<string, GraphEdge>();
-  const add = (node: GraphNode) => nodes.set(keyOf(node.ref), node);
-  const connect = (edge: GraphEdge) => edges.set(`${keyOf(edge.source)} ${keyOf(edge.target)}`, edge);
+  const nodes = new Map<string, HistoryGraphNode>();
+  const edges = new Map<string, HistoryGraphEdge>();
+  const add = (node: HistoryGraphNode) => nodes.set(keyOf(node.ref), node);
+  const connect = (edge: HistoryGraphEdge) => edges.set(`${keyOf(edge.source)} ${keyOf(edge.target)}`, edge);
   for (const item of chosen) {
     add({ ref: refOf(item), item });
     const jobs = getProducingJobs(view, item);
     if (slices.isDue(1 + jobs.length)) await slices.pause();
     const [first] = jobs;
     if (first === undefined || isUploadJob(first)) continue;
-    const run: GraphNodeRef = { src: 'tool_request', id: requests.get(first.id) ?? first.id };
+    const run: HistoryGraphNodeRef = { src: 'tool_request', id: requests.get(first.id) ?? first.id };
     add({ ref: run, job: first });
     connect({
       source: run,
@@ -146,9 +146,9 @@ function inputsOf(
   );
 }
 
-function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: readonly GraphEdge[]): Set<string> {
+function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: readonly HistoryGraphEdge[]): Set<string> {
   const next = new Map<string, string[]>();
-  const join = (from: GraphNodeRef, to: GraphNodeRef) =>
+  const join = (from: HistoryGraphNodeRef, to: HistoryGraphNodeRef) =>
     next.set(keyOf(from), [...(next.get(keyOf(from)) ?? []), keyOf(to)]);
   for (const { source, target } of edges) {
     if (seed.direction !== 'backward') join(source, target);
@@ -163,10 +163,10 @@ function reachedFrom(seed: NonNullable<HistoryGraphOptions['seed']>, edges: read
   return reached;
 }
 
-function refOf(item: HistoryItemInfo): GraphNodeRef {
+function refOf(item: HistoryItemInfo): HistoryGraphNodeRef {
   return { src: item.kind === 'dataset' ? 'hda' : 'hdca', id: item.id };
 }
 
-function keyOf({ src, id }: GraphNodeRef): string {
+function keyOf({ src, id }: HistoryGraphNodeRef): string {
   return `${src} ${id}`;
 }

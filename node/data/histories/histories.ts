@@ -4,22 +4,22 @@
  * account view. The API layer handles request and response formats.
  */
 
-import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
-import type { JobActivity } from '../datasets/item-info.js';
+import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import type { LiveJobStates } from '../datasets/item-info.js';
 import { HistoryExports } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
 import type { AccessRequester, NodeAccessPolicy } from '../sharing/access.js';
 import type { RemoteLibraries } from '../sharing/copy-restrictions.js';
-import { ItemAccess } from '../sharing/item-access.js';
-import { type OwnedHistory, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
+import { AccessCheckedItemLookup } from '../sharing/item-access.js';
+import { type HistoryWithOwner, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import { ShareableItems } from '../sharing/shareables.js';
-import { Sharing } from '../sharing/sharing.js';
+import { HistorySharingService } from '../sharing/sharing.js';
 import { refreshHistoryIndexes } from './account-indexes.js';
 import { historyErrors } from './errors.js';
 import { generateItemCopySteps } from './item-copies.js';
@@ -35,10 +35,10 @@ export interface IdSource {
 
 export interface HistoriesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
-  changes?: ChangeWriter;
+  changes?: BulkChangeWriter;
   ids: IdSource;
   clock: Clock;
-  activity: JobActivity;
+  activity: LiveJobStates;
   /** Roles and access policy. By default, users have only their private roles and anonymous users are allowed. */
   community?: NodeAccessPolicy;
   /** Looks up an account id by public name. By default, the account logs are searched. */
@@ -49,14 +49,14 @@ export interface HistoriesDeps {
 }
 
 export type { HistoryQuery };
-export type HistoryChange = Omit<EntryPayload<'history.updated'>, 'id'>;
+export type HistoryChange = Omit<LogEntryPayload<'history.updated'>, 'id'>;
 
 const DEFAULT_NAME = 'Unnamed history';
 
 export class Histories {
   /** Reads and changes the sharing settings and permissions of histories and their datasets. */
-  readonly sharing: Sharing;
-  readonly items: ItemAccess;
+  readonly sharing: HistorySharingService;
+  readonly items: AccessCheckedItemLookup;
   readonly imports: HistoryImports;
   readonly exports: HistoryExports;
   private readonly shareables: ShareableItems<'history'>;
@@ -64,7 +64,7 @@ export class Histories {
 
   constructor(private readonly deps: HistoriesDeps) {
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
-    this.items = new ItemAccess(new OwnerLookup(deps), this.community);
+    this.items = new AccessCheckedItemLookup(new OwnerLookup(deps), this.community);
     this.imports = new HistoryImports(deps);
     this.exports = new HistoryExports(deps);
     this.shareables = new ShareableItems({ ...deps, community: this.community }, 'history', {
@@ -74,7 +74,7 @@ export class Histories {
       badSlug: (slug) => historyErrors('bad-slug', { slug }),
       slugTaken: (slug) => historyErrors('slug-taken', { slug }),
     });
-    this.sharing = new Sharing({ ...deps, community: this.community, shown: this.shareables });
+    this.sharing = new HistorySharingService({ ...deps, community: this.community, shown: this.shareables });
   }
 
   async create(account: string, given: HistoryChange & { name?: string | undefined } = {}): Promise<HistoryRecord> {
@@ -138,7 +138,7 @@ export class Histories {
   /** Deletes or purges several histories. If any id is unknown, nothing is changed. */
   async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
     const write = () =>
-      getChangeWriter(this.deps).write(account, {
+      getBulkChangeWriter(this.deps).write(account, {
         name: 'deleting histories',
         *steps(now) {
           for (const id of new Set(ids)) yield* generateHistoryDeletion(now, requireOwnHistory(now, id), purge);
@@ -178,7 +178,7 @@ export class Histories {
    */
   async copy(
     account: string,
-    source: OwnedHistory,
+    source: HistoryWithOwner,
     options: { name?: string | undefined; includeDeleted: boolean; reader?: AccessRequester },
   ): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
@@ -200,7 +200,7 @@ export class Histories {
       at: this.deps.clock.now(),
       nextId: () => this.deps.ids.next(),
     });
-    const view = await getChangeWriter(this.deps).write(account, {
+    const view = await getBulkChangeWriter(this.deps).write(account, {
       name: 'copying a history',
       makes: { kind: 'history', id },
       *steps(now) {
@@ -278,16 +278,16 @@ export class Histories {
    * Returns a history if the caller may read it: owned, shared or public, or any history for an administrator.
    * @throws `histories/not-found`, `histories/not-accessible`
    */
-  readable(reader: AccessRequester, id: string): Promise<OwnedHistory> {
+  readable(reader: AccessRequester, id: string): Promise<HistoryWithOwner> {
     return this.shareables.readable(reader, id);
   }
 
   /** Finds a history by its owner's public name and its slug. Undefined if there is none that the reader may see. */
-  byLink(reader: AccessRequester, username: string, slug: string): Promise<OwnedHistory | undefined> {
+  byLink(reader: AccessRequester, username: string, slug: string): Promise<HistoryWithOwner | undefined> {
     return this.shareables.byLink(reader, username, slug);
   }
 
-  /** Returns the view of the account that contains a dataset; see `ItemAccess.holderOf`. */
+  /** Returns the view of the account that contains a dataset; see `AccessCheckedItemLookup.holderOf`. */
   holderOf(reader: AccessRequester, dataset: string): Promise<AccountView | undefined> {
     return this.items.holderOf(reader, dataset);
   }
@@ -306,17 +306,17 @@ export class Histories {
   async published(
     query: HistoryQuery,
     reader?: AccessRequester,
-  ): Promise<{ histories: OwnedHistory[]; total: number }> {
+  ): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.published(reader), query);
   }
 
   /** Lists the histories that other users have shared directly with the account. */
-  async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
+  async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.sharedWith(account), query);
   }
 
   /** Lists the histories of all users, for administrators. */
-  async everyones(query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
+  async everyones(query: HistoryQuery): Promise<{ histories: HistoryWithOwner[]; total: number }> {
     return this.refreshAndSelect(await this.shareables.all(), query);
   }
 
@@ -334,7 +334,7 @@ export class Histories {
     return this.catchUpAll(Array.from(records, (record) => ({ view, record })));
   }
 
-  catchUpAll(owned: readonly Pick<OwnedHistory, 'view' | 'record'>[]): Promise<void> {
+  catchUpAll(owned: readonly Pick<HistoryWithOwner, 'view' | 'record'>[]): Promise<void> {
     return refreshHistoryIndexes(owned, this.deps.activity);
   }
 
@@ -356,12 +356,12 @@ export class Histories {
     return time > (this.deps.log.times.ceiling ?? time);
   }
 
-  private async refreshAndSelect(owned: readonly OwnedHistory[], query: HistoryQuery) {
+  private async refreshAndSelect(owned: readonly HistoryWithOwner[], query: HistoryQuery) {
     if (isQueryBySize(query)) await this.catchUpAll(owned);
     return this.select(owned, query);
   }
 
-  private select(owned: readonly OwnedHistory[], query: HistoryQuery) {
+  private select(owned: readonly HistoryWithOwner[], query: HistoryQuery) {
     return selectHistories(owned, query, this.deps.activity);
   }
 

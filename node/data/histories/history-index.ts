@@ -3,16 +3,16 @@
  * from the records; the old row is subtracted from the totals and the new one added. The totals therefore depend only
  * on the current records, not on the order of changes.
  */
-import type { ChangedItems } from '../../../protocol/account/changes.js';
+import type { ChangedHistoryItemIds } from '../../../protocol/account/changes.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import {
   DATASET_STATES,
   type DatasetState,
   getCollectionInfo,
   getDatasetInfo,
-  type JobActivity,
+  type LiveJobStates,
 } from '../datasets/item-info.js';
-import { type ItemRow, toCollectionRow, toDatasetRow } from '../datasets/item-row.js';
+import { type HistoryIndexRow, toCollectionIndexRow, toDatasetIndexRow } from '../datasets/item-row.js';
 import { IndexBacklog } from './backlog.js';
 import { HistoryRowBlocks } from './row-blocks.js';
 
@@ -33,7 +33,7 @@ export function createEmptyHistoryTotals(): HistoryTotals {
 
 export interface HistoryIndexDeps {
   view: AccountView;
-  activity: JobActivity;
+  activity: LiveJobStates;
   /** Returns the time of the last local state change among the collection's jobs, or 0 if there was none. */
   touchedAt(collection: string): number;
 }
@@ -42,13 +42,16 @@ export class HistoryIndex {
   readonly backlog: IndexBacklog;
   private readonly totals = createEmptyHistoryTotals();
   private readonly blocks = new HistoryRowBlocks();
-  private readonly rows = { dataset: new Map<string, ItemRow>(), collection: new Map<string, ItemRow>() };
+  private readonly rows = {
+    dataset: new Map<string, HistoryIndexRow>(),
+    collection: new Map<string, HistoryIndexRow>(),
+  };
   private readonly blobs = new Map<string, { count: number; size: number }>();
 
   constructor(
     private readonly deps: HistoryIndexDeps,
     private readonly history: string,
-    readonly changed: ChangedItems,
+    readonly changed: ChangedHistoryItemIds,
   ) {
     this.backlog = new IndexBacklog(
       [
@@ -65,22 +68,22 @@ export class HistoryIndex {
     return { totals: this.totals, blocks: this.blocks };
   }
 
-  private datasetRow(id: string): ItemRow | undefined {
+  private datasetRow(id: string): HistoryIndexRow | undefined {
     const { view, activity } = this.deps;
     const record = view.get('dataset', id);
-    return record?.history === this.history ? toDatasetRow(getDatasetInfo(view, record, activity)) : undefined;
+    return record?.history === this.history ? toDatasetIndexRow(getDatasetInfo(view, record, activity)) : undefined;
   }
 
-  private collectionRow(id: string): ItemRow | undefined {
+  private collectionRow(id: string): HistoryIndexRow | undefined {
     const { view, activity, touchedAt } = this.deps;
     const record = view.get('collection', id);
     if (record?.history !== this.history || record.parent !== undefined) return undefined;
-    return toCollectionRow(record, Math.max(record.applied, touchedAt(id)), () =>
+    return toCollectionIndexRow(record, Math.max(record.applied, touchedAt(id)), () =>
       getCollectionInfo(view, record, activity),
     );
   }
 
-  private replace(kind: ItemRow['kind'], id: string, row: ItemRow | undefined): void {
+  private replace(kind: HistoryIndexRow['kind'], id: string, row: HistoryIndexRow | undefined): void {
     const before = this.rows[kind].get(id);
     if (before !== undefined) {
       this.count(before, -1);
@@ -95,7 +98,7 @@ export class HistoryIndex {
     this.rows[kind].set(id, row);
   }
 
-  private count(row: ItemRow, by: 1 | -1): void {
+  private count(row: HistoryIndexRow, by: 1 | -1): void {
     const { totals, blobs } = this;
     totals[row.deleted ? 'deleted' : row.visible ? 'active' : 'hidden'] += by;
     if (row.kind === 'collection') return;

@@ -4,7 +4,7 @@
  */
 
 import { type DatasetRecord, getHistoryItemNumber } from '../../../protocol/account/records.js';
-import type { BulkStep } from '../bulk/plan.js';
+import type { BulkChangeStep } from '../bulk/plan.js';
 import {
   buildNewCollectionDrafts,
   generateElementTreeDrafts,
@@ -16,7 +16,7 @@ import { buildDatasetCopyDraft } from '../datasets/copies.js';
 import { CopyProvenanceLinker } from '../provenance/job-links.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
 import { hasAllRequiredRoles, type NodeAccessPolicy } from '../sharing/access.js';
-import type { OwnedHistory } from '../sharing/owners.js';
+import type { HistoryWithOwner } from '../sharing/owners.js';
 import { historyErrors } from './errors.js';
 import { iterateHistoryRecords } from './item-walk.js';
 
@@ -28,7 +28,7 @@ export interface HistoryCopyTarget {
   history: string;
   includeDeleted: boolean;
   community: NodeAccessPolicy;
-  /** Checks which source records the copying user may read; see `CopyTarget`. */
+  /** Checks which source records the copying user may read; see `HistoryItemCopyTarget`. */
   mayRead?: ReadPermissionCheck | undefined;
   at: number;
   nextId(): string;
@@ -39,9 +39,9 @@ export interface HistoryCopyTarget {
  * @throws `histories/too-large`
  */
 export function* generateItemCopySteps(
-  source: OwnedHistory,
+  source: HistoryWithOwner,
   { account, history, includeDeleted, community, mayRead, at, nextId }: HistoryCopyTarget,
-): Iterable<BulkStep | undefined> {
+): Iterable<BulkChangeStep | undefined> {
   const sharesJob = source.account === account;
   const links = new CopyProvenanceLinker(source.view, { account, history, mayRead });
   const isInOtherHistory = (dataset: DatasetRecord) => dataset.history !== source.record.id;
@@ -98,7 +98,10 @@ export function* generateItemCopySteps(
  * Yields a history's datasets, plus collection elements that are deleted or in other histories. Yields undefined for a
  * skipped dataset.
  */
-function* datasetsToCopy({ view, record }: OwnedHistory, includeDeleted: boolean): Iterable<DatasetRecord | undefined> {
+function* datasetsToCopy(
+  { view, record }: HistoryWithOwner,
+  includeDeleted: boolean,
+): Iterable<DatasetRecord | undefined> {
   const seen = new Set<string>();
   const once = (dataset: DatasetRecord) => {
     if (seen.has(dataset.id)) return undefined;

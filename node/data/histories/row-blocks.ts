@@ -3,9 +3,9 @@
  * values, so a query can include or skip most blocks as a whole. Single rows are only examined for the requested page
  * and where a range filter splits a block.
  */
-import type { RowPage, RowQuery } from '../datasets/contents.js';
+import type { CompiledHistoryContentsQuery, HistoryIndexRowPage } from '../datasets/contents.js';
 import type { DatasetState } from '../datasets/item-info.js';
-import type { ItemRow } from '../datasets/item-row.js';
+import type { HistoryIndexRow } from '../datasets/item-row.js';
 import { applyOffsetAndLimit } from './query.js';
 
 /**
@@ -16,13 +16,13 @@ const BLOCKS_PER_TURN = 16;
 
 interface Summary {
   /** Totals for rows with the same kind and flags, each with one representative row. */
-  groups: { sample: ItemRow; count: number; size: number }[];
-  ends: Record<'hid' | 'updatedAt', [least: ItemRow, most: ItemRow]>;
+  groups: { sample: HistoryIndexRow; count: number; size: number }[];
+  ends: Record<'hid' | 'updatedAt', [least: HistoryIndexRow, most: HistoryIndexRow]>;
 }
 
 interface Block {
   readonly number: number;
-  readonly rows: ItemRow[];
+  readonly rows: HistoryIndexRow[];
   /** Cached block summary. Like `ids`, it is computed on demand and cleared by any change to the block. */
   summary: Summary | undefined;
   ids: Partial<Record<DatasetState, string[]>> | undefined;
@@ -33,11 +33,11 @@ export class HistoryRowBlocks {
   private readonly blocks = new Map<number, Block>();
   private sorted: Block[] | undefined;
 
-  add(row: ItemRow): void {
+  add(row: HistoryIndexRow): void {
     this.invalidateBlock(row).rows.push(row);
   }
 
-  remove(row: ItemRow): void {
+  remove(row: HistoryIndexRow): void {
     const { rows, number } = this.invalidateBlock(row);
     rows.splice(rows.indexOf(row), 1);
     if (rows.length > 0) return;
@@ -46,16 +46,16 @@ export class HistoryRowBlocks {
   }
 
   /** Returns all rows that match the query, unsorted. */
-  matching(query: RowQuery): ItemRow[] {
+  matching(query: CompiledHistoryContentsQuery): HistoryIndexRow[] {
     return this.inOrder().flatMap((block) =>
       getRangeOverlap(block, query) === 'none' ? [] : block.rows.filter(query.fits),
     );
   }
 
   /** Returns the requested page of rows. The query's primary sort key must be the hid. */
-  select(query: RowQuery): RowPage {
+  select(query: CompiledHistoryContentsQuery): HistoryIndexRowPage {
     const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
-    const found: RowPage = { rows: [], total: 0, size: 0 };
+    const found: HistoryIndexRowPage = { rows: [], total: 0, size: 0 };
     for (const block of query.byHid === 'dsc' ? this.inOrder().toReversed() : this.inOrder()) {
       const { count, size } = measure(block, query);
       if (count > 0 && found.total + count > offset && found.rows.length < limit) {
@@ -94,7 +94,7 @@ export class HistoryRowBlocks {
     }
   }
 
-  private invalidateBlock({ hid }: ItemRow): Block {
+  private invalidateBlock({ hid }: HistoryIndexRow): Block {
     const number = Math.floor(hid / HIDS_PER_BLOCK);
     let block = this.blocks.get(number);
     if (block === undefined) {
@@ -114,7 +114,7 @@ export class HistoryRowBlocks {
 }
 
 /** Returns whether all, some or none of a block's rows satisfy the query's range filters. */
-function getRangeOverlap(block: Block, { bounds }: RowQuery): 'all' | 'some' | 'none' {
+function getRangeOverlap(block: Block, { bounds }: CompiledHistoryContentsQuery): 'all' | 'some' | 'none' {
   let within: 'all' | 'some' = 'all';
   for (const { of, holds } of bounds) {
     const [least, most] = summaryOf(block).ends[of];
@@ -124,7 +124,7 @@ function getRangeOverlap(block: Block, { bounds }: RowQuery): 'all' | 'some' | '
   return within;
 }
 
-function measure(block: Block, query: RowQuery): { count: number; size: number } {
+function measure(block: Block, query: CompiledHistoryContentsQuery): { count: number; size: number } {
   const sum = { count: 0, size: 0 };
   const within = getRangeOverlap(block, query);
   if (within === 'none') return sum;
@@ -146,7 +146,7 @@ function measure(block: Block, query: RowQuery): { count: number; size: number }
 
 function summaryOf(block: Block): Summary {
   if (block.summary !== undefined) return block.summary;
-  const first = block.rows[0] as ItemRow;
+  const first = block.rows[0] as HistoryIndexRow;
   const { groups, ends }: Summary = { groups: [], ends: { hid: [first, first], updatedAt: [first, first] } };
   for (const row of block.rows) {
     if (row.hid < ends.hid[0].hid) ends.hid[0] = row;
@@ -164,11 +164,11 @@ function summaryOf(block: Block): Summary {
   return block.summary;
 }
 
-function areAlike(a: ItemRow, b: ItemRow): boolean {
+function areAlike(a: HistoryIndexRow, b: HistoryIndexRow): boolean {
   return a.kind === b.kind && a.deleted === b.deleted && a.visible === b.visible && a.purged === b.purged;
 }
 
-function idsByState(rows: readonly ItemRow[]): Partial<Record<DatasetState, string[]>> {
+function idsByState(rows: readonly HistoryIndexRow[]): Partial<Record<DatasetState, string[]>> {
   const ids: Partial<Record<DatasetState, string[]>> = {};
   for (const row of rows.toSorted((a, b) => a.hid - b.hid || (a.id < b.id ? -1 : 1))) {
     if (row.kind === 'collection' || row.deleted) continue;

@@ -1,6 +1,6 @@
 /** Filters, searches and sorts lists of histories as Galaxy does. No I/O. */
-import type { JobActivity } from '../datasets/item-info.js';
-import type { OwnedHistory } from '../sharing/owners.js';
+import type { LiveJobStates } from '../datasets/item-info.js';
+import type { HistoryWithOwner } from '../sharing/owners.js';
 import { applyOffsetAndLimit, compileFilters, compileOrder, type QueryFields } from './query.js';
 import { computeHistoryStats, getHistoryUpdateTime } from './stats.js';
 
@@ -17,10 +17,10 @@ export interface HistoryQuery {
 }
 
 export function selectHistories(
-  owned: readonly OwnedHistory[],
+  owned: readonly HistoryWithOwner[],
   query: HistoryQuery,
-  activity: JobActivity,
-): { histories: OwnedHistory[]; total: number } {
+  activity: LiveJobStates,
+): { histories: HistoryWithOwner[]; total: number } {
   const fields = fieldsWith(activity);
   const names = [...(query.q ?? [])];
   const values = [...(query.qv ?? [])];
@@ -45,7 +45,7 @@ export function isQueryBySize({ q = [], order = '' }: HistoryQuery): boolean {
   return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
 }
 
-function fieldsWith(activity: JobActivity): QueryFields<OwnedHistory> {
+function fieldsWith(activity: LiveJobStates): QueryFields<HistoryWithOwner> {
   return {
     id: { kind: 'text', of: ({ record }) => record.id },
     name: { kind: 'text', of: ({ record }) => record.name, order: 'asc' },
@@ -66,7 +66,7 @@ function fieldsWith(activity: JobActivity): QueryFields<OwnedHistory> {
   };
 }
 
-function compileSearch(search: string | undefined): (owned: OwnedHistory) => boolean {
+function compileSearch(search: string | undefined): (owned: HistoryWithOwner) => boolean {
   const words = (search ?? '').toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return () => true;
   return ({ record }) => {

@@ -3,7 +3,7 @@
  * scan of all its items if no index is available.
  */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { DATASET_STATES, type DatasetState, getHistoryItems, type JobActivity } from '../datasets/item-info.js';
+import { DATASET_STATES, type DatasetState, getHistoryItems, type LiveJobStates } from '../datasets/item-info.js';
 import { getHistoryIndexes } from './account-indexes.js';
 import { createEmptyHistoryTotals, type HistoryTotals } from './history-index.js';
 
@@ -32,7 +32,7 @@ const WAITING: readonly DatasetState[] = ['new', 'queued'];
 
 type Sums = Pick<HistoryStats, 'idRuns' | 'updatedAt'> & { totals: HistoryTotals };
 
-export function computeHistoryStats(view: AccountView, history: HistoryRecord, activity: JobActivity): HistoryStats {
+export function computeHistoryStats(view: AccountView, history: HistoryRecord, activity: LiveJobStates): HistoryStats {
   const { totals, idRuns, updatedAt } = readFromIndex(view, history, activity) ?? scanItems(view, history, activity);
   const { size, active, hidden, deleted } = totals;
   const states = { ...totals.states };
@@ -66,14 +66,14 @@ const IDS = {
   },
 };
 
-function readFromIndex(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums | undefined {
+function readFromIndex(view: AccountView, history: HistoryRecord, activity: LiveJobStates): Sums | undefined {
   const index = getHistoryIndexes(view, activity)?.of(history.id);
   if (index === undefined) return undefined;
   const { totals, blocks } = index.now();
   return { totals, idRuns: (state) => blocks.idRuns(state), updatedAt: getHistoryUpdateTime(view, history, activity) };
 }
 
-function scanItems(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums {
+function scanItems(view: AccountView, history: HistoryRecord, activity: LiveJobStates): Sums {
   const totals = createEmptyHistoryTotals();
   const ids: Partial<Record<DatasetState, string[]>> = {};
   const contents = new Set<string>();
@@ -113,7 +113,7 @@ function stateOf(states: Record<DatasetState, number>): HistoryState {
 }
 
 /** Returns when the history or one of its items last changed on this node. The client polls against this time. */
-export function getHistoryUpdateTime(view: AccountView, history: HistoryRecord, activity: JobActivity): number {
+export function getHistoryUpdateTime(view: AccountView, history: HistoryRecord, activity: LiveJobStates): number {
   const indexes = getHistoryIndexes(view, activity);
   if (indexes === undefined) return scanItems(view, history, activity).updatedAt;
   return Math.max(view.changedAt(history.id), history.applied, indexes.touchedAt(history.id));

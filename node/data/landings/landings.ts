@@ -10,39 +10,39 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 import { entityId } from '../../../protocol/account/kind.js';
-import { type LandingContent, landingContentSchema } from '../../../protocol/account/kinds/landing.js';
+import { type LandingRequestContent, landingRequestContentSchema } from '../../../protocol/account/kinds/landing.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { deriveEntityId, type IdSource } from '../../../protocol/wire/ids.js';
+import { deriveEntityId, type EntityIdGenerator } from '../../../protocol/wire/ids.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import { landingErrors } from './errors.js';
 
-export type LandingKind = LandingContent['runs'];
+export type LandingRequestKind = LandingRequestContent['runs'];
 
 /** A query to read or claim a landing request, sent to the node that stores it. */
-export interface LandingQuery {
+export interface LandingRequestQuery {
   uuid: string;
-  runs: LandingKind;
+  runs: LandingRequestKind;
   /** The caller's account; undefined for an anonymous user. */
   account?: string | undefined;
   /** Set to claim the landing request. If omitted, the request is only read. */
   claim?: { secret?: string | undefined } | undefined;
 }
 
-export interface RemoteLandings {
+export interface RemoteLandingRequestClient {
   /**
    * Queries another node for a landing request. Undefined if the node number or the request is unknown.
    * @throws The errors of `LandingRequests.answer`
    */
-  landing(node: number, query: LandingQuery): Promise<LandingContent | undefined>;
+  landing(node: number, query: LandingRequestQuery): Promise<LandingRequestContent | undefined>;
 }
 
 const row = z.object({
-  content: landingContentSchema,
+  content: landingRequestContentSchema,
   /** SHA-256 hash of the client secret, in hex. */
   secret: z.string().nullable(),
   isPublic: z.boolean(),
@@ -74,10 +74,10 @@ const SWEEP_MS = 3_600_000;
 export interface LandingRequestsDeps {
   store: Pick<Store, 'get' | 'commit' | 'iterate'>;
   log: Pick<AccountLog, 'append'>;
-  ids: Pick<IdSource, 'nodeNumber'>;
+  ids: Pick<EntityIdGenerator, 'nodeNumber'>;
   random: Random;
   clock: Clock;
-  elsewhere: () => RemoteLandings;
+  elsewhere: () => RemoteLandingRequestClient;
 }
 
 export class LandingRequests implements LifecycleService {
@@ -103,7 +103,7 @@ export class LandingRequests implements LifecycleService {
    * @throws `landings/too-large`, `landings/too-many`, and store errors
    */
   async create(
-    content: LandingContent,
+    content: LandingRequestContent,
     { secret, isPublic, from }: { secret?: string | undefined; isPublic: boolean; from: string },
   ): Promise<string> {
     const { store, clock, random, ids } = this.deps;
@@ -139,9 +139,9 @@ export class LandingRequests implements LifecycleService {
   }
 
   /** Returns a landing request that the view's account has claimed. */
-  own(view: AccountView, runs: LandingKind, uuid: string): LandingContent | undefined {
+  own(view: AccountView, runs: LandingRequestKind, uuid: string): LandingRequestContent | undefined {
     const record = view.get('landing', recordId(uuid));
-    return record?.runs === runs ? landingContentSchema.parse(record) : undefined;
+    return record?.runs === runs ? landingRequestContentSchema.parse(record) : undefined;
   }
 
   /**
@@ -150,9 +150,9 @@ export class LandingRequests implements LifecycleService {
    */
   async get(
     caller: { account: string | undefined; view: AccountView | undefined },
-    runs: LandingKind,
+    runs: LandingRequestKind,
     uuid: string,
-  ): Promise<{ content: LandingContent; isClaimed: boolean }> {
+  ): Promise<{ content: LandingRequestContent; isClaimed: boolean }> {
     const own = caller.view && this.own(caller.view, runs, uuid);
     if (own) return { content: own, isClaimed: true };
     return { content: await this.lookUp({ uuid, runs, account: caller.account }), isClaimed: false };
@@ -164,16 +164,16 @@ export class LandingRequests implements LifecycleService {
    */
   async claim(
     { account, view }: { account: string; view: AccountView },
-    runs: LandingKind,
+    runs: LandingRequestKind,
     uuid: string,
     secret: string | undefined,
-  ): Promise<LandingContent> {
+  ): Promise<LandingRequestContent> {
     if (this.own(view, runs, uuid)) throw landingErrors('claimed', { uuid });
     return this.lookUp({ uuid, runs, account, claim: { secret } });
   }
 
   /** Saves a claimed landing request in the user's account log. */
-  async keep(account: string, uuid: string, content: LandingContent): Promise<void> {
+  async keep(account: string, uuid: string, content: LandingRequestContent): Promise<void> {
     const id = recordId(uuid);
     const payload = { id, uuid, claimedAt: this.deps.clock.now(), ...content };
     await this.deps.log.append(account, (view) =>
@@ -186,7 +186,7 @@ export class LandingRequests implements LifecycleService {
    * node.
    * @throws `landings/must-claim`, `/claimed`, `/not-yours`, `/no-secret`, `/wrong-secret`
    */
-  async answer({ uuid, runs, account, claim }: LandingQuery): Promise<LandingContent | undefined> {
+  async answer({ uuid, runs, account, claim }: LandingRequestQuery): Promise<LandingRequestContent | undefined> {
     const { store, clock } = this.deps;
     const kept = this.tracked.get(uuid);
     if (kept === undefined || kept.endsAt <= clock.now()) return undefined;
@@ -206,7 +206,7 @@ export class LandingRequests implements LifecycleService {
     return found.content;
   }
 
-  private async lookUp(query: LandingQuery): Promise<LandingContent> {
+  private async lookUp(query: LandingRequestQuery): Promise<LandingRequestContent> {
     const { uuid } = query;
     const local = await this.answer(query);
     if (local) return local;

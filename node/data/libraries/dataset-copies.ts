@@ -1,4 +1,6 @@
-/** Copies datasets into a library's folder, or out of a library into a history. The caller has checked the permissions. */
+/**
+ * Copies datasets into a library's folder, or out of a library into a history. The caller has checked the permissions.
+ */
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -11,7 +13,7 @@ import { getViewAsDatasetOwner } from './library-view.js';
 import type { LibraryLog } from './library-writer.js';
 
 /** A dataset to copy, with its owner's view. */
-export interface CopySource {
+export interface DatasetCopySource {
   view: AccountView;
   record: DatasetRecord;
   /** Checks which records of `view` the copying user may read. */
@@ -28,7 +30,7 @@ export async function appendDatasetCopies(
   deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
   { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
   history: string,
-  sources: readonly CopySource[],
+  sources: readonly DatasetCopySource[],
   fields: JsonObject,
 ): Promise<DatasetRecord[]> {
   if (sources.length > LIBRARY_COPIES_MAX)

@@ -4,7 +4,7 @@
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
-import type { FolderAttributes } from '../model-store/attributes.js';
+import type { ModelStoreLibraryFolder } from '../model-store/attributes.js';
 import {
   buildDatasetImportDrafts,
   groupExtraFilesByFolder,
@@ -24,7 +24,7 @@ export function buildLibraryImportDrafts(
   const known = new Map(datasets.filter(isLibraryDatasetModel).map((one) => [String(one.encoded_id), one]));
   const held = { files, folders: groupExtraFilesByFolder(files) };
   const drafts: DraftEntry[] = [];
-  const fill = (folder: string, library: string, { folders, datasets: inside }: FolderAttributes) => {
+  const fill = (folder: string, library: string, { folders, datasets: inside }: ModelStoreLibraryFolder) => {
     let hid = 0;
     for (const { name, ldda } of inside ?? []) {
       const one = known.get(String(ldda?.encoded_id));
@@ -57,7 +57,7 @@ export function buildLibraryImportDrafts(
   return { drafts, libraries: created };
 }
 
-function getCommonFields({ name, description, deleted }: FolderAttributes, otherwise: string) {
+function getCommonFields({ name, description, deleted }: ModelStoreLibraryFolder, otherwise: string) {
   return {
     name: (name?.trim() || otherwise).slice(0, NAME_CHARS_MAX),
     ...(description ? { description: description.slice(0, TEXT_CHARS_MAX) } : {}),

@@ -4,7 +4,7 @@
  * one view, and changes them through `LibraryWriter`. See docs/design/decisions/023-libraries.md.
  */
 
-import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
@@ -25,10 +25,10 @@ import {
   type NodeAccessPolicy,
 } from '../sharing/access.js';
 import { auditRead, OwnerLookup, type RemoteAccounts } from '../sharing/owners.js';
-import { appendDatasetCopies, type CopySource, LIBRARY_COPIES_MAX } from './dataset-copies.js';
+import { appendDatasetCopies, type DatasetCopySource, LIBRARY_COPIES_MAX } from './dataset-copies.js';
 import { libraryErrors } from './errors.js';
 import { buildLibraryImportDrafts } from './import.js';
-import type { LibraryHost } from './library-finder.js';
+import type { LibraryNodeServices } from './library-finder.js';
 import { buildLibraryLinkDrafts, LibraryWriter } from './library-writer.js';
 
 export interface LibrariesDeps {
@@ -38,7 +38,7 @@ export interface LibrariesDeps {
   community: NodeAccessPolicy;
   /** Gives access to items of users on other home nodes. Undefined on a standalone node. */
   otherHomes?: () => RemoteAccounts;
-  libraryHost?: LibraryHost | undefined;
+  libraryHost?: LibraryNodeServices | undefined;
 }
 
 /** A library with a view of all its records. The view's account is the library's curator (its owner). */
@@ -62,8 +62,8 @@ export type LibraryPermission = 'add' | 'modify' | 'manage';
 export type LibraryPermissionRoles = { [R in LibraryPermission]?: string[] };
 export type ItemWithPermissions = { readonly [R in LibraryPermission]?: readonly string[] | undefined };
 
-export type LibraryChange = Omit<EntryPayload<'library.updated'>, 'id'>;
-export type FolderChange = Omit<EntryPayload<'library_folder.updated'>, 'id'>;
+export type LibraryChange = Omit<LogEntryPayload<'library.updated'>, 'id'>;
+export type LibraryFolderChange = Omit<LogEntryPayload<'library_folder.updated'>, 'id'>;
 
 const FOLDERS_MAX = 50_000;
 const DEPTH_MAX = 50;
@@ -309,7 +309,7 @@ export class Libraries {
   async updateFolder(
     reader: AccessRequester,
     { view: owner, folder }: LibraryFolderWithView,
-    change: FolderChange,
+    change: LibraryFolderChange,
   ): Promise<LibraryFolderWithView> {
     const isOfRights = change.add ?? change.modify ?? change.manage ?? change.deleted;
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
@@ -332,13 +332,16 @@ export class Libraries {
    */
   addCopies(
     { view: owner, folder, adder }: LibraryFolderWithView,
-    sources: readonly CopySource[],
+    sources: readonly DatasetCopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
     for (const { view } of sources) this.rejectLocalOnly(view, owner);
     // Copy the job to the library, but not references to inputs that only the contributor may read.
     const given = sources.map(
-      (one): CopySource => ({ ...one, mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true }),
+      (one): DatasetCopySource => ({
+        ...one,
+        mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true,
+      }),
     );
     // A copy can refer to its original's job only in the library owner's log, because readers see no other account's
     // jobs.

@@ -8,7 +8,7 @@ import { createLibraryView, type LibraryView } from './library-view.js';
 /**
  * Node services needed for libraries that span several logs. Without them, a library is entirely in its owner's log.
  */
-export interface LibraryHost {
+export interface LibraryNodeServices {
   /** Returns the id of the log of this node's institution. */
   ownInstitution(): string;
   institutionOf(account: string): string | undefined;
@@ -26,7 +26,7 @@ export interface LibraryHost {
 
 export interface LibraryFinderDeps {
   log: Pick<AccountLog, 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
-  libraryHost?: LibraryHost | undefined;
+  libraryHost?: LibraryNodeServices | undefined;
 }
 
 const LISTED_MAX = 10_000;

@@ -13,7 +13,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import { LibraryFinder, type LibraryHost } from './library-finder.js';
+import { LibraryFinder, type LibraryNodeServices } from './library-finder.js';
 import type { LibraryView } from './library-view.js';
 import {
   appendInBatches,
@@ -24,9 +24,9 @@ import {
   wrapAsLibraryCopy,
 } from './transfer.js';
 
-export interface LibraryMirrorDeps {
+export interface InstitutionLibraryMirrorDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'listedFor' | 'onApplied'>;
-  libraryHost: LibraryHost;
+  libraryHost: LibraryNodeServices;
   isStandalone(): boolean;
   /** Whether mirroring is paused because the node is draining. */
   isPaused(): boolean;
@@ -39,14 +39,14 @@ const SETTLE_MS = 5000;
 /** Interval for polling for library contributions made on other nodes. */
 const POLL_MS = 5 * 60_000;
 
-export class LibraryMirror implements LifecycleService {
+export class InstitutionLibraryMirror implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** Ids of the mirrored records and their jobs. A log entry that refers to one of them triggers a pass. */
   private readonly watched = new Set<unknown>();
   private unsubscribe: (() => void) | undefined;
 
-  constructor(private readonly deps: LibraryMirrorDeps) {
+  constructor(private readonly deps: InstitutionLibraryMirrorDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

@@ -5,9 +5,9 @@
  */
 import {
   deriveLibraryLinkId,
-  EDITABLE_FIELDS,
-  type EditableField,
-  type FieldEdit,
+  EDITABLE_LIBRARY_FIELDS,
+  type EditableLibraryField,
+  type LibraryFieldEdit,
 } from '../../../protocol/account/kinds/library-parts.js';
 import type { AccountView, RecordKind, RecordsByKind } from '../../../protocol/account/records.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
@@ -59,14 +59,14 @@ export class LibraryView implements AccountView {
   }
 
   /** Returns the edit with the highest revision for each field of a record. */
-  editsOf(id: string): Map<EditableField, FieldEdit> {
-    const edits = new Map<EditableField, FieldEdit>();
+  editsOf(id: string): Map<EditableLibraryField, LibraryFieldEdit> {
+    const edits = new Map<EditableLibraryField, LibraryFieldEdit>();
     for (const part of this.parts) {
       const record = part.get('libraryEdit', id);
       if (record === undefined) continue;
       // A purge cannot be undone, so ignore purges recorded in a contributor's log.
       const mayPurge = part === this.curator || part.account === this.institution;
-      for (const field of EDITABLE_FIELDS) {
+      for (const field of EDITABLE_LIBRARY_FIELDS) {
         const edit = field === 'purged' && !mayPurge ? undefined : record[field];
         if (edit && edit.revision > (edits.get(field)?.revision ?? -1)) edits.set(field, edit);
       }

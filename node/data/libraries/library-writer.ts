@@ -1,6 +1,7 @@
 /**
  * Chooses the log for a change to a library, so that no change depends on another node. The caller has checked the
- * permissions. A change goes to the curator's log if this node can write it, and otherwise to the institution's or the user's.
+ * permissions. A change goes to the curator's log if this node can write it, and otherwise to the institution's or the
+ * user's.
  */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';

@@ -1,32 +1,34 @@
 /** Maps the keys by which an archive's jobs refer to datasets, collections and elements to new ids. No I/O. */
 import { deriveNestedCollectionId } from '../collections/collection-drafts.js';
-import type { ItemKind } from '../provenance/lineage.js';
-import type { CollectionAttributes, CollectionTree, DatasetAttributes } from './attributes.js';
+import type { HistoryItemKind } from '../provenance/lineage.js';
+import type { ModelStoreCollection, ModelStoreCollectionTree, ModelStoreDataset } from './attributes.js';
 
 type Key = string | number | null | undefined;
 
-export interface ArchiveElement {
-  kind: ItemKind;
+export interface ImportedCollectionElement {
+  kind: HistoryItemKind;
   id: string;
   identifier: string;
 }
 
-/** New ids by the archive's keys. Galaxy numbers each table separately, so the same key can occur in all of these maps. */
-export interface ArchiveIds {
+/**
+ * New ids by the archive's keys. Galaxy numbers each table separately, so the same key can occur in all of these maps.
+ */
+export interface NewIdsByArchiveKey {
   datasets: ReadonlyMap<string, string>;
   collections: ReadonlyMap<string, string>;
   /** New ids of nested collections, by archive key. */
   inner?: ReadonlyMap<string, string>;
-  elements?: ReadonlyMap<string, ArchiveElement>;
+  elements?: ReadonlyMap<string, ImportedCollectionElement>;
 }
 
 /** Returns a dataset's archive key, followed by those of its originals. Galaxy 19.01 refers to a dataset by its hid. */
-export function getDatasetArchiveKeys(one: DatasetAttributes): Key[] {
+export function getDatasetArchiveKeys(one: ModelStoreDataset): Key[] {
   if (one.encoded_id == null) return [one.hid, one.uuid];
   return [one.encoded_id, ...(one.copied_from_history_dataset_association_id_chain ?? [])];
 }
 
-export function getCollectionArchiveKeys(one: CollectionAttributes): Key[] {
+export function getCollectionArchiveKeys(one: ModelStoreCollection): Key[] {
   return [one.encoded_id, ...(one.copied_from_history_dataset_collection_association_id_chain ?? [])];
 }
 
@@ -35,16 +37,16 @@ export function getCollectionArchiveKeys(one: CollectionAttributes): Key[] {
  * pause.
  */
 export function* mapArchiveKeysToIds(
-  datasets: ReadonlyMap<string, DatasetAttributes>,
-  collections: ReadonlyMap<string, CollectionAttributes>,
-): Generator<undefined, Required<ArchiveIds>> {
+  datasets: ReadonlyMap<string, ModelStoreDataset>,
+  collections: ReadonlyMap<string, ModelStoreCollection>,
+): Generator<undefined, Required<NewIdsByArchiveKey>> {
   const ids = {
     datasets: yield* byKey(datasets, getDatasetArchiveKeys),
     collections: yield* byKey(collections, getCollectionArchiveKeys),
     inner: new Map<string, string>(),
-    elements: new Map<string, ArchiveElement>(),
+    elements: new Map<string, ImportedCollectionElement>(),
   };
-  function* visit({ elements }: CollectionTree, parent: string): Generator<undefined> {
+  function* visit({ elements }: ModelStoreCollectionTree, parent: string): Generator<undefined> {
     for (const { encoded_id: key, element_identifier: identifier, hda, child_collection: child } of elements ?? []) {
       const id = child ? deriveNestedCollectionId(parent, identifier) : ids.datasets.get(String(hda?.encoded_id));
       if (id === undefined) continue;

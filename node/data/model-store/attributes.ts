@@ -20,7 +20,7 @@ export const MODEL_STORE_FILES = {
   invocations: 'invocation_attrs.txt',
 } as const;
 
-export const EXPORT_VERSION = '2';
+export const MODEL_STORE_FORMAT_VERSION = '2';
 /** Galaxy's prefix for the output name of a dataset that was discovered after the run. */
 export const DISCOVERED_OUTPUT_PREFIX = '__new_primary_file_';
 /** Maximum nesting depth of an imported collection. */
@@ -40,7 +40,7 @@ const tags = z.union([z.array(z.string()), z.record(z.string(), z.string().nulla
 const key = z.union([z.string(), z.number()]);
 const keys = z.array(key.nullable()).max(MODEL_STORE_ITEMS_MAX).nullish();
 
-export const archivedHistorySchema = z.looseObject({
+export const modelStoreHistorySchema = z.looseObject({
   encoded_id: key.nullish(),
   name: text,
   annotation: text,
@@ -51,7 +51,7 @@ export const archivedHistorySchema = z.looseObject({
 
 const named = z.looseObject({ encoded_id: key.nullish() }).nullish();
 
-export const archivedDatasetSchema = z.looseObject({
+export const modelStoreDatasetSchema = z.looseObject({
   /** Galaxy's class name for the dataset. If omitted, it is a history dataset. */
   model_class: text,
   encoded_id: key.nullish(),
@@ -94,23 +94,23 @@ export const archivedDatasetSchema = z.looseObject({
   create_time: time,
 });
 
-export interface CollectionTree {
+export interface ModelStoreCollectionTree {
   encoded_id?: string | number | null | undefined;
   type: string;
   column_definitions?: SampleSheet['columns'] | null | undefined;
-  elements?: ElementAttributes[] | null | undefined;
+  elements?: ModelStoreCollectionElement[] | null | undefined;
 }
-export interface ElementAttributes {
+export interface ModelStoreCollectionElement {
   encoded_id?: string | number | null | undefined;
   columns?: SampleSheet['rows'][string] | null | undefined;
   element_identifier: string;
   element_index?: number | null | undefined;
   hda?: { encoded_id?: string | number | null | undefined } | null | undefined;
-  child_collection?: CollectionTree | null | undefined;
+  child_collection?: ModelStoreCollectionTree | null | undefined;
 }
 
-function collectionTree(depth: number): z.ZodType<CollectionTree> {
-  const element: z.ZodType<ElementAttributes> = z.object({
+function collectionTree(depth: number): z.ZodType<ModelStoreCollectionTree> {
+  const element: z.ZodType<ModelStoreCollectionElement> = z.object({
     encoded_id: key.nullish(),
     columns: sampleSheet.shape.rows.valueType.nullish(),
     element_identifier: z.string().max(1024),
@@ -126,7 +126,7 @@ function collectionTree(depth: number): z.ZodType<CollectionTree> {
   });
 }
 
-export const archivedCollectionSchema = z.looseObject({
+export const modelStoreCollectionSchema = z.looseObject({
   encoded_id: key.nullish(),
   hid,
   history_encoded_id: key.nullish(),
@@ -149,7 +149,7 @@ const mapping = z
   )
   .nullish();
 
-export const archivedJobSchema = z.looseObject({
+export const modelStoreJobSchema = z.looseObject({
   encoded_id: key.nullish(),
   tool_id: z.string().max(255).nullish(),
   tool_version: z.string().max(255).nullish(),
@@ -176,16 +176,16 @@ export const archivedJobSchema = z.looseObject({
 });
 
 /** Schema of the ordered list of jobs created by mapping one tool over a collection. */
-export const implicitJobsAttributes = z.looseObject({
+export const modelStoreImplicitJobsSchema = z.looseObject({
   encoded_id: key.nullish(),
   jobs: z.array(key.nullable()).max(MODEL_STORE_ITEMS_MAX).nullish(),
 });
 
-export interface FolderAttributes {
+export interface ModelStoreLibraryFolder {
   name?: string | null | undefined;
   description?: string | null | undefined;
   deleted?: boolean | null | undefined;
-  folders?: FolderAttributes[] | null | undefined;
+  folders?: ModelStoreLibraryFolder[] | null | undefined;
   datasets?:
     | {
         name?: string | null | undefined;
@@ -198,7 +198,7 @@ export interface FolderAttributes {
 /** Maximum nesting depth of imported library folders. */
 const FOLDERS_DEPTH_MAX = 20;
 
-function folderAttributes(depth: number): z.ZodType<FolderAttributes> {
+function folderAttributes(depth: number): z.ZodType<ModelStoreLibraryFolder> {
   return z.object({
     name: text,
     description: text,
@@ -214,7 +214,7 @@ function folderAttributes(depth: number): z.ZodType<FolderAttributes> {
   });
 }
 
-export const archivedLibrarySchema = z.looseObject({
+export const modelStoreLibrarySchema = z.looseObject({
   name: text,
   description: text,
   synopsis: text,
@@ -242,7 +242,7 @@ const invocationFields = {
   input_dataset_collections: ofSteps({ dataset_collection: named }),
 };
 
-export interface StepAttributes {
+export interface ModelStoreInvocationStep {
   order_index: number;
   action?: unknown;
   job?: { encoded_id?: string | number | null | undefined } | null | undefined;
@@ -255,15 +255,15 @@ export interface StepAttributes {
     | null
     | undefined;
   /** The step's subworkflow invocation. Galaxy does not export this field, and ignores it on import. */
-  subworkflow_invocation?: WorkflowRunAttributes | null | undefined;
+  subworkflow_invocation?: ModelStoreWorkflowRun | null | undefined;
 }
 const run = z.looseObject(invocationFields);
-export type WorkflowRunAttributes = z.output<typeof run> & { steps?: StepAttributes[] | null | undefined };
+export type ModelStoreWorkflowRun = z.output<typeof run> & { steps?: ModelStoreInvocationStep[] | null | undefined };
 
 /** Maximum nesting depth of imported subworkflow invocations. */
 const RUNS_DEPTH_MAX = 10;
 
-function runAttributes(depth: number): z.ZodType<WorkflowRunAttributes> {
+function runAttributes(depth: number): z.ZodType<ModelStoreWorkflowRun> {
   return run.extend({
     steps: ofSteps({
       action: z.unknown(),
@@ -278,16 +278,16 @@ function runAttributes(depth: number): z.ZodType<WorkflowRunAttributes> {
   });
 }
 
-export const archivedInvocationSchema = z.intersection(
+export const modelStoreInvocationSchema = z.intersection(
   runAttributes(RUNS_DEPTH_MAX),
   /** `workflow` is the name of the workflow's file in the archive, without the extension. */
   z.looseObject({ workflow: z.string().max(1024) }),
 );
 
-export type ImplicitJobsAttributes = z.output<typeof implicitJobsAttributes>;
-export type LibraryAttributes = z.output<typeof archivedLibrarySchema>;
-export type InvocationAttributes = z.output<typeof archivedInvocationSchema>;
-export type JobAttributes = z.output<typeof archivedJobSchema>;
-export type HistoryAttributes = z.output<typeof archivedHistorySchema>;
-export type DatasetAttributes = z.output<typeof archivedDatasetSchema>;
-export type CollectionAttributes = z.output<typeof archivedCollectionSchema>;
+export type ModelStoreImplicitJobs = z.output<typeof modelStoreImplicitJobsSchema>;
+export type ModelStoreLibrary = z.output<typeof modelStoreLibrarySchema>;
+export type ModelStoreInvocation = z.output<typeof modelStoreInvocationSchema>;
+export type ModelStoreJob = z.output<typeof modelStoreJobSchema>;
+export type ModelStoreHistory = z.output<typeof modelStoreHistorySchema>;
+export type ModelStoreDataset = z.output<typeof modelStoreDatasetSchema>;
+export type ModelStoreCollection = z.output<typeof modelStoreCollectionSchema>;

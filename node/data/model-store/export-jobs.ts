@@ -18,7 +18,7 @@ import { type ItemIdMapper, redactJob, remapJobItemIds } from '../provenance/job
 import {
   findHistoryItem,
   findProducingJob,
-  getCopyLineage,
+  getCopiedFromChain,
   type HistoryItemRecord,
   type ReadPermissionCheck,
   RelatedCopyIndex,
@@ -86,10 +86,12 @@ export class ExportedJobs {
   /** Returns the ids of the other items in the archive from which this item was copied. */
   originalsOf(item: HistoryItemRecord): string[] {
     const ancestors = new Set([item.id]);
-    // Unlike `getCopyLineage`, this loop also follows the copies made by collection operations.
+    // Unlike `getCopiedFromChain`, this loop also follows the copies made by collection operations.
     for (const id of ancestors) {
       const original = findHistoryItem(this.view, id)?.copiedFrom;
-      for (const one of original && findHistoryItem(this.view, original) ? [original] : getCopyLineage(this.view, id))
+      for (const one of original && findHistoryItem(this.view, original)
+        ? [original]
+        : getCopiedFromChain(this.view, id))
         ancestors.add(one);
     }
     return [...new Set([...ancestors].flatMap((id) => this.items.find(id) ?? []))].filter((id) => id !== item.id);

@@ -1,6 +1,6 @@
 /** Lists the members of a Galaxy-compatible history archive. No I/O: the caller streams the dataset content. */
 
-import { getPrimaryFile, HASH_NAMES } from '../../../protocol/account/entries.js';
+import { GALAXY_HASH_ALGORITHM_NAMES, getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
@@ -15,16 +15,16 @@ import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
 import type { DatasetInfo, HistoryItemInfo } from '../datasets/item-info.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
-import { EXPORT_VERSION, MODEL_STORE_FILES } from './attributes.js';
+import { MODEL_STORE_FILES, MODEL_STORE_FORMAT_VERSION } from './attributes.js';
 import { ExportedJobs, formatModelStoreTime } from './export-jobs.js';
 
-export interface ExportOptions {
+export interface ArchiveExportOptions {
   includeFiles: boolean;
   includeDeleted: boolean;
   includeHidden: boolean;
 }
 
-export interface ExportScope extends ExportOptions {
+export interface ArchiveExportScope extends ArchiveExportOptions {
   /** Read permission check, given if the archive is for a user other than the owner. */
   mayRead?: ReadPermissionCheck | undefined;
   /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
@@ -54,7 +54,7 @@ export function* buildHistoryArchiveMembers(
   history: HistoryRecord,
   items: readonly HistoryItemInfo[],
   facts: (id: string) => DatasetInfo,
-  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ExportScope,
+  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ArchiveExportScope,
   run?: InvocationExportData,
 ): Generator<void, ModelStoreMember[]> {
   const isIncluded = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
@@ -112,7 +112,7 @@ export function* buildHistoryArchiveMembers(
   };
   // Attribute files come first, so that a streaming reader can identify the data files.
   return [
-    member(MODEL_STORE_FILES.version, { galaxy_export_version: EXPORT_VERSION }),
+    member(MODEL_STORE_FILES.version, { galaxy_export_version: MODEL_STORE_FORMAT_VERSION }),
     member(MODEL_STORE_FILES.history, serializeHistory(view, history, { includeDeleted, includeHidden })),
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
@@ -147,7 +147,7 @@ function withoutContent(facts: DatasetInfo): DatasetInfo {
 function serializeHistory(
   view: AccountView,
   { id, name, annotation, tags, genomeBuild, createdAt, ...record }: HistoryRecord,
-  { includeDeleted, includeHidden }: Omit<ExportOptions, 'includeFiles'>,
+  { includeDeleted, includeHidden }: Omit<ArchiveExportOptions, 'includeFiles'>,
 ): JsonObject {
   return {
     model_class: 'History',
@@ -229,7 +229,7 @@ function knownOrigin(facts: DatasetInfo): { hashes: JsonObject[]; sources: JsonO
   return {
     hashes: getKnownChecksums(facts).map(({ algorithm, value, path = null }) => ({
       model_class: 'DatasetHash',
-      hash_function: HASH_NAMES[algorithm],
+      hash_function: GALAXY_HASH_ALGORITHM_NAMES[algorithm],
       hash_value: value,
       extra_files_path: path,
     })),

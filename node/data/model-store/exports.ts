@@ -3,22 +3,22 @@
  * works on any node and after a restart. The id grants no access: the user must be able to read the exported item.
  */
 import { historyErrors } from '../histories/errors.js';
-import type { ExportOptions } from './export.js';
+import type { ArchiveExportOptions } from './export.js';
 
 export type ArchiveFormat = 'tar.gz' | 'tar' | 'zip';
 /** Export formats of an invocation: an archive, or a BioCompute Object without the data. */
-export type InvocationFormat = ArchiveFormat | 'bco.json';
+export type InvocationExportFormat = ArchiveFormat | 'bco.json';
 
 export type ExportRequest =
-  | ({ of: 'history'; history: string; format: ArchiveFormat } & ExportOptions)
-  | ({ of: 'invocation'; invocation: string; format: InvocationFormat } & ExportOptions)
+  | ({ of: 'history'; history: string; format: ArchiveFormat } & ArchiveExportOptions)
+  | ({ of: 'invocation'; invocation: string; format: InvocationExportFormat } & ArchiveExportOptions)
   /** An export of only the files of a collection. */
   | { of: 'collection'; collection: string }
   /** An export of a single history item. */
-  | ({ of: 'item'; kind: 'dataset' | 'collection'; id: string; format: ArchiveFormat } & ExportOptions);
+  | ({ of: 'item'; kind: 'dataset' | 'collection'; id: string; format: ArchiveFormat } & ArchiveExportOptions);
 
 /** Export formats. Only append to this list, because issued download ids contain an index into it. */
-const FORMATS: readonly InvocationFormat[] = ['tar.gz', 'tar', 'zip', 'bco.json'];
+const FORMATS: readonly InvocationExportFormat[] = ['tar.gz', 'tar', 'zip', 'bco.json'];
 const [FILES, DELETED, HIDDEN, COLLECTION, INVOCATION, ITEM] = [1 << 4, 1 << 5, 1 << 6, 1 << 7, 1 << 8, 1 << 9];
 /**
  * A download id, formatted as a UUID as clients expect: the item's id, a byte of options, a byte for the kind, and

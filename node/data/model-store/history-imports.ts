@@ -3,7 +3,7 @@
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
+import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
 import { requireMutable, requireOwnHistory } from '../histories/mutable.js';
 import { applyDefaultAccess } from '../sharing/restrictions.js';
 import {
@@ -17,7 +17,7 @@ import type { ParsedModelStore } from './read.js';
 
 export interface HistoryImportsDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
-  changes?: ChangeWriter;
+  changes?: BulkChangeWriter;
   ids: { next(): string };
   clock: Clock;
 }
@@ -34,7 +34,7 @@ export class HistoryImports {
     const { ids, clock } = this.deps;
     const id = ids.next();
     const now = clock.now();
-    const view = await getChangeWriter(this.deps).write(account, {
+    const view = await getBulkChangeWriter(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
       *steps(before) {

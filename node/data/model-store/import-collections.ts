@@ -1,23 +1,23 @@
 /** Imports the collections of an archive, with their sample sheets and links to the jobs that produced them. No I/O. */
-import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import {
   buildNewCollectionDrafts,
+  type CollectionElementTree,
   deriveNestedCollectionId,
-  type ElementTree,
   generateElementTreeDrafts,
 } from '../collections/collection-drafts.js';
 import { checkSheetSize } from '../collections/sample-sheet.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { getCollectionArchiveKeys } from './archive-ids.js';
-import type { CollectionAttributes, CollectionTree } from './attributes.js';
+import type { ModelStoreCollection, ModelStoreCollectionTree } from './attributes.js';
 import type { ImportedJobs } from './imported-jobs.js';
 import type { ParsedModelStore } from './read.js';
 
 /** Returns the new ids of the imported collections that resulted from mapping a tool over a collection. */
 export function* findImplicitCollections(
   store: Pick<ParsedModelStore, 'jobs' | 'implicit' | 'datasets'>,
-  collections: ReadonlyMap<string, CollectionAttributes>,
+  collections: ReadonlyMap<string, ModelStoreCollection>,
 ): Generator<undefined, Set<string>> {
   const mapped = new Set<string>();
   if (collections.size === 0) return mapped;
@@ -50,7 +50,7 @@ export function* findImplicitCollections(
   return mapped;
 }
 
-function leafKeys(tree: CollectionTree | null | undefined): unknown[] {
+function leafKeys(tree: ModelStoreCollectionTree | null | undefined): unknown[] {
   return (tree?.elements ?? []).flatMap(({ hda, child_collection: inner }) =>
     inner ? leafKeys(inner) : [hda?.encoded_id],
   );
@@ -61,15 +61,15 @@ function leafKeys(tree: CollectionTree | null | undefined): unknown[] {
  * @throws `datasets/bad-collection`
  */
 export function* generateCollectionImport(
-  tree: CollectionTree,
-  fields: Omit<EntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
+  tree: ModelStoreCollectionTree,
+  fields: Omit<LogEntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
   datasets: ReadonlyMap<string, string>,
   producers: ImportedJobs['makers'],
 ): Iterable<DraftEntry> {
-  const levelOf = ({ elements }: CollectionTree, parent: string): ElementTree =>
+  const levelOf = ({ elements }: ModelStoreCollectionTree, parent: string): CollectionElementTree =>
     [...(elements ?? [])]
       .sort((a, b) => (a.element_index ?? 0) - (b.element_index ?? 0))
-      .flatMap(({ element_identifier: identifier, hda, child_collection: inner }): ElementTree => {
+      .flatMap(({ element_identifier: identifier, hda, child_collection: inner }): CollectionElementTree => {
         const id = inner ? deriveNestedCollectionId(parent, identifier) : datasets.get(String(hda?.encoded_id));
         if (id === undefined) return [];
         return [

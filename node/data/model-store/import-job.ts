@@ -1,5 +1,5 @@
 /** Records imports and exports as finished jobs. They complete within the request, but clients poll for a job. */
-import { createDraftEntry, type EntryPayload, type JobOutcome } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type JobOutcome, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 
 export const IMPORT_HISTORY_TOOL_ID = '__IMPORT_HISTORY__';
@@ -10,7 +10,7 @@ export function buildImportJobDrafts(id: string, history: string, now: number, e
 }
 
 export function buildFinishedJobDrafts(
-  job: Pick<EntryPayload<'job.submitted'>, 'id' | 'tool' | 'history' | 'params' | 'createdAt'>,
+  job: Pick<LogEntryPayload<'job.submitted'>, 'id' | 'tool' | 'history' | 'params' | 'createdAt'>,
   executor: string,
 ): DraftEntry[] {
   const { id, createdAt: now } = job;

@@ -3,9 +3,9 @@ import {
   type ContentFile,
   createDraftEntry,
   type DatasetContent,
-  type EntryPayload,
   type FileHash,
-  HASH_NAMES,
+  GALAXY_HASH_ALGORITHM_NAMES,
+  type LogEntryPayload,
 } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
@@ -13,7 +13,7 @@ import { splitLongFileLists } from '../datasets/content-files.js';
 import { getStorableUri } from '../datasets/origin-uri.js';
 import { parseTime } from '../histories/query.js';
 import { getCollectionArchiveKeys, getDatasetArchiveKeys, mapArchiveKeysToIds } from './archive-ids.js';
-import { type DatasetAttributes, type HistoryAttributes, MODEL_STORE_FILES } from './attributes.js';
+import { MODEL_STORE_FILES, type ModelStoreDataset, type ModelStoreHistory } from './attributes.js';
 import { findImplicitCollections, generateCollectionImport } from './import-collections.js';
 import {
   buildImportedJobs,
@@ -96,7 +96,7 @@ function* lazyItemDrafts(
   const own = store.datasets.filter((one) => !isLibraryDatasetModel(one));
   const numbered = createHidAllocator(target, [...own, ...lists]);
   // An element from another history must not take the hid of an item in this history.
-  const hidOf = ({ hid, history_encoded_id: from }: Pick<DatasetAttributes, 'hid' | 'history_encoded_id'>) =>
+  const hidOf = ({ hid, history_encoded_id: from }: Pick<ModelStoreDataset, 'hid' | 'history_encoded_id'>) =>
     numbered(from == null || from === (store.history?.encoded_id ?? from) ? hid : undefined);
   const datasetIds = own.map(() => nextId());
   const collectionIds = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
@@ -148,7 +148,7 @@ function* lazyItemDrafts(
   return { datasets: datasetIds, collections: collectionIds.filter((_, index) => lists[index]?.collection), ids };
 }
 
-export function isLibraryDatasetModel({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {
+export function isLibraryDatasetModel({ model_class: model }: Pick<ModelStoreDataset, 'model_class'>): boolean {
   return model === 'LibraryDatasetDatasetAssociation';
 }
 
@@ -173,7 +173,7 @@ export interface ImportedArchiveFiles {
 }
 
 export function buildDatasetImportDrafts(
-  one: DatasetAttributes,
+  one: ModelStoreDataset,
   { files, folders }: ImportedArchiveFiles,
   { id, hid }: { id: string; hid: number },
   target: Pick<ModelStoreImportTarget, 'history' | 'now' | 'discarded'>,
@@ -192,10 +192,10 @@ export function buildDatasetImportDrafts(
 }
 
 function datasetPayload(
-  one: DatasetAttributes,
+  one: ModelStoreDataset,
   held: Pick<DatasetContent, 'files' | 'size' | 'state'>,
   { id, hid, into }: { id: string; hid: number; into: Pick<ModelStoreImportTarget, 'history' | 'now'> },
-): EntryPayload<'dataset.created'> {
+): LogEntryPayload<'dataset.created'> {
   const { dbkey, ...metadata } = one.metadata ?? {};
   const build = Array.isArray(dbkey) ? dbkey[0] : dbkey;
   const extension = (one.extension || 'data').slice(0, 255);
@@ -227,14 +227,14 @@ function datasetPayload(
 
 /** Reads an imported dataset's source URL and checksums. A dataset with a source but no content becomes deferred. */
 function knownOrigin(
-  { file_metadata: declared, extension }: DatasetAttributes,
+  { file_metadata: declared, extension }: ModelStoreDataset,
   { files, state }: Pick<DatasetContent, 'files' | 'state'>,
 ): Partial<DatasetContent> {
   const source = declared?.sources?.find((one) => !one.extra_files_path);
   const uri = source?.source_uri ? getStorableUri(source.source_uri) : undefined;
   const hashes = (declared?.hashes ?? []).flatMap(({ hash_function: name, hash_value: value, ...of }): FileHash[] => {
     if (of.extra_files_path) return [];
-    const [algorithm] = Object.entries(HASH_NAMES).find(([, known]) => known === name) ?? [];
+    const [algorithm] = Object.entries(GALAXY_HASH_ALGORITHM_NAMES).find(([, known]) => known === name) ?? [];
     return algorithm && value && value.length <= 128 ? [{ algorithm: algorithm as FileHash['algorithm'], value }] : [];
   });
   const actions = new Set((source?.requested_transform ?? []).map(({ action }) => action));
@@ -274,7 +274,7 @@ export function groupExtraFilesByFolder(files: ParsedModelStore['files']): Map<s
  * Returns an imported dataset's files and state (`discarded` if its file is absent). Removes its folder from `folders`.
  */
 function collectDatasetFiles(
-  one: DatasetAttributes,
+  one: ModelStoreDataset,
   files: ParsedModelStore['files'],
   folders: Map<string, ContentFile[]>,
 ): Pick<DatasetContent, 'files' | 'size' | 'state'> {
@@ -306,7 +306,7 @@ function plainMetadata(given: Record<string, unknown>): JsonObject {
   return JSON.stringify(metadata).length > METADATA_BYTES_MAX ? {} : metadata;
 }
 
-function tagsOf(given: HistoryAttributes['tags']): { tags?: string[] } {
+function tagsOf(given: ModelStoreHistory['tags']): { tags?: string[] } {
   const list = Array.isArray(given)
     ? given
     : Object.entries(given ?? {}).map(([name, value]) => (value ? `${name}:${value}` : name));

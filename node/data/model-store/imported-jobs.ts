@@ -9,8 +9,8 @@ import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../datasets/outcome-size.js';
 import { mapDataReferences, UNAVAILABLE_INPUT_REF } from '../provenance/job-references.js';
-import type { ArchiveIds } from './archive-ids.js';
-import { DISCOVERED_OUTPUT_PREFIX, type JobAttributes } from './attributes.js';
+import type { NewIdsByArchiveKey } from './archive-ids.js';
+import { DISCOVERED_OUTPUT_PREFIX, type ModelStoreJob } from './attributes.js';
 
 /** Size budget for a job's inputs, parameters and outputs, leaving space in the entry for ids and the tool id. */
 const JOB_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
@@ -31,7 +31,7 @@ export interface JobImportContext {
   node: string;
   nextId(): string;
   /** Maps the archive's keys to new ids. */
-  ids: ArchiveIds;
+  ids: NewIdsByArchiveKey;
   /** New ids of the implicit collections, whose elements come from several jobs. */
   mapped?: ReadonlySet<string>;
   /** Preassigned job ids, by archive key. */
@@ -41,7 +41,7 @@ export interface JobImportContext {
 
 /** Builds the log entries for imported jobs. Calls for the same archive must share the map of producing jobs. */
 export function buildImportedJobs(
-  jobs: readonly JobAttributes[],
+  jobs: readonly ModelStoreJob[],
   context: JobImportContext,
   producers: ImportedJobs['makers'] = new Map(),
 ): ImportedJobs {
@@ -105,7 +105,7 @@ export function buildImportedJobs(
 }
 
 function outcomeOf(
-  one: JobAttributes,
+  one: ModelStoreJob,
   { id, createdAt, endedAt, node }: { id: string; createdAt: number; endedAt: number; node: string },
 ): JobOutcome {
   const state = KEPT_STATES.find((known) => known === one.state) ?? 'error';
@@ -131,7 +131,7 @@ function outcomeOf(
 
 /** Translates a job's name-to-keys mapping to new ids, dropping items that are not in the archive. */
 function renamed(
-  mapping: JobAttributes['input_dataset_mapping'],
+  mapping: ModelStoreJob['input_dataset_mapping'],
   ids: ReadonlyMap<string, string>,
 ): [name: string, datasets: string[]][] {
   return Object.entries(mapping ?? {}).map(([name, list]) => [
@@ -144,7 +144,10 @@ function renamed(
  * Returns the job's parameters and inputs with the new ids. Inputs are derived from the parameters, because Galaxy's
  * mappings also list each dataset of a collection or multiple input, under names that are not parameters.
  */
-function stateOf(job: JobAttributes, ids: ArchiveIds): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
+function stateOf(
+  job: ModelStoreJob,
+  ids: NewIdsByArchiveKey,
+): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
   const values = decodedParams(job);
   const inputs = new Map<string, JsonObject[]>();
   const listAt = (path: string) => {
@@ -176,11 +179,11 @@ function stateOf(job: JobAttributes, ids: ArchiveIds): { params: JsonObject; inp
 
 type Resolved = { kind: 'dataset' | 'collection'; id: string; identifier?: string } | undefined;
 
-function resolved(reference: JsonObject, ids: ArchiveIds): Resolved {
+function resolved(reference: JsonObject, ids: NewIdsByArchiveKey): Resolved {
   const named = reference.id ?? reference.uuid ?? reference.hid;
   if (typeof named !== 'string' && typeof named !== 'number') return undefined;
   const key = String(named);
-  const among = (kind: 'dataset' | 'collection', known: ArchiveIds['inner']): Resolved => {
+  const among = (kind: 'dataset' | 'collection', known: NewIdsByArchiveKey['inner']): Resolved => {
     const id = known?.get(key);
     return id === undefined ? undefined : { kind, id };
   };
@@ -201,7 +204,7 @@ function resolved(reference: JsonObject, ids: ArchiveIds): Resolved {
  * Resolves an element through the job's dataset mapping. In the export of a copied history, jobs refer to elements of
  * the original collection, which is absent.
  */
-function mappedDataset(job: JobAttributes, { src }: JsonObject, path: string, ids: ArchiveIds): Resolved {
+function mappedDataset(job: ModelStoreJob, { src }: JsonObject, path: string, ids: NewIdsByArchiveKey): Resolved {
   const mapping = job.input_dataset_mapping ?? {};
   if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
   return resolved({ id: mapping[path]?.[0] ?? null }, ids);
@@ -211,7 +214,7 @@ function mappedDataset(job: JobAttributes, { src }: JsonObject, path: string, id
  * Decodes a job's parameters. Version 0.2.0 JSON-encoded every value; Galaxy does not, so its "1.10" must stay a
  * string.
  */
-function decodedParams({ params, galaxy_version: version }: JobAttributes): JsonObject {
+function decodedParams({ params, galaxy_version: version }: ModelStoreJob): JsonObject {
   const plain = (params ?? {}) as JsonObject;
   if (version != null) return plain;
   const decoded = Object.entries(plain).map(([name, value]) => [
@@ -226,9 +229,9 @@ function decodedParams({ params, galaxy_version: version }: JobAttributes): Json
  * hid.
  */
 export function upgradeLegacyJobMappings(
-  job: JobAttributes,
+  job: ModelStoreJob,
   outputName: (key: string) => string | null | undefined,
-): JobAttributes {
+): ModelStoreJob {
   if (job.output_dataset_mapping || !job.output_datasets) return job;
   const outputs = new Map<string, (string | number | null)[]>();
   for (const [index, key] of job.output_datasets.entries()) {

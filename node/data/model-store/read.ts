@@ -19,33 +19,33 @@ import { UnreadableArchiveError } from '../../formats/archives/unreadable-archiv
 import { uploadErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import {
-  archivedCollectionSchema,
-  archivedDatasetSchema,
-  archivedHistorySchema,
-  archivedInvocationSchema,
-  archivedJobSchema,
-  archivedLibrarySchema,
-  type CollectionAttributes,
-  type DatasetAttributes,
-  type HistoryAttributes,
-  type ImplicitJobsAttributes,
-  type InvocationAttributes,
-  implicitJobsAttributes,
-  type JobAttributes,
-  type LibraryAttributes,
   MODEL_STORE_FILES,
   MODEL_STORE_ITEMS_MAX,
+  type ModelStoreCollection,
+  type ModelStoreDataset,
+  type ModelStoreHistory,
+  type ModelStoreImplicitJobs,
+  type ModelStoreInvocation,
+  type ModelStoreJob,
+  type ModelStoreLibrary,
+  modelStoreCollectionSchema,
+  modelStoreDatasetSchema,
+  modelStoreHistorySchema,
+  modelStoreImplicitJobsSchema,
+  modelStoreInvocationSchema,
+  modelStoreJobSchema,
+  modelStoreLibrarySchema,
 } from './attributes.js';
 
 export interface ParsedModelStore {
   /** The history's attributes; undefined if the model store has only items to add to a history. */
-  history: HistoryAttributes | undefined;
-  datasets: DatasetAttributes[];
-  collections: CollectionAttributes[];
-  jobs: JobAttributes[];
-  implicit: ImplicitJobsAttributes[];
-  libraries: LibraryAttributes[];
-  invocations: InvocationAttributes[];
+  history: ModelStoreHistory | undefined;
+  datasets: ModelStoreDataset[];
+  collections: ModelStoreCollection[];
+  jobs: ModelStoreJob[];
+  implicit: ModelStoreImplicitJobs[];
+  libraries: ModelStoreLibrary[];
+  invocations: ModelStoreInvocation[];
   /** Blobs of the data files, by their path in the archive. */
   files: ReadonlyMap<string, { blob: string; size: number }>;
   /** Text of the workflow files, by file name. */
@@ -69,12 +69,12 @@ const DATASET_FILE = /(?:^|\/)(datasets\/.*)/s;
 const CHARS_PER_STEP = 1024;
 
 const LISTS = {
-  datasets: archivedDatasetSchema,
-  collections: archivedCollectionSchema,
-  jobs: archivedJobSchema,
-  implicit: implicitJobsAttributes,
-  libraries: archivedLibrarySchema,
-  invocations: archivedInvocationSchema,
+  datasets: modelStoreDatasetSchema,
+  collections: modelStoreCollectionSchema,
+  jobs: modelStoreJobSchema,
+  implicit: modelStoreImplicitJobsSchema,
+  libraries: modelStoreLibrarySchema,
+  invocations: modelStoreInvocationSchema,
 };
 type ListName = keyof typeof LISTS;
 const LIST_BY_FILE = new Map<string, ListName>(
@@ -98,7 +98,7 @@ export async function readModelStoreArchive(
   const workflowBudget = new InputBudget('workflow', 'The text of the workflows in the archive', budget);
   // Both lists of datasets share one limit.
   const datasetBudget = new InputBudget('import', MODEL_STORE_FILES.datasets);
-  let withoutFiles: DatasetAttributes[] = [];
+  let withoutFiles: ModelStoreDataset[] = [];
   let bytesLeft = bytesMax;
   try {
     for await (const { path, content } of await readArchiveFiles(file)) {
@@ -110,12 +110,12 @@ export async function readModelStoreArchive(
       if (list !== undefined) {
         const listBudget = list === 'datasets' ? datasetBudget : new InputBudget('import', name);
         const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
-        if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as DatasetAttributes[];
+        if (name === MODEL_STORE_FILES.provenance) withoutFiles = items as ModelStoreDataset[];
         else Object.assign(found, { [list]: items });
       } else if (name === MODEL_STORE_FILES.history) {
         const own = new InputBudget('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
-        found.history = history === null ? undefined : read(name, archivedHistorySchema, history);
+        found.history = history === null ? undefined : read(name, modelStoreHistorySchema, history);
       } else if (dataset !== undefined) {
         if (files.size >= FILES_MAX) throw createBadArchiveError(`it has more than ${FILES_MAX} files`);
         const stored = await blobs.put(content, { sizeMax: bytesLeft });
@@ -172,7 +172,7 @@ export function parseModelStoreObject(given: Record<string, unknown>): ParsedMod
   const list = <S extends z.ZodType>(name: string, schema: S): z.output<S>[] =>
     read(name, z.array(schema).max(MODEL_STORE_ITEMS_MAX), given[name] ?? []);
   return {
-    history: given.history == null ? undefined : read('history', archivedHistorySchema, given.history),
+    history: given.history == null ? undefined : read('history', modelStoreHistorySchema, given.history),
     datasets: list('datasets', LISTS.datasets),
     collections: list('collections', LISTS.collections),
     jobs: list('jobs', LISTS.jobs),

@@ -3,9 +3,9 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { MODEL_STORE_FILES } from './attributes.js';
 import type { ModelStoreMember } from './export.js';
 
-export type CrateEntityRef = { '@id': string };
+export type RoCrateEntityRef = { '@id': string };
 
-export interface CrateRoot {
+export interface RoCrateRoot {
   name: string;
   description: string;
   /** Publication date, in ISO 8601 format. */
@@ -17,7 +17,7 @@ export interface CrateRoot {
 }
 
 /** Returns the name and MIME type to record for a dataset's file. */
-export type CrateDatasetDescriber = (id: string) => { name: string; mimetype: string };
+export type RoCrateDatasetDescriber = (id: string) => { name: string; mimetype: string };
 
 const DESCRIPTOR = 'ro-crate-metadata.json';
 const ROOT = './';
@@ -26,12 +26,12 @@ const LISTS: ReadonlySet<string> = new Set(Object.values(MODEL_STORE_FILES));
 
 /** Builds the JSON-LD graph of an RO-Crate. Each entity is defined once, and referenced by its id. */
 export class RoCrateBuilder {
-  readonly owner: CrateEntityRef;
+  readonly owner: RoCrateEntityRef;
   private readonly entities = new Map<string, Record<string, JsonValue | undefined>>();
   private readonly links = new Map<string, Map<string, Set<string>>>();
   private readonly files = new Map<string, string>();
 
-  constructor(root: CrateRoot, members: readonly ModelStoreMember[], describe: CrateDatasetDescriber) {
+  constructor(root: RoCrateRoot, members: readonly ModelStoreMember[], describe: RoCrateDatasetDescriber) {
     this.add(DESCRIPTOR, 'CreativeWork', { about: { '@id': ROOT } });
     this.link(DESCRIPTOR, 'conformsTo', { '@id': 'https://w3id.org/ro/crate/1.1' });
     this.add(ROOT, 'Dataset', {
@@ -46,12 +46,12 @@ export class RoCrateBuilder {
   }
 
   /** Adds an entity and returns a reference to it. An existing entity with this id is left unchanged. */
-  add(id: string, type: string | string[], fields: Record<string, JsonValue | undefined> = {}): CrateEntityRef {
+  add(id: string, type: string | string[], fields: Record<string, JsonValue | undefined> = {}): RoCrateEntityRef {
     if (!this.entities.has(id)) this.entities.set(id, { '@type': type, ...fields });
     return { '@id': id };
   }
 
-  link(from: string, property: string, ...to: readonly CrateEntityRef[]): void {
+  link(from: string, property: string, ...to: readonly RoCrateEntityRef[]): void {
     const properties = this.links.get(from) ?? new Map<string, Set<string>>();
     this.links.set(from, properties);
     const known = properties.get(property) ?? new Set<string>();
@@ -60,7 +60,7 @@ export class RoCrateBuilder {
   }
 
   /** Adds references to a property of the crate's root entity. */
-  say(property: string, ...to: readonly CrateEntityRef[]): void {
+  say(property: string, ...to: readonly RoCrateEntityRef[]): void {
     this.link(ROOT, property, ...to);
   }
 
@@ -74,7 +74,7 @@ export class RoCrateBuilder {
   }
 
   /** Returns a reference to a dataset's file, if the file is in the archive. */
-  fileOf(dataset: string): CrateEntityRef | undefined {
+  fileOf(dataset: string): RoCrateEntityRef | undefined {
     const id = this.files.get(dataset);
     return id === undefined ? undefined : { '@id': id };
   }
@@ -98,9 +98,9 @@ export class RoCrateBuilder {
     return { path: DESCRIPTOR, size: text.length, text };
   }
 
-  private file(member: ModelStoreMember, describe: CrateDatasetDescriber): CrateEntityRef {
+  private file(member: ModelStoreMember, describe: RoCrateDatasetDescriber): RoCrateEntityRef {
     const { path, size } = member;
-    const id = pathToCrateId(path);
+    const id = pathToRoCrateId(path);
     const common = { contentSize: String(size) };
     if ('text' in member) {
       const name = LISTS.has(path)
@@ -120,6 +120,6 @@ export class RoCrateBuilder {
 }
 
 /** Percent-encodes a file path for use as an RO-Crate entity id, which must be a URI. */
-export function pathToCrateId(path: string): string {
+export function pathToRoCrateId(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/');
 }

@@ -3,7 +3,7 @@
  * Every save adds a permanent revision, and the newest one is shown. The text is stored in parts, because log entries
  * are limited in size.
  */
-import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -15,14 +15,14 @@ export interface PagesDeps extends ShareableItemsDeps {
   clock: Pick<Clock, 'now'>;
 }
 
-export interface Page {
+export interface PageWithRevisions {
   record: PageRecord;
   /** The page's revisions, oldest first. Never empty. */
   revisions: readonly PageRevisionRecord[];
 }
 
 export type PageText = { text: string; format: 'markdown' | 'html'; source?: string | undefined };
-export type PageChange = Omit<EntryPayload<'page.updated'>, 'id'>;
+export type PageChange = Omit<LogEntryPayload<'page.updated'>, 'id'>;
 
 export const PAGE_CHARS_MAX = 1024 * 1024;
 const PAGES_MAX = 10_000;
@@ -44,7 +44,7 @@ export class Pages {
   }
 
   /** Lists the account's pages, or only those in `ids`. */
-  list(view: AccountView, ids?: ReadonlySet<string>): Page[] {
+  list(view: AccountView, ids?: ReadonlySet<string>): PageWithRevisions[] {
     const revisions = revisionsOf(view);
     return [...view.list('page')].flatMap((record) => {
       const own = revisions.get(record.id);
@@ -56,7 +56,7 @@ export class Pages {
    * Returns a page with its revisions.
    * @throws `pages/not-found`
    */
-  get(view: AccountView, id: string): Page {
+  get(view: AccountView, id: string): PageWithRevisions {
     const record = view.get('page', id);
     const revisions = record && revisionsOf(view).get(id);
     if (record === undefined || revisions === undefined) throw pageErrors('not-found', { what: 'page', id });
@@ -67,7 +67,11 @@ export class Pages {
    * Creates a page with its first revision.
    * @throws `pages/no-title`, `pages/too-large`, `pages/bad-slug`, `pages/slug-taken`
    */
-  async create(account: string, given: PageChange & { history?: string | undefined }, text: PageText): Promise<Page> {
+  async create(
+    account: string,
+    given: PageChange & { history?: string | undefined },
+    text: PageText,
+  ): Promise<PageWithRevisions> {
     const id = this.deps.ids.next();
     const title = given.title?.trim();
     if (!title) throw pageErrors('no-title');
@@ -85,7 +89,7 @@ export class Pages {
    * Changes a page's attributes, and adds a revision if `text` is given.
    * @throws `pages/not-found`, and the errors of `create`
    */
-  async update(account: string, id: string, change: PageChange, text?: PageText): Promise<Page> {
+  async update(account: string, id: string, change: PageChange, text?: PageText): Promise<PageWithRevisions> {
     if (change.title !== undefined && change.title.trim() === '') throw pageErrors('no-title');
     const { view } = await this.deps.log.append(account, (now) => {
       const { record } = this.get(now, id);
@@ -105,7 +109,7 @@ export class Pages {
    * Restores an earlier revision by saving its text as a new revision.
    * @throws `pages/not-found`
    */
-  async revert(account: string, view: AccountView, id: string, revision: string): Promise<Page> {
+  async revert(account: string, view: AccountView, id: string, revision: string): Promise<PageWithRevisions> {
     const { title, format, text } = getPageRevision(this.get(view, id), revision);
     return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
   }
@@ -138,7 +142,7 @@ export class Pages {
  * Returns the page's revision with the given id.
  * @throws `pages/not-found`
  */
-export function getPageRevision({ revisions }: Page, id: string): PageRevisionRecord {
+export function getPageRevision({ revisions }: PageWithRevisions, id: string): PageRevisionRecord {
   const found = revisions.find((one) => one.id === id);
   if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
   return found;

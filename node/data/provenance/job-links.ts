@@ -7,13 +7,13 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { deriveNestedCollectionId, type ElementTree } from '../collections/collection-drafts.js';
+import { type CollectionElementTree, deriveNestedCollectionId } from '../collections/collection-drafts.js';
 import { getProducingJobIds } from '../collections/traversal.js';
 import { isUploadJob } from '../datasets/job-state.js';
 import { redactJob, remapJobItemIds } from './job-references.js';
 import { findProducingJob, type HistoryItemRecord, type ReadPermissionCheck, RelatedCopyIndex } from './lineage.js';
 
-export interface CopyTarget {
+export interface HistoryItemCopyTarget {
   account: string;
   /** Id of the destination history or library folder. */
   history: string;
@@ -36,7 +36,7 @@ export class CopyProvenanceLinker {
 
   constructor(
     private readonly source: AccountView,
-    private readonly target: CopyTarget,
+    private readonly target: HistoryItemCopyTarget,
   ) {
     this.originals = new RelatedCopyIndex(source);
     this.isSameAccount = source.account === target.account;
@@ -51,7 +51,11 @@ export class CopyProvenanceLinker {
    * Returns the provenance fields for a collection's copy, and its element tree with those fields added to nested
    * collections.
    */
-  collection(original: CollectionRecord, copy: string, level: ElementTree): { fields: JsonObject; level: ElementTree } {
+  collection(
+    original: CollectionRecord,
+    copy: string,
+    level: CollectionElementTree,
+  ): { fields: JsonObject; level: CollectionElementTree } {
     const ids = new Map(original.elements.map(({ identifier, id }) => [identifier, id]));
     const isMapped =
       original.implicit && [...getProducingJobIds(this.source, original)].every((job) => this.canLink(job));

@@ -3,7 +3,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isUploadJob } from '../datasets/job-state.js';
-import type { ItemKind, ReadPermissionCheck } from './lineage.js';
+import type { HistoryItemKind, ReadPermissionCheck } from './lineage.js';
 
 /**
  * Placeholder for a job input that is restricted or was not copied. A null would mean "no input was given", and a rerun
@@ -12,7 +12,7 @@ import type { ItemKind, ReadPermissionCheck } from './lineage.js';
 export const UNAVAILABLE_INPUT_REF = { src: 'hda', id: '0000000000000000' } as const;
 
 /** Returns the replacement id for an item, or undefined to omit the item. */
-export type ItemIdMapper = (kind: ItemKind, id: string) => string | undefined;
+export type ItemIdMapper = (kind: HistoryItemKind, id: string) => string | undefined;
 
 const DEPTH_MAX = 40;
 
@@ -52,7 +52,7 @@ export function findDataReferencePaths(params: JsonObject, matches: (reference: 
 }
 
 export function remapJobItemIds(job: JobRecord, rename: ItemIdMapper, renameOutput = rename): JobRecord {
-  const outputs = (kind: ItemKind, ids: Record<string, string> = {}) =>
+  const outputs = (kind: HistoryItemKind, ids: Record<string, string> = {}) =>
     Object.fromEntries(
       Object.entries(ids).flatMap(([name, id]) => {
         const renamed = renameOutput(kind, id);
@@ -121,6 +121,6 @@ export function redactJob(
   return { ...renamed, params, outcome: { ...shown, commandLine: '' } };
 }
 
-function kindNamedBy({ src }: JsonObject): ItemKind {
+function kindNamedBy({ src }: JsonObject): HistoryItemKind {
   return src === 'hda' ? 'dataset' : 'collection';
 }

@@ -5,7 +5,7 @@ import { type ItemIdMapper, redactJob, remapJobItemIds } from './job-references.
 import { findHistoryItem, indexCopiesInHistory, type ReadPermissionCheck, type RelatedCopyIndex } from './lineage.js';
 
 /** Creates an id mapper that keeps a readable item's id, and otherwise returns the id of its closest copy. */
-export function createReadableIdMapper(
+export function createAccessibleItemIdMapper(
   mayRead: ReadPermissionCheck,
   counterparts: RelatedCopyIndex | undefined,
 ): ItemIdMapper {
@@ -22,7 +22,7 @@ export async function redactJobForReader(
   const history = view.changes?.itemsBehind(job.id).find(({ kind, id }) => mayRead(kind, id))?.history;
   const isDirect = history === undefined || (isOpen && history === job.history);
   const copies = isDirect ? undefined : await indexCopiesInHistory(view, history, mayRead);
-  return redactJob(job, createReadableIdMapper(mayRead, copies), mayRead, copies?.identifiers);
+  return redactJob(job, createAccessibleItemIdMapper(mayRead, copies), mayRead, copies?.identifiers);
 }
 
 /**

@@ -6,19 +6,19 @@ import type { AccountView, CollectionRecord, DatasetRecord } from '../../../prot
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { iterateNestedCollections } from '../collections/traversal.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
-import { COPY_DEPTH_MAX } from '../sharing/restrictions.js';
+import { COPIED_FROM_CHAIN_LENGTH_MAX } from '../sharing/restrictions.js';
 
 export type HistoryItemRecord = DatasetRecord | CollectionRecord;
-export type ItemKind = 'dataset' | 'collection';
+export type HistoryItemKind = 'dataset' | 'collection';
 /**
  * Checks whether the reader may read a record in its owner's account. `elements` means a collection and all its
  * datasets.
  */
-export type ReadPermissionCheck = (kind: ItemKind | 'job' | 'elements', id: string) => boolean;
+export type ReadPermissionCheck = (kind: HistoryItemKind | 'job' | 'elements', id: string) => boolean;
 
 type Records = Pick<AccountView, 'get'>;
 
-export function getHistoryItemKind(item: HistoryItemRecord): ItemKind {
+export function getHistoryItemKind(item: HistoryItemRecord): HistoryItemKind {
   return 'elements' in item ? 'collection' : 'dataset';
 }
 
@@ -32,7 +32,7 @@ export function findHistoryItem(view: Records, id: string): HistoryItemRecord | 
  */
 export function findProducingJob(view: Records, item: HistoryItemRecord): { job: string; output?: string } | undefined {
   let at: HistoryItemRecord | undefined = item;
-  for (let depth = 0; at !== undefined && depth < COPY_DEPTH_MAX; depth += 1) {
+  for (let depth = 0; at !== undefined && depth < COPIED_FROM_CHAIN_LENGTH_MAX; depth += 1) {
     if (at.job !== undefined) return { job: at.job, ...(at.output === undefined ? {} : { output: at.output }) };
     at = at.copiedFrom === undefined ? undefined : view.get(getHistoryItemKind(item), at.copiedFrom);
   }
@@ -43,14 +43,15 @@ export function findProducingJob(view: Records, item: HistoryItemRecord): { job:
  * Returns the item's id followed by those of its originals, nearest first, possibly in other accounts. The chains of
  * related copies end with the same id.
  */
-export function getCopyLineage(view: Records, id: string): string[] {
+export function getCopiedFromChain(view: Records, id: string): string[] {
   const ids = new Set([id]);
   let last: HistoryItemRecord | undefined;
   for (const at of ids) {
     const item = findHistoryItem(view, at);
     last = item ?? last;
     // A collection operation copies datasets, but its outputs are not substitutes for its inputs.
-    if (item?.copiedFrom !== undefined && !('made' in item) && ids.size <= COPY_DEPTH_MAX) ids.add(item.copiedFrom);
+    if (item?.copiedFrom !== undefined && !('made' in item) && ids.size <= COPIED_FROM_CHAIN_LENGTH_MAX)
+      ids.add(item.copiedFrom);
   }
   // Imported copies have no `copiedFrom`, so use their job's output as the common ancestor.
   if (last?.job !== undefined && last.output !== undefined && !('made' in last)) {
@@ -75,7 +76,7 @@ export class RelatedCopyIndex {
     if (item && 'elements' in item) for (const { identifier } of item.elements) this.identifiers.add(identifier);
     // Between equally close copies, a visible one wins over the hidden element of a collection.
     const penalty = item?.visible === false ? 0.5 : 0;
-    for (const [index, ancestor] of getCopyLineage(this.view, id).entries()) {
+    for (const [index, ancestor] of getCopiedFromChain(this.view, id).entries()) {
       const distance = index + penalty;
       if (distance < (this.nearest.get(ancestor)?.distance ?? Infinity)) this.nearest.set(ancestor, { id, distance });
     }
@@ -85,7 +86,9 @@ export class RelatedCopyIndex {
    * Returns the id of the item or its closest copy in this set. Pass `owner` if the item belongs to another account.
    */
   find(id: string, owner = this.view): string | undefined {
-    const known = this.nearest.has(id) ? id : getCopyLineage(owner, id).find((ancestor) => this.nearest.has(ancestor));
+    const known = this.nearest.has(id)
+      ? id
+      : getCopiedFromChain(owner, id).find((ancestor) => this.nearest.has(ancestor));
     return known === undefined ? undefined : this.nearest.get(known)?.id;
   }
 }

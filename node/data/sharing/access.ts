@@ -22,7 +22,7 @@ import { sharingErrors } from './errors.js';
 import { getIndirectlySharedIds } from './references.js';
 import { getRequiredRoles, isExplicitAccessGrant } from './restrictions.js';
 
-export type ItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
+export type AccessControlledItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
 
 export interface AccessRequester {
   /** The reader's own account. Undefined for an anonymous caller and for the master key. */
@@ -88,7 +88,9 @@ export function isShared(record: Omit<SharingFields, 'sharedWith'>): boolean {
   return Boolean(record.importable || record.published) && !record.deleted && !record.purged;
 }
 
-/** Identifies a sharing link. It includes the slug, so changing the slug locks out the sessions that used the old link. */
+/**
+ * Identifies a sharing link. It includes the slug, so changing the slug locks out the sessions that used the old link.
+ */
 export function getSharingLinkKey({ id = '', slug }: Pick<SharingFields, 'slug'> & { id?: string }): string {
   return id + deriveEntityId(id, 'link', slug ?? '').slice(0, 8);
 }
@@ -139,7 +141,7 @@ function isReferenced(reader: AccessRequester, view: AccountView, id: string, po
 export function mayReadItem(
   reader: AccessRequester,
   view: AccountView,
-  kind: ItemKind,
+  kind: AccessControlledItemKind,
   id: string,
   policy: NodeAccessPolicy,
 ): boolean {

@@ -5,40 +5,45 @@
  */
 
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
-import { RESTRICTIONS_PER_CALL, type RestrictionChange } from '../../../protocol/calls/account.js';
+import { DATASET_RESTRICTIONS_PER_CALL, type DatasetRestrictionChange } from '../../../protocol/calls/account.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { type ChangeWriter, getChangeWriter } from '../bulk/changes.js';
-import type { BulkStep } from '../bulk/plan.js';
+import { type BulkChangeWriter, getBulkChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeStep } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
-import { LibraryFinder, type LibraryHost } from '../libraries/library-finder.js';
+import { LibraryFinder, type LibraryNodeServices } from '../libraries/library-finder.js';
 import { LibraryWriter } from '../libraries/library-writer.js';
 import { findContainingLibrary } from './access.js';
 import type { RemoteAccounts } from './owners.js';
-import { buildRestrictionDraft, COPY_DEPTH_MAX, getRequiredRoles, isSameRoles } from './restrictions.js';
+import {
+  buildAccessRestrictionDraft,
+  COPIED_FROM_CHAIN_LENGTH_MAX,
+  getRequiredRoles,
+  isSameRoles,
+} from './restrictions.js';
 
 export interface RemoteLibraries {
-  restrictCopies(account: string, changes: RestrictionChange[]): Promise<void>;
+  restrictCopies(account: string, changes: DatasetRestrictionChange[]): Promise<void>;
 }
 
-export interface CopyRestrictionsDeps {
+export interface CopyPermissionPropagatorDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
-  libraryHost?: LibraryHost | undefined;
-  changes?: ChangeWriter;
+  libraryHost?: LibraryNodeServices | undefined;
+  changes?: BulkChangeWriter;
   otherHomes?: () => RemoteAccounts;
   elsewhere?: () => RemoteLibraries;
 }
 
-export class CopyRestrictions {
-  constructor(private readonly deps: CopyRestrictionsDeps) {}
+export class CopyPermissionPropagator {
+  constructor(private readonly deps: CopyPermissionPropagatorDeps) {}
 
   /**
    * Applies restriction changes to the copies in other users' libraries. Idempotent.
    * @throws `datasets/library-copy-open`
    */
-  async inLibraries(owner: string, changes: readonly RestrictionChange[]): Promise<void> {
+  async inLibraries(owner: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
     const { log, otherHomes } = this.deps;
     await otherHomes?.().refreshPublished();
     const libraries = await new LibraryFinder(this.deps).all(0);
@@ -58,7 +63,7 @@ export class CopyRestrictions {
     // Copies outside a library owner's log are restricted with `library.edited` entries, which need no other node.
     for (const view of libraries.filter(({ hasContributions }) => hasContributions)) {
       await new EventLoopYielder('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
-      const draftsFor = (change: RestrictionChange) =>
+      const draftsFor = (change: DatasetRestrictionChange) =>
         libraryCopies(view, change.dataset)
           .filter(({ id }) => view.contains(id))
           .flatMap((copy) => buildAddRolesDraft(view, copy, change) ?? []);
@@ -74,8 +79,8 @@ export class CopyRestrictions {
   }
 
   /** Applies restriction changes to the copies in the libraries of an account whose home is this node. */
-  async inLibrariesOf(account: string, changes: readonly RestrictionChange[]): Promise<void> {
-    await getChangeWriter(this.deps).write(account, {
+  async inLibrariesOf(account: string, changes: readonly DatasetRestrictionChange[]): Promise<void> {
+    await getBulkChangeWriter(this.deps).write(account, {
       name: 'restricting library copies',
       *steps(now) {
         yield* indexCopies(now, ['libraryFolder']);
@@ -87,14 +92,14 @@ export class CopyRestrictions {
     });
   }
 
-  private async restrictAtHomeNode(account: string, changes: RestrictionChange[]): Promise<void> {
+  private async restrictAtHomeNode(account: string, changes: DatasetRestrictionChange[]): Promise<void> {
     const { elsewhere, otherHomes } = this.deps;
     try {
       await this.inLibrariesOf(account, changes);
     } catch (error) {
       if (elsewhere === undefined || !isDomainError(error, 'log/not-home')) throw error;
-      for (let first = 0; first < changes.length; first += RESTRICTIONS_PER_CALL) {
-        await elsewhere().restrictCopies(account, changes.slice(first, first + RESTRICTIONS_PER_CALL));
+      for (let first = 0; first < changes.length; first += DATASET_RESTRICTIONS_PER_CALL) {
+        await elsewhere().restrictCopies(account, changes.slice(first, first + DATASET_RESTRICTIONS_PER_CALL));
       }
       await otherHomes?.().refresh(account, 0);
     }
@@ -105,14 +110,14 @@ export class CopyRestrictions {
  * Generates the steps that apply `access` to the owner's other copies of `datasets`. Returns the changes for
  * `inLibraries`.
  */
-export function* generateCopyRestrictions(
+export function* generateCopyPermissionSteps(
   view: AccountView,
   datasets: readonly DatasetRecord[],
   access: string[],
-): Generator<BulkStep | undefined, RestrictionChange[]> {
+): Generator<BulkChangeStep | undefined, DatasetRestrictionChange[]> {
   yield* indexCopies(view, ['history', 'libraryFolder']);
   const chosen = new Set(datasets.map(({ id }) => id));
-  const changes = new Map<string, RestrictionChange>();
+  const changes = new Map<string, DatasetRestrictionChange>();
   for (const dataset of datasets) {
     if (changes.has(dataset.id)) continue;
     const original = originalOf(view, dataset);
@@ -129,10 +134,10 @@ export function* generateCopyRestrictions(
  * Builds the entry that adds roles to a copy's restriction. Roles are never removed, as they may have been set on
  * purpose.
  */
-function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: RestrictionChange) {
+function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: DatasetRestrictionChange) {
   const own = getRequiredRoles(view, copy);
   const next = [...new Set([...own, ...access])];
-  return isSameRoles(own, next) ? undefined : buildRestrictionDraft(copy.id, next);
+  return isSameRoles(own, next) ? undefined : buildAccessRestrictionDraft(copy.id, next);
 }
 
 /**
@@ -141,7 +146,7 @@ function buildAddRolesDraft(view: AccountView, copy: DatasetRecord, { access }: 
  */
 function originalOf(view: AccountView, dataset: DatasetRecord): DatasetRecord {
   let at = dataset;
-  for (let depth = 0; depth < COPY_DEPTH_MAX && !findContainingLibrary(view, at.history); depth += 1) {
+  for (let depth = 0; depth < COPIED_FROM_CHAIN_LENGTH_MAX && !findContainingLibrary(view, at.history); depth += 1) {
     const source = view.get('dataset', at.copiedFrom ?? '');
     if (source === undefined || findContainingLibrary(view, source.history)) break;
     at = source;

@@ -4,12 +4,12 @@ import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { getCandidateLibraryIds } from '../libraries/library-finder.js';
 import { redactJob, remapJobItemIds } from '../provenance/job-references.js';
-import { createReadableIdMapper, redactJobForReader } from '../provenance/job-views.js';
+import { createAccessibleItemIdMapper, redactJobForReader } from '../provenance/job-views.js';
 import { indexCopiesInHistory, type ReadPermissionCheck } from '../provenance/lineage.js';
 import {
+  type AccessControlledItemKind,
   type AccessRequester,
   createReadPermissionCheck,
-  type ItemKind,
   mayReadDataset,
   mayReadItem,
   mayReadShareable,
@@ -22,7 +22,7 @@ import { auditRead, type OwnerLookup } from './owners.js';
  * Access-checked item lookup. Each `…Holder` method returns the view of the item's owner, or undefined if there is no
  * such item.
  */
-export class ItemAccess {
+export class AccessCheckedItemLookup {
   constructor(
     private readonly owners: Pick<OwnerLookup, 'viewWith'>,
     private readonly policy: NodeAccessPolicy,
@@ -104,7 +104,7 @@ export class ItemAccess {
     if (readsAll(reader, view) && dataset.copiedFrom === undefined) return view;
     const mayRead = this.readableBy(reader, view);
     const copies = await indexCopiesInHistory(view, dataset.history, mayRead);
-    const rename = createReadableIdMapper(mayRead, copies);
+    const rename = createAccessibleItemIdMapper(mayRead, copies);
     const rewritten = (job: JobRecord) =>
       readsAll(reader, view) ? remapJobItemIds(job, rename) : redactJob(job, rename, mayRead, copies.identifiers);
     const visible = this.visibleTo(reader, view);
@@ -116,7 +116,12 @@ export class ItemAccess {
     };
   }
 
-  private async findOwnerView(reader: AccessRequester, kind: ItemKind, id: string, createError?: () => Error) {
+  private async findOwnerView(
+    reader: AccessRequester,
+    kind: AccessControlledItemKind,
+    id: string,
+    createError?: () => Error,
+  ) {
     // The reader's own record of a library's dataset may lack the edits in other logs.
     const isInLibrary = kind === 'dataset' && reader.view && getCandidateLibraryIds(reader.view, id).length > 0;
     if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;

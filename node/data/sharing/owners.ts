@@ -15,7 +15,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { SharedRecordRef } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
-import { getCandidateLibraryIds, LibraryFinder, type LibraryHost } from '../libraries/library-finder.js';
+import { getCandidateLibraryIds, LibraryFinder, type LibraryNodeServices } from '../libraries/library-finder.js';
 import type { LibraryView } from '../libraries/library-view.js';
 import { type AccessRequester, isRecordServable, type NodeAccessPolicy } from './access.js';
 import { sharingErrors } from './errors.js';
@@ -28,7 +28,7 @@ export interface RecordWithOwner<K extends ShareableItemKind> {
   view: AccountView;
   record: RecordsByKind[K];
 }
-export type OwnedHistory = RecordWithOwner<'history'>;
+export type HistoryWithOwner = RecordWithOwner<'history'>;
 
 /** Access to the items of accounts whose home is another node. */
 export interface RemoteAccounts {
@@ -50,13 +50,15 @@ export interface RemoteAccounts {
   isForbidden?(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
   currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
-  /** Returns the accounts that share items with an account or with `PUBLISHED_INDEX_KEY`. Undefined if no peer responds. */
+  /**
+   * Returns the accounts that share items with an account or with `PUBLISHED_INDEX_KEY`. Undefined if no peer responds.
+   */
   ownersShowing?(audience: string): Promise<string[] | undefined>;
   /** Queries the member nodes for the account with a public name. */
   named?(username: string): Promise<string | undefined>;
 }
 
-export interface ListOptions {
+export interface SharedItemListOptions {
   /** Whether the list is only one part of a response, and so must not fail when other nodes are down. */
   isPart?: boolean;
 }
@@ -65,7 +67,7 @@ export interface OwnerLookupDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
   /** Looks up an account id by public name. By default, the account logs are searched. */
   named?: (username: string) => Promise<string | undefined>;
-  libraryHost?: LibraryHost | undefined;
+  libraryHost?: LibraryNodeServices | undefined;
   otherHomes?: () => RemoteAccounts;
   /** Updates the log of the owner's institution, whose roles determine who may read the owner's data. */
   refreshRights?: (owner: string) => Promise<void>;
@@ -133,12 +135,15 @@ export class OwnerLookup {
   async sharedWith<K extends ShareableItemKind>(
     kind: K,
     account: string,
-    options?: ListOptions,
+    options?: SharedItemListOptions,
   ): Promise<RecordWithOwner<K>[]> {
     return this.listedFor(kind, account, options);
   }
 
-  async published<K extends ShareableItemKind>(kind: K, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
+  async published<K extends ShareableItemKind>(
+    kind: K,
+    options?: SharedItemListOptions,
+  ): Promise<RecordWithOwner<K>[]> {
     return this.listedFor(kind, PUBLISHED_INDEX_KEY, options);
   }
 
@@ -154,10 +159,15 @@ export class OwnerLookup {
   }
 
   /**
-   * Lists the items that are published (`PUBLISHED_INDEX_KEY`) or shared with an account, omitting owners whose log may be stale.
+   * Lists the items that are published (`PUBLISHED_INDEX_KEY`) or shared with an account, omitting owners whose log may
+   * be stale.
    * @throws `sharing/unconfirmed` if the list may be empty only because nodes are not responding
    */
-  async listed(kind: RecordKind, audience: string, { isPart = false }: ListOptions = {}): Promise<SharedRecordRef[]> {
+  async listed(
+    kind: RecordKind,
+    audience: string,
+    { isPart = false }: SharedItemListOptions = {},
+  ): Promise<SharedRecordRef[]> {
     const others = this.deps.otherHomes?.();
     if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
       await (audience === PUBLISHED_INDEX_KEY ? others?.refreshPublished() : others?.refreshSharedWith(audience));
@@ -185,7 +195,7 @@ export class OwnerLookup {
   private async listedFor<K extends ShareableItemKind>(
     kind: K,
     audience: string,
-    options?: ListOptions,
+    options?: SharedItemListOptions,
   ): Promise<RecordWithOwner<K>[]> {
     const found: RecordWithOwner<K>[] = [];
     for (const { id, account } of await this.listed(kind, audience, options)) {

@@ -3,7 +3,7 @@ import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 
 /** Maximum number of `copiedFrom` links followed from a copy to its originals. */
-export const COPY_DEPTH_MAX = 100;
+export const COPIED_FROM_CHAIN_LENGTH_MAX = 100;
 
 /**
  * Returns the roles that are all required to read a dataset. A copy without its own roles inherits its original's,
@@ -14,7 +14,7 @@ export function getRequiredRoles(
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
 ): readonly string[] {
   let at: typeof record | undefined = record;
-  for (let depth = 0; at !== undefined && depth < COPY_DEPTH_MAX; depth += 1) {
+  for (let depth = 0; at !== undefined && depth < COPIED_FROM_CHAIN_LENGTH_MAX; depth += 1) {
     if (at.access !== undefined) return at.access;
     at = at.copiedFrom === undefined ? undefined : view.get('dataset', at.copiedFrom);
   }
@@ -43,7 +43,7 @@ export function isSameRoles(a: readonly string[], b: readonly string[]): boolean
 }
 
 /** The entry that changes a dataset's restriction without granting anything. */
-export function buildRestrictionDraft(id: string, access: readonly string[]): DraftEntry {
+export function buildAccessRestrictionDraft(id: string, access: readonly string[]): DraftEntry {
   return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
 }
 

@@ -22,7 +22,13 @@ import {
   mayReadShareable,
   type NodeAccessPolicy,
 } from './access.js';
-import { auditRead, type ListOptions, OwnerLookup, type OwnerLookupDeps, type RecordWithOwner } from './owners.js';
+import {
+  auditRead,
+  OwnerLookup,
+  type OwnerLookupDeps,
+  type RecordWithOwner,
+  type SharedItemListOptions,
+} from './owners.js';
 import { generateUniqueSlug, getOtherItemSlugs, isSlug } from './slugs.js';
 
 export interface ShareableItemsDeps extends OwnerLookupDeps {
@@ -103,7 +109,7 @@ export class ShareableItems<K extends ShareableItemKind> {
     return undefined;
   }
 
-  async published(reader?: AccessRequester, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
+  async published(reader?: AccessRequester, options?: SharedItemListOptions): Promise<RecordWithOwner<K>[]> {
     if (reader && !getSignedInAccount(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
     const found = await this.owners.published(this.kind, options);
     if (reader === undefined) return this.filterLocalOnly(found, undefined);
@@ -111,7 +117,7 @@ export class ShareableItems<K extends ShareableItemKind> {
   }
 
   /** Lists the items that other users have shared directly with the account. */
-  async sharedWith(account: string, options?: ListOptions): Promise<RecordWithOwner<K>[]> {
+  async sharedWith(account: string, options?: SharedItemListOptions): Promise<RecordWithOwner<K>[]> {
     return this.filterLocalOnly(await this.owners.sharedWith(this.kind, account, options), account);
   }
 

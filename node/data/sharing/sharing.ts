@@ -6,25 +6,29 @@
 
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
-import type { RestrictionChange } from '../../../protocol/calls/account.js';
+import type { DatasetRestrictionChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { getChangeWriter } from '../bulk/changes.js';
-import type { BulkStep } from '../bulk/plan.js';
+import { getBulkChangeWriter } from '../bulk/changes.js';
+import type { BulkChangeStep } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { iterateHistoryRecords } from '../histories/item-walk.js';
 import { LibraryView } from '../libraries/library-view.js';
 import { LibraryWriter } from '../libraries/library-writer.js';
 import { type AccessRequester, hasAllRequiredRoles, mayManagePermissions, type NodeAccessPolicy } from './access.js';
-import { CopyRestrictions, type CopyRestrictionsDeps, generateCopyRestrictions } from './copy-restrictions.js';
-import { buildRestrictionDraft, getRequiredRoles } from './restrictions.js';
+import {
+  CopyPermissionPropagator,
+  type CopyPermissionPropagatorDeps,
+  generateCopyPermissionSteps,
+} from './copy-restrictions.js';
+import { buildAccessRestrictionDraft, getRequiredRoles } from './restrictions.js';
 import type { ShareableItems, ShareRecipient } from './shareables.js';
 
 export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
 
 /** The result of a request to share a history. Nothing was changed unless `isShared` is true. */
-export interface ShareReport {
+export interface HistoryShareResult {
   isShared: boolean;
   /** Datasets that at least one of the new recipients cannot read. */
   closed: { id: string; name: string }[];
@@ -32,7 +36,7 @@ export interface ShareReport {
   problems: string[];
 }
 
-export interface Permissions {
+export interface DatasetPermissions {
   access: string[];
   manage: string[];
 }
@@ -40,17 +44,17 @@ export interface Permissions {
 /** Maximum number of datasets whose permissions one request may change. */
 const DATASETS_MAX = 50_000;
 
-export class Sharing {
-  readonly copies: CopyRestrictions;
+export class HistorySharingService {
+  readonly copies: CopyPermissionPropagator;
 
   constructor(
-    private readonly deps: CopyRestrictionsDeps & {
+    private readonly deps: CopyPermissionPropagatorDeps & {
       clock: Clock;
       community: NodeAccessPolicy;
       shown: Pick<ShareableItems<'history'>, 'sharing'>;
     },
   ) {
-    this.copies = new CopyRestrictions(deps);
+    this.copies = new CopyPermissionPropagator(deps);
   }
 
   /** Sets the complete list of users with whom a history is shared. Users who are not listed lose access. */
@@ -59,11 +63,11 @@ export class Sharing {
     id: string,
     people: readonly ShareRecipient[],
     option: ShareOption | undefined,
-  ): Promise<ShareReport> {
-    let report: ShareReport = { isShared: false, closed: [], accessible: 0, problems: [] };
+  ): Promise<HistoryShareResult> {
+    let report: HistoryShareResult = { isShared: false, closed: [], accessible: 0, problems: [] };
     const { community, shown } = this.deps;
     const opened = this.opened.bind(this);
-    function* steps(now: AccountView): Iterable<BulkStep | undefined> {
+    function* steps(now: AccountView): Iterable<BulkChangeStep | undefined> {
       const record = requireHistory(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
       const datasets: DatasetRecord[] = [];
@@ -87,13 +91,13 @@ export class Sharing {
       yield* opened(now, restricted, readers, option);
       yield* shown.sharing(requireHistory(now, id), people);
     }
-    await getChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
+    await getBulkChangeWriter(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
   /** Removes the restrictions from a history's datasets, before the history is made public. */
   async openDatasets(account: string, id: string): Promise<void> {
-    await getChangeWriter(this.deps).write(account, {
+    await getBulkChangeWriter(this.deps).write(account, {
       name: 'making the datasets of a history public',
       *steps(now) {
         requireHistory(now, id);
@@ -110,8 +114,8 @@ export class Sharing {
    */
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
-    let changes: RestrictionChange[] = [];
-    function* steps(now: AccountView): Iterable<BulkStep | undefined> {
+    let changes: DatasetRestrictionChange[] = [];
+    function* steps(now: AccountView): Iterable<BulkChangeStep | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [requireHistory(now, id)];
       // Restrict the histories first: this revokes the most access, and datasets created in the meantime are private
       // too.
@@ -136,9 +140,9 @@ export class Sharing {
           yield one.purged ? undefined : withAccess([one], [account])[0];
         }
       }
-      changes = yield* generateCopyRestrictions(now, datasets, [account]);
+      changes = yield* generateCopyPermissionSteps(now, datasets, [account]);
     }
-    const write = () => getChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
+    const write = () => getBulkChangeWriter(this.deps).write(account, { name: 'making histories private', steps });
     await write();
     // Repeat, because a dataset may have been created while the first change was being planned.
     await write();
@@ -150,7 +154,7 @@ export class Sharing {
    * Returns a dataset's permissions. This needs the manage permission; read access is not enough.
    * @throws `datasets/not-manageable`
    */
-  permissions(reader: AccessRequester, owner: AccountView, record: DatasetRecord): Permissions {
+  permissions(reader: AccessRequester, owner: AccountView, record: DatasetRecord): DatasetPermissions {
     if (!mayManagePermissions(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
     return permissionsOf(owner, record);
   }
@@ -165,15 +169,15 @@ export class Sharing {
     reader: AccessRequester,
     owner: AccountView,
     id: string,
-    { isPublic = false, ...change }: Partial<Permissions> & { modify?: string[]; isPublic?: boolean },
-  ): Promise<Permissions> {
+    { isPublic = false, ...change }: Partial<DatasetPermissions> & { modify?: string[]; isPublic?: boolean },
+  ): Promise<DatasetPermissions> {
     const { community } = this.deps;
-    let changes: RestrictionChange[] = [];
+    let changes: DatasetRestrictionChange[] = [];
     const libraries = new LibraryWriter(this.deps);
     const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
     const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
     const manager = { ...reader, admin: reader.admin && !isForeign };
-    const view = await getChangeWriter(target).write(owner.account, {
+    const view = await getBulkChangeWriter(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {
         const record = now.get('dataset', id);
@@ -182,7 +186,7 @@ export class Sharing {
         const { access = [] } = change;
         // The right to manage one dataset does not extend to its copies.
         const managesCopies = manager.admin || reader.view?.account === now.account;
-        if (access.length > 0 && managesCopies) changes = yield* generateCopyRestrictions(now, [record], access);
+        if (access.length > 0 && managesCopies) changes = yield* generateCopyPermissionSteps(now, [record], access);
         const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
       },
@@ -210,7 +214,7 @@ export class Sharing {
 function permissionsOf(
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'manage' | 'copiedFrom'>,
-): Permissions {
+): DatasetPermissions {
   return {
     access: [...getRequiredRoles(view, record)],
     manage: record.manage?.length ? [...record.manage] : [view.account],
@@ -226,7 +230,7 @@ function requireHistory(view: AccountView, id: string): HistoryRecord {
 function withAccess(datasets: readonly DatasetRecord[], access: string[]): DraftEntry[] {
   return datasets
     .filter((one) => one.access?.join() !== access.join())
-    .map(({ id }) => buildRestrictionDraft(id, access));
+    .map(({ id }) => buildAccessRestrictionDraft(id, access));
 }
 
 function asNull(accounts: readonly string[]): { [account: string]: null } {

@@ -32,7 +32,8 @@ export function uploadNotFound(): TusError {
  * Handles one request, and resolves once the server has stopped writing to the upload.
  *
  * `Server.handle` waits for its response to be flushed, which never happens on a closed connection. The connection's
- * `close` event comes too early, since received bytes are still being written then. The call of `end` marks the right moment.
+ * `close` event comes too early, since received bytes are still being written then. The call of `end` marks the right
+ * moment.
  */
 export function handleTusRequest(server: Server, request: IncomingMessage, response: ServerResponse): Promise<void> {
   dropEmptyMetadata(request);

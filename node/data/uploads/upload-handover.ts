@@ -6,7 +6,7 @@ import type { FileStore } from '@tus/file-store';
 import { Upload } from '@tus/server';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { uploadErrors } from '../datasets/errors.js';
 import type { UploadReservations } from './upload-reservations.js';
 import { UploadTransfer, type UploadTransferDeps } from './upload-transfer.js';
@@ -148,7 +148,9 @@ export class UploadHandover {
     }
     const arriving = coming;
     const late = () => uploadErrors('arriving', { id });
-    await within(this.deps.clock, FETCH_WAIT_MS, undefined, (limit) => raceWithAbortSignal(arriving, limit, late));
+    await runWithTimeout(this.deps.clock, FETCH_WAIT_MS, undefined, (limit) =>
+      raceWithAbortSignal(arriving, limit, late),
+    );
   }
 
   private async fetch(account: string, id: string): Promise<void> {
@@ -162,7 +164,7 @@ export class UploadHandover {
     await new Promise<void>((resolve, reject) =>
       background.run('fetch an upload from a former home node', async (signal) => {
         const take = (limit: AbortSignal) => carried.take(store, account, id, file, limit);
-        await within(clock, FETCH_TIMEOUT_MS, signal, take).then(resolve, reject);
+        await runWithTimeout(clock, FETCH_TIMEOUT_MS, signal, take).then(resolve, reject);
       }),
     );
   }

@@ -11,7 +11,7 @@ import { chmod, copyFile, readdir, readFile, rename, rm, stat, writeFile } from 
 import { join } from 'node:path';
 import type { FileStore } from '@tus/file-store';
 import { Upload } from '@tus/server';
-import { createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import { computeBlobId } from '../../../protocol/blobs/manifest.js';
@@ -20,7 +20,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { syncPath } from '../../../protocol/runtime/folders.js';
 
-type TransferredFile = NonNullable<EntryPayload<'upload.carried'>['file']>;
+type TransferredFile = NonNullable<LogEntryPayload<'upload.carried'>['file']>;
 
 export interface UploadTransferDeps {
   log: Pick<AccountLog, 'view' | 'append'>;

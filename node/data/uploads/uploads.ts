@@ -28,7 +28,8 @@ import { UploadReservations } from './upload-reservations.js';
 export interface UploadsDeps {
   clock: Clock;
   /**
-   * Clock for deciding which uploads have expired; see `JumpResistantClock`. It may lag, so timestamps come from `clock`.
+   * Clock for deciding which uploads have expired; see `JumpResistantClock`. It may lag, so timestamps come from
+   * `clock`.
    */
   expiryClock?: Pick<Clock, 'now'>;
   random: Random;
@@ -58,7 +59,7 @@ export interface UploadedFile {
 }
 
 /** URL path of the TUS endpoint, served with and without a trailing slash. */
-export const UPLOAD_PATH = '/api/upload/resumable_upload';
+export const TUS_UPLOAD_URL_PATH = '/api/upload/resumable_upload';
 /** File name suffix of a multipart upload that is still being received. */
 const PART = '.part';
 /** Days after which an unfinished or unused upload is removed. */
@@ -134,7 +135,7 @@ export class Uploads implements LifecycleService {
       { keepMs: KEEP_DAYS * DAY_MS, accountField: ACCOUNT },
     );
     this.tus = new Server({
-      path: UPLOAD_PATH,
+      path: TUS_UPLOAD_URL_PATH,
       datastore: this.store,
       maxSize: () => options.sizeMaxBytes,
       // A relative `Location` header is correct behind any proxy.

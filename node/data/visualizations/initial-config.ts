@@ -10,7 +10,7 @@ import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { DatasetInfo } from '../datasets/item-info.js';
 
 /** Dataset lookups for finding a reference genome: by id, and the newest sequence datasets of a history. */
-export interface GenomeSource {
+export interface ReferenceGenomeLookup {
   find(id: string): DatasetInfo | undefined;
   sequences(history: string): DatasetInfo[];
 }
@@ -29,7 +29,7 @@ const SEQUENCE_BYTES_MAX = 256 * 2 ** 20;
 export function buildInitialPluginConfig(
   name: string,
   facts: DatasetInfo,
-  source: GenomeSource,
+  source: ReferenceGenomeLookup,
   tables: Pick<DataTables, 'table'>,
 ): JsonObject {
   const plain = { dataset_id: facts.id };
@@ -84,7 +84,7 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 /** Finds the dataset to use as reference genome. If undefined, the browser looks up the genome by its build. */
 export function findReferenceGenome(
   facts: DatasetInfo,
-  source: GenomeSource,
+  source: ReferenceGenomeLookup,
   tables: Pick<DataTables, 'table'>,
 ): DatasetInfo | undefined {
   if (SEQUENCES.has(facts.extension)) return facts;
@@ -104,7 +104,7 @@ export function findReferenceGenome(
 }
 
 /** Finds the reference sequence among the inputs of the dataset's job, or of upstream jobs. */
-function findUpstreamReference(facts: DatasetInfo, source: GenomeSource): DatasetInfo | undefined {
+function findUpstreamReference(facts: DatasetInfo, source: ReferenceGenomeLookup): DatasetInfo | undefined {
   let upstream = [facts];
   const seen = new Set<string>();
   for (let jobs = 0; jobs < JOBS_BETWEEN_MAX && upstream.length > 0; jobs++) {
@@ -141,14 +141,14 @@ function mentionsSequence(facts: DatasetInfo, sequence: DatasetInfo): boolean {
 /**
  * Creates a reference genome lookup filtered by `mayRead`, since access to one dataset does not imply access to others.
  */
-export function createGenomeSource(
+export function createReferenceGenomeLookup(
   datasets: {
     find(view: AccountView, id: string): DatasetInfo | undefined;
     list(view: AccountView, history: string, query: object): { items: { kind: string }[] };
   },
   view: AccountView,
   mayRead: (dataset: DatasetInfo) => boolean,
-): GenomeSource {
+): ReferenceGenomeLookup {
   return {
     find: (id) => {
       const found = datasets.find(view, id);

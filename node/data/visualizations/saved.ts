@@ -2,7 +2,7 @@
  * Visualisations saved by users. Each saved configuration is a permanent revision, and the newest one is current. They
  * are stored in the owner's account log, so they move with the account.
  */
-import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type {
   AccountView,
@@ -67,7 +67,7 @@ export interface SavedVisualization {
   revisions: readonly VisualizationRevisionRecord[];
 }
 
-export type SavedVisualizationChange = Omit<EntryPayload<'visualization.updated'>, 'id'>;
+export type SavedVisualizationChange = Omit<LogEntryPayload<'visualization.updated'>, 'id'>;
 
 /** Maximum size of a visualisation's configuration, leaving space for the rest of the log entry. */
 const CONFIG_BYTES_MAX = 60 * 1024;

@@ -15,24 +15,24 @@ import {
   fetchVisualizations,
   folderOfVisualization,
   hasVisualization,
+  type PinnedVisualizationPackage,
   VISUALIZATION_ASSETS,
-  type VisualizationPin,
   visualizationsFolder,
 } from '../../remote/assets/visualization-assets.js';
 import { canPluginShowDatatype, parsePluginXml, type VisualizationPlugin } from './plugin-xml.js';
 
-export interface VisualizationsDeps {
+export interface VisualizationPluginsDeps {
   clock: Clock;
   log: Logger;
   /** Downloads the missing plugins. Tests override this. */
   fetch?: (options: FetchVisualizationsOptions) => Promise<{ fetched: number }>;
 }
 
-export interface VisualizationsOptions {
+export interface VisualizationPluginsOptions {
   /** Folders to search for plugins, in order of preference. Downloads go to the first writable one. */
   folders: readonly string[];
   /** The plugin versions to offer. Defaults to all that are known to work. */
-  pins?: readonly VisualizationPin[];
+  pins?: readonly PinnedVisualizationPackage[];
 }
 
 interface InstalledPlugin {
@@ -54,14 +54,14 @@ const UNSUPPORTED_DATATYPES: Readonly<Record<string, readonly string[]>> = {
 };
 const LOGOS = ['logo.png', 'logo.svg'];
 
-export class Visualizations implements LifecycleService {
+export class VisualizationPlugins implements LifecycleService {
   private offered: ReadonlyMap<string, InstalledPlugin> = new Map();
   private readonly background: BackgroundTasks;
-  private readonly pins: readonly VisualizationPin[];
+  private readonly pins: readonly PinnedVisualizationPackage[];
 
   constructor(
-    private readonly deps: VisualizationsDeps,
-    private readonly options: VisualizationsOptions,
+    private readonly deps: VisualizationPluginsDeps,
+    private readonly options: VisualizationPluginsOptions,
   ) {
     this.background = new BackgroundTasks({ log: deps.log });
     this.pins = options.pins ?? VISUALIZATION_ASSETS;
@@ -148,7 +148,7 @@ export class Visualizations implements LifecycleService {
     this.offered = new Map(whole);
   }
 
-  private async read(pin: VisualizationPin): Promise<InstalledPlugin | undefined> {
+  private async read(pin: PinnedVisualizationPackage): Promise<InstalledPlugin | undefined> {
     for (const folder of this.options.folders) {
       if (!(await hasVisualization(folder, pin))) continue;
       const files = join(folderOfVisualization(folder, pin), 'static');

@@ -1,5 +1,5 @@
 /** Parses a spreadsheet cell as the type of its sample sheet column. No I/O. */
-import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns.js';
+import type { SampleSheetCell, SampleSheetColumn } from '../collections/sample-sheet-columns.js';
 import { createInvalidWorkbookError } from './table.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
@@ -7,7 +7,7 @@ const DECIMAL = /^[+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+)(?:e[+-]?\d+)?$/i;
 /** Matches numbers such as `1,234` or `1.000`, whose separator may mark either decimals or thousands. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
 
-export interface CellContext {
+export interface SheetCellParseContext {
   line: number;
   /** Whether another value of the column shows that its author writes decimal commas. */
   hasDecimalCommas: boolean;
@@ -24,9 +24,9 @@ export function hasDecimalComma(text: string): boolean {
  */
 export function parseCellValue(
   value: SpreadsheetCell,
-  { name, type, optional }: SheetColumn,
-  context: CellContext,
-): SheetCell {
+  { name, type, optional }: SampleSheetColumn,
+  context: SheetCellParseContext,
+): SampleSheetCell {
   if (value === null) return null;
   const text = String(value).trim();
   if (type === 'string') return text;

@@ -37,7 +37,7 @@ const TITLES: readonly (readonly [word: string, target: WorkbookColumnType])[] =
   ),
 ];
 
-export interface RecognizedColumn extends ParsedColumn {
+export interface RecognizedWorkbookColumn extends ParsedColumn {
   /** Zero-based position of the column in the sheet. */
   index: number;
 }
@@ -50,7 +50,7 @@ export function inferColumnTypeFromTitle(title: string): WorkbookColumnType | un
 }
 
 /** Returns the columns whose titles Galaxy recognises, starting at index `from`. Other columns are the user's notes. */
-export function recognizeColumns(titles: readonly string[], from = 0): RecognizedColumn[] {
+export function recognizeColumns(titles: readonly string[], from = 0): RecognizedWorkbookColumn[] {
   const seen = new Map<WorkbookColumnType, number>();
   return titles.flatMap((title, index) => {
     const target = index < from ? undefined : inferColumnTypeFromTitle(title);

@@ -7,7 +7,7 @@ import {
   getColumnRowKey,
   isOptionalColumnTitle,
   type ParsedColumn,
-  type RecognizedColumn,
+  type RecognizedWorkbookColumn,
   recognizeColumns,
   toParsedColumn,
 } from './column-titles.js';
@@ -15,7 +15,7 @@ import { derivePairIdentifier, fillMissingIdentifiers, type IdentifierFillOption
 import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import { blankNonTitleCells, cellText, createInvalidWorkbookError, findHeader, readSheetDataRows } from './table.js';
-import { createUrlColumn, type TemplateColumn, type WorkbookTemplate } from './template.js';
+import { createUrlColumn, type WorkbookTemplate, type WorkbookTemplateColumn } from './template.js';
 
 type Schemas = components['schemas'];
 type ParsedFetchWorkbook = Schemas['ParsedFetchWorkbookForDatasets'] | Schemas['ParsedFetchWorkbookForCollections'];
@@ -51,7 +51,7 @@ export function buildUploadWorkbookTemplate(
   };
 }
 
-function collectionColumns(type: WorkbookUploadType, collectionType: FetchCollectionType): TemplateColumn[] {
+function collectionColumns(type: WorkbookUploadType, collectionType: FetchCollectionType): WorkbookTemplateColumn[] {
   const uris = collectionType.endsWith(':paired')
     ? [uri('URI 1 (Forward)'), uri('URI 2 (Reverse)')]
     : collectionType.endsWith(':paired_or_unpaired')
@@ -69,7 +69,7 @@ function collectionColumns(type: WorkbookUploadType, collectionType: FetchCollec
 }
 
 const uri = (title: string) => createUrlColumn(title, 50);
-const named = (title: string): TemplateColumn => ({ title, help: 'The name of the dataset in the history.' });
+const named = (title: string): WorkbookTemplateColumn => ({ title, help: 'The name of the dataset in the history.' });
 
 /**
  * Parses a completed upload workbook into columns and rows for the rule builder.
@@ -128,9 +128,9 @@ export function parseUploadWorkbook(sheet: Spreadsheet, fill: IdentifierFillOpti
 
 function splitPairs(
   rows: readonly Row[],
-  columns: readonly RecognizedColumn[],
-  [first, second]: readonly [RecognizedColumn, RecognizedColumn],
-  inner: RecognizedColumn | undefined,
+  columns: readonly RecognizedWorkbookColumn[],
+  [first, second]: readonly [RecognizedWorkbookColumn, RecognizedWorkbookColumn],
+  inner: RecognizedWorkbookColumn | undefined,
 ): { rows: Row[]; columns: ParsedColumn[] } {
   // If there is a checksum column for each file of the pair, merge the second column into the first.
   const sums = HASHES.flatMap((hash) => {

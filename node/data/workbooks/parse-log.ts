@@ -3,7 +3,7 @@
  * interpreted.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { getColumnRowKey, type RecognizedColumn, toParsedColumn } from './column-titles.js';
+import { getColumnRowKey, type RecognizedWorkbookColumn, toParsedColumn } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
@@ -16,7 +16,7 @@ export type WorkbookParseLog = (
 
 export function buildWorkbookParseLog(
   { contentType, delimiter }: Spreadsheet,
-  columns: readonly RecognizedColumn[],
+  columns: readonly RecognizedWorkbookColumn[],
   notes: readonly string[] = [],
 ): WorkbookParseLog {
   const isText = delimiter !== undefined;
@@ -43,5 +43,7 @@ export function buildWorkbookParseLog(
   return log.concat(notes.map((message) => ({ message, content_type: contentType })));
 }
 
-export const getRowValuesByColumnKey = (row: readonly SpreadsheetCell[], columns: readonly RecognizedColumn[]) =>
-  Object.fromEntries(columns.map((column) => [getColumnRowKey(column), row[column.index] ?? null]));
+export const getRowValuesByColumnKey = (
+  row: readonly SpreadsheetCell[],
+  columns: readonly RecognizedWorkbookColumn[],
+) => Object.fromEntries(columns.map((column) => [getColumnRowKey(column), row[column.index] ?? null]));

@@ -3,14 +3,19 @@
  * element by identifier, and has a value for each sample sheet column. Additional columns may describe the files.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { SheetColumn } from '../collections/sample-sheet-columns.js';
+import type { SampleSheetColumn } from '../collections/sample-sheet-columns.js';
 import { hasDecimalComma, parseCellValue } from './cell-value.js';
 import { recognizeColumns, toParsedColumn } from './column-titles.js';
 import { buildWorkbookParseLog, getRowValuesByColumnKey } from './parse-log.js';
 import { locateSheetColumns } from './sheet-layout.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import { blankNonTitleCells, cellText, createInvalidWorkbookError, readSheetDataRows } from './table.js';
-import { type CellValidationRule, createUrlColumn, type TemplateColumn, type WorkbookTemplate } from './template.js';
+import {
+  type CellValidationRule,
+  createUrlColumn,
+  type WorkbookTemplate,
+  type WorkbookTemplateColumn,
+} from './template.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
 type ParsedWorkbook = components['schemas']['ParsedWorkbook'];
@@ -18,7 +23,7 @@ type ParsedWorkbook = components['schemas']['ParsedWorkbook'];
 export const SAMPLE_SHEET_TYPES = ['sample_sheet', 'sample_sheet:paired', 'sample_sheet:paired_or_unpaired'] as const;
 export type SampleSheetType = (typeof SAMPLE_SHEET_TYPES)[number];
 
-interface FileColumn extends TemplateColumn {
+interface FileColumn extends WorkbookTemplateColumn {
   key: string;
 }
 
@@ -47,7 +52,7 @@ const INSTRUCTIONS = [
 export function buildSampleSheetTemplate(
   title: string,
   type: SampleSheetType,
-  columns: readonly SheetColumn[],
+  columns: readonly SampleSheetColumn[],
   rows: readonly (readonly SpreadsheetCell[])[],
 ): WorkbookTemplate {
   return {
@@ -66,9 +71,9 @@ export function buildSampleSheetTemplate(
 export function buildCollectionSheetTemplate(
   title: string,
   identifiers: readonly string[],
-  columns: readonly SheetColumn[],
+  columns: readonly SampleSheetColumn[],
 ): WorkbookTemplate {
-  const element: TemplateColumn = {
+  const element: WorkbookTemplateColumn = {
     title: 'Element Identifier',
     help: 'The name of the element in your collection. Do not change these values.',
     width: 40,
@@ -87,7 +92,7 @@ export function buildCollectionSheetTemplate(
 export function parseSampleSheetWorkbook(
   sheet: Spreadsheet,
   type: SampleSheetType,
-  columns: readonly SheetColumn[],
+  columns: readonly SampleSheetColumn[],
   named = false,
 ): ParsedWorkbook {
   const files = named ? [ELEMENT] : FILE_COLUMNS[type];
@@ -103,7 +108,7 @@ export function parseSampleSheetWorkbook(
 export function parseCollectionSheet(
   sheet: Spreadsheet,
   identifiers: ReadonlySet<string>,
-  columns: readonly SheetColumn[],
+  columns: readonly SampleSheetColumn[],
 ): ParsedWorkbook & { identifiers: string[] } {
   const { lines, key, notes } = readLines(sheet, [ELEMENT], columns);
   const named = new Set<string>();
@@ -119,7 +124,7 @@ export function parseCollectionSheet(
   return { rows, extra_columns: [], parse_log: buildWorkbookParseLog(sheet, [], notes), identifiers: [...named] };
 }
 
-function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: readonly SheetColumn[]) {
+function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: readonly SampleSheetColumn[]) {
   const { header, places, notes } = locateSheetColumns(sheet, files, columns);
   const [key = 0] = places;
   const extra = recognizeColumns(
@@ -146,12 +151,12 @@ function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: re
   return { lines, key, extra, notes: [...notes, ...table.notes] };
 }
 
-function toTemplateColumn(column: SheetColumn): TemplateColumn {
+function toTemplateColumn(column: SampleSheetColumn): WorkbookTemplateColumn {
   const rule = ruleOf(column);
   return { title: column.name, help: column.description ?? '', ...(rule ? { rule } : {}) };
 }
 
-function ruleOf({ type, restrictions }: SheetColumn): CellValidationRule | undefined {
+function ruleOf({ type, restrictions }: SampleSheetColumn): CellValidationRule | undefined {
   if (restrictions?.length) return { type: 'list', values: restrictions.map(String) };
   switch (type) {
     case 'int':

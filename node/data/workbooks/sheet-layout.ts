@@ -1,5 +1,5 @@
 /** Finds the columns of a sample sheet in a workbook by their titles. Pure. */
-import type { SheetColumn } from '../collections/sample-sheet-columns.js';
+import type { SampleSheetColumn } from '../collections/sample-sheet-columns.js';
 import { inferColumnTypeFromTitle } from './column-titles.js';
 import type { Spreadsheet } from './spreadsheet.js';
 import { createInvalidWorkbookError, findHeader, type SheetHeaderRow } from './table.js';
@@ -33,7 +33,7 @@ const SPELLINGS = [
 export function locateSheetColumns(
   sheet: Spreadsheet,
   files: readonly FileColumnTitle[],
-  columns: readonly SheetColumn[],
+  columns: readonly SampleSheetColumn[],
 ): { header: SheetHeaderRow; places: number[]; notes: string[] } {
   const wanted = [...files.map(({ title }) => title), ...columns.map(({ name }) => name)];
   const header = findHeader(sheet, (titles) => matchTitles(wanted, titles).filter((at) => at !== ABSENT).length);

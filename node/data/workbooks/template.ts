@@ -6,7 +6,7 @@ import type { Cell as WrittenCell } from 'write-excel-file/node';
 import { OPTIONAL_WORKBOOK_COLUMNS } from './column-titles.js';
 import type { SpreadsheetCell } from './xlsx-reader.js';
 
-export interface TemplateColumn {
+export interface WorkbookTemplateColumn {
   title: string;
   help: string;
   width?: number;
@@ -21,7 +21,7 @@ export type CellValidationRule =
 
 export interface WorkbookTemplate {
   title: string;
-  columns: readonly TemplateColumn[];
+  columns: readonly WorkbookTemplateColumn[];
   rows?: readonly (readonly SpreadsheetCell[])[];
   instructions: readonly string[];
   /** Whether to add a second sheet that lists the optional columns. */
@@ -36,7 +36,7 @@ const LIST_CHARS_MAX = 255;
 const SHEET_XML = 'xl/worksheets/sheet{id}.xml';
 
 /** Creates a template column for a file's URL. */
-export function createUrlColumn(title: string, width: number): TemplateColumn {
+export function createUrlColumn(title: string, width: number): WorkbookTemplateColumn {
   return {
     title,
     help: 'The URL of the file, starting with https://, ftp:// or another scheme that this Galaxy supports.',
@@ -98,7 +98,10 @@ export async function writeWorkbookTemplate({
   return writeXlsxFile(extraColumns ? [sheet, help] : [sheet], { features }).toBuffer();
 }
 
-function buildInstructionCells(columns: readonly TemplateColumn[], instructions: readonly string[]): WrittenCell[][] {
+function buildInstructionCells(
+  columns: readonly WorkbookTemplateColumn[],
+  instructions: readonly string[],
+): WrittenCell[][] {
   return [
     [],
     [bold('Instructions')],

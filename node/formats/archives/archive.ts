@@ -13,14 +13,14 @@ import { readTarFiles, type TarFile } from './tar.js';
 import { UnreadableArchiveError } from './unreadable-archive-error.js';
 import { readZipFiles } from './zip.js';
 
-export interface ArchivedFile {
+export interface ExtractedArchiveFile {
   /** Path inside the archive, with forward slashes. */
   path: string;
   /** Path of the extracted file on disk. */
   file: string;
 }
 
-export interface ArchiveOptions {
+export interface UnpackArchiveOptions {
   /** Existing folder into which the files are extracted. */
   folder: string;
   filesMax: number;
@@ -40,9 +40,9 @@ const MANIFEST_BYTES_MAX = 64 * 2 ** 20;
  */
 export async function unpackArchive(
   file: string,
-  { folder, filesMax, write }: ArchiveOptions,
-): Promise<ArchivedFile[]> {
-  const files: ArchivedFile[] = [];
+  { folder, filesMax, write }: UnpackArchiveOptions,
+): Promise<ExtractedArchiveFile[]> {
+  const files: ExtractedArchiveFile[] = [];
   for await (const { path, content } of await readArchiveFiles(file)) {
     const parts = path.split('/').filter((part) => part !== '' && part !== '.');
     if (parts.length === 0 || MACOS_METADATA.test(parts.join('/'))) continue;
@@ -75,7 +75,7 @@ function isTar(head: Buffer): boolean {
 }
 
 /** Strips the top-level folder from the paths, if all files are in the same one. */
-export function stripCommonRootFolder(files: readonly ArchivedFile[]): ArchivedFile[] {
+export function stripCommonRootFolder(files: readonly ExtractedArchiveFile[]): ExtractedArchiveFile[] {
   const root = files[0]?.path.split('/')[0];
   const isCommonRoot = files.every(({ path }) => path.startsWith(`${root}/`));
   return isCommonRoot
@@ -89,7 +89,7 @@ const ALGORITHMS = ['sha512', 'sha256', 'sha1', 'md5'] as const;
  * Verifies a BagIt bag against its manifest, and returns its payload files.
  * @throws A plain `Error` with a message for the user
  */
-export async function readBagItPayload(all: readonly ArchivedFile[]): Promise<ArchivedFile[]> {
+export async function readBagItPayload(all: readonly ExtractedArchiveFile[]): Promise<ExtractedArchiveFile[]> {
   const files = all.some(({ path }) => path === 'bagit.txt') ? all : stripCommonRootFolder(all);
   const byPath = new Map(files.map((one) => [one.path, one.file]));
   if (!byPath.has('bagit.txt')) throw new Error('The archive is not a BagIt bag: it has no bagit.txt file.');

@@ -1,7 +1,7 @@
 /**
- * Reads ustar, pax, GNU and v7 archives, and writes ustar and pax. `tar-stream` codes the headers; this module steps from one
- * header to the next. The library's `extract` stream is not used, because it cannot seek or run synchronously, and it reads past
- * the end-of-archive marker. See docs/design/decisions/057-archive-libraries.md.
+ * Reads ustar, pax, GNU and v7 archives, and writes ustar and pax. `tar-stream` codes the headers; this module steps
+ * from one header to the next. The library's `extract` stream is not used, because it cannot seek or run synchronously,
+ * and it reads past the end-of-archive marker. See docs/design/decisions/057-archive-libraries.md.
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
 
@@ -121,8 +121,8 @@ export function computeTarLength(members: Iterable<Pick<TarMember, 'path' | 'siz
 }
 
 /**
- * Steps through the headers of an archive without doing I/O, so that streams, files and buffers share one parser. Until `isDone`,
- * the caller reads `length` bytes at `offset` and passes them to `advance`.
+ * Steps through the headers of an archive without doing I/O, so that streams, files and buffers share one parser. Until
+ * `isDone`, the caller reads `length` bytes at `offset` and passes them to `advance`.
  */
 export class TarCursor {
   offset = 0;

@@ -1,6 +1,6 @@
 /**
- * Builds the BAI index of a coordinate-sorted BAM file, after sections 4 and 5 of the SAM specification. Jobs run samtools for
- * this, but an import runs no job, and a program must not read a user's file outside a job's sandbox.
+ * Builds the BAI index of a coordinate-sorted BAM file, after sections 4 and 5 of the SAM specification. Jobs run
+ * samtools for this, but an import runs no job, and a program must not read a user's file outside a job's sandbox.
  */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';

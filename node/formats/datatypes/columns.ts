@@ -7,7 +7,7 @@ import { readCsvRow } from './sniffing/csv.js';
 
 export type ColumnType = 'int' | 'float' | 'list' | 'str';
 
-export interface TableLayout {
+export interface DelimitedTextFormat {
   delimiter: string;
   /** Matches comment lines, which are not data rows. */
   comment: RegExp;
@@ -36,7 +36,7 @@ export function typeOfField(field: string, delimiter: string): ColumnType | unde
 /**
  * Detects the column count, types and names from the start of a table. If `truncated`, the last line may be incomplete.
  */
-export function columnMetadata(text: string, truncated: boolean, form: TableLayout): JsonObject {
+export function columnMetadata(text: string, truncated: boolean, form: DelimitedTextFormat): JsonObject {
   const { delimiter } = form;
   const seen = new ColumnTypeTracker(delimiter);
   let first: ColumnTypeTracker | undefined;
@@ -71,7 +71,7 @@ export function columnMetadata(text: string, truncated: boolean, form: TableLayo
 }
 
 /** Whether a row is the header. As in Galaxy, the file's first line is; a row after comments must contain only text. */
-function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: TableLayout): boolean {
+function isHeader(fields: readonly string[], isFirst: boolean, { header, delimiter }: DelimitedTextFormat): boolean {
   if (header !== 'perhaps') return header === 'always';
   return isFirst || (fields.length > 1 && fields.every((field) => typeOfField(field, delimiter) === 'str'));
 }
@@ -108,7 +108,7 @@ interface Row {
 export function* iterateTableRows(
   text: string,
   truncated: boolean,
-  { delimiter, comment }: TableLayout,
+  { delimiter, comment }: DelimitedTextFormat,
 ): Generator<Row> {
   const plain = text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
   let isFirst = true;

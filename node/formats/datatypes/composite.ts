@@ -4,7 +4,7 @@
  */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-export interface CompositeFile {
+export interface CompositeDatatypeFile {
   /** The file name, in which `%s` is replaced by the base name chosen at upload. */
   name: string;
   description: string;
@@ -41,11 +41,11 @@ const TYPES: Record<string, string[]> = {
 const KNOWN = new Map(Object.entries(TYPES).map(([extension, lines]) => [extension, lines.map(parsed)]));
 
 /** Returns a composite datatype's files in upload form order, or undefined if the datatype is not composite. */
-export function compositeFiles(extension: string): readonly CompositeFile[] | undefined {
+export function compositeFiles(extension: string): readonly CompositeDatatypeFile[] | undefined {
   return KNOWN.get(extension);
 }
 
-function parsed(line: string): CompositeFile {
+function parsed(line: string): CompositeDatatypeFile {
   const [, name = '', marks = '', description = ''] = /^([^!?:]+)([!?]*): (.*)$/.exec(line) ?? [];
   return { name, description, optional: marks.includes('?'), isBinary: !marks.includes('!') };
 }
@@ -55,7 +55,7 @@ function parsed(line: string): CompositeFile {
  * there are too many or a required one is missing.
  */
 export function matchCompositeFiles(
-  files: readonly CompositeFile[],
+  files: readonly CompositeDatatypeFile[],
   given: readonly string[],
   base: string,
 ): { names: string[] } | { problem: string } {
@@ -70,7 +70,7 @@ export function matchCompositeFiles(
     return found;
   });
   const all = chosen.map((found) => {
-    const file = found ?? ([...free][0] as CompositeFile);
+    const file = found ?? ([...free][0] as CompositeDatatypeFile);
     free.delete(file);
     return file;
   });

@@ -20,7 +20,7 @@ export interface Datatype {
 }
 
 /** Limits on how much of a file is read to count lines. Beyond them, the file size is shown instead. */
-export interface InspectLimits {
+export interface FileInspectionLimits {
   /** Maximum size of a file whose lines are counted. */
   countedBytesMax: number;
   /** Maximum decompressed size for counting lines, since a small gzip file can expand to terabytes. */
@@ -32,7 +32,7 @@ export interface InspectLimits {
 }
 
 /** The result of inspecting a file's content. */
-export interface Inspection {
+export interface FileInspectionResult {
   extension: string;
   state: 'ok' | 'empty';
   peek: string;
@@ -54,5 +54,5 @@ export interface Datatypes {
    * Computes a file's peek, counts and column metadata. Sniffs the datatype first if `extension` is `auto` or
    * `_sniff_`.
    */
-  inspect(file: string, extension: string, limits?: InspectLimits): Promise<Inspection>;
+  inspect(file: string, extension: string, limits?: FileInspectionLimits): Promise<FileInspectionResult>;
 }

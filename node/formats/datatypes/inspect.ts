@@ -11,8 +11,8 @@ import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js
 import { decompressFile, type StreamCompression } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
 import { BAM_HEADER_BYTES, bamMetadata } from './bam-header.js';
-import { columnMetadata, type TableLayout } from './columns.js';
-import type { Inspection, InspectLimits } from './datatypes.js';
+import { columnMetadata, type DelimitedTextFormat } from './columns.js';
+import type { FileInspectionLimits, FileInspectionResult } from './datatypes.js';
 import { detectIntervalColumns } from './interval-columns.js';
 import { LineCounter, type LineCounts } from './line-counts.js';
 import {
@@ -26,7 +26,7 @@ import { detectCsvDelimiter } from './sniffing/csv.js';
 import { type DetectedTextEncoding, decodeText, detectTextEncoding, transcodeToUtf8 } from './text-encoding.js';
 import { vcfMetadata } from './vcf-header.js';
 
-export const INSPECT_DEFAULTS: InspectLimits = {
+export const DEFAULT_FILE_INSPECTION_LIMITS: FileInspectionLimits = {
   countedBytesMax: 16 * 1024 ** 3,
   decompressedBytesMax: 1024 ** 3,
 };
@@ -40,13 +40,17 @@ const PEEK_LINES = 5;
 const PEEK_LINE_CHARS = 256;
 const PEEK_BYTES_MAX = 4096;
 
-export interface DatatypeLineage {
+export interface DatatypeWithAncestors {
   extension: string;
   /** The datatype and its ancestors. For a compressed type (`bed.gz`), those of its uncompressed form (`bed`). */
   lineage: readonly string[];
 }
 
-export async function inspectFile(file: string, kind: DatatypeLineage, options: InspectLimits): Promise<Inspection> {
+export async function inspectFile(
+  file: string,
+  kind: DatatypeWithAncestors,
+  options: FileInspectionLimits,
+): Promise<FileInspectionResult> {
   const { size } = await stat(file);
   const { extension } = kind;
   if (size === 0) return { extension, state: 'empty', peek: '', blurb: 'empty', metadata: {} };
@@ -108,7 +112,7 @@ function readStart(
 }
 
 /** Returns a datatype's delimiter, comment and header conventions, or undefined if it is not tabular. */
-function tableForm(is: (type: string) => boolean, text: string): TableLayout | undefined {
+function tableForm(is: (type: string) => boolean, text: string): DelimitedTextFormat | undefined {
   if (is('csv')) return { delimiter: detectCsvDelimiter(text), comment: /^#/, header: 'always' };
   if (is('sam')) return { delimiter: '\t', comment: /^@/, header: 'never' };
   if (is('interval')) return { delimiter: '\t', comment: /^(?:#|track\b|browser\b)/, header: 'never' };
@@ -117,7 +121,7 @@ function tableForm(is: (type: string) => boolean, text: string): TableLayout | u
   return is('tabular') ? { delimiter: '\t', comment: /^#/, header: 'perhaps' } : undefined;
 }
 
-function binaryPeek({ extension }: DatatypeLineage): string {
+function binaryPeek({ extension }: DatatypeWithAncestors): string {
   return extension === 'data' || extension === 'binary' ? 'binary data' : `${extension} file`;
 }
 
@@ -171,7 +175,7 @@ interface CountOptions {
 async function countLines(
   file: string,
   { packing, form, size, comment }: CountOptions,
-  options: InspectLimits,
+  options: FileInspectionLimits,
 ): Promise<{ counts?: LineCounts; fault?: string }> {
   if (size > options.countedBytesMax) return {};
   const counter = new LineCounter(comment);

@@ -1,7 +1,7 @@
 /** The error for a file that could not be inspected. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const inspectionErrors = defineErrors('datasets', {
+export const fileInspectionErrors = defineErrors('datasets', {
   'not-seen': {
     kind: 'unavailable',
     say: 'The content of this dataset could not be inspected: {reason}.',

@@ -5,19 +5,19 @@
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
-import type { Datatypes, Inspection, InspectLimits } from './datatypes.js';
-import { inspectionErrors } from './inspection-error.js';
+import type { Datatypes, FileInspectionLimits, FileInspectionResult } from './datatypes.js';
+import { fileInspectionErrors } from './inspection-error.js';
 import { detectCompression, readPrefix } from './prefix.js';
 
-export interface InspectionRequest {
+export interface FileInspectionRequest {
   file: string;
   /** Options for a full inspection. If absent, the datatype is only sniffed. */
-  inspect?: { extension: string; limits: InspectLimits | undefined };
+  inspect?: { extension: string; limits: FileInspectionLimits | undefined };
 }
 
-export type InspectionResponse = { extension: string } | { inspection: Inspection } | { fault: string };
+export type FileInspectionResponse = { extension: string } | { inspection: FileInspectionResult } | { fault: string };
 
-export interface InspectionThreadOptions {
+export interface FileInspectionThreadOptions {
   /** The thread's script; by default look-main.js beside this file. */
   entry?: string;
   wallMs?: number;
@@ -33,16 +33,19 @@ type Inspector = Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 /** Wraps `datatypes` so that large files are handled in a worker thread. Its methods can throw `datasets/not-seen`. */
 export function createThreadedInspector(
   { datatypes, clock }: { datatypes: Inspector; clock: Pick<Clock, 'after'> },
-  { entry = fileURLToPath(new URL('./look-main.js', import.meta.url)), wallMs = WALL_MS }: InspectionThreadOptions = {},
+  {
+    entry = fileURLToPath(new URL('./look-main.js', import.meta.url)),
+    wallMs = WALL_MS,
+  }: FileInspectionThreadOptions = {},
 ): Inspector {
-  const thread = new WorkerThreadQueue<InspectionRequest, InspectionResponse>(
+  const thread = new WorkerThreadQueue<FileInspectionRequest, FileInspectionResponse>(
     { clock },
     { entry, wallMs, resourceLimits: RESOURCES },
   );
-  const send = async (request: InspectionRequest) => {
+  const send = async (request: FileInspectionRequest) => {
     const response = await thread.ask(request);
-    if (typeof response === 'string') throw inspectionErrors('not-seen', { reason: response });
-    if ('fault' in response) throw inspectionErrors('not-seen', { reason: response.fault });
+    if (typeof response === 'string') throw fileInspectionErrors('not-seen', { reason: response });
+    if ('fault' in response) throw fileInspectionErrors('not-seen', { reason: response.fault });
     return response;
   };
   return {

@@ -3,11 +3,11 @@
 import { parentPort } from 'node:worker_threads';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import { createDatatypes } from './datatype-registry.js';
-import type { InspectionRequest, InspectionResponse } from './inspection-thread.js';
+import type { FileInspectionRequest, FileInspectionResponse } from './inspection-thread.js';
 
 const datatypes = createDatatypes();
 
-async function handle({ file, inspect }: InspectionRequest): Promise<InspectionResponse> {
+async function handle({ file, inspect }: FileInspectionRequest): Promise<FileInspectionResponse> {
   try {
     if (inspect === undefined) return { extension: await datatypes.sniff(file) };
     return { inspection: await datatypes.inspect(file, inspect.extension, inspect.limits) };
@@ -16,4 +16,4 @@ async function handle({ file, inspect }: InspectionRequest): Promise<InspectionR
   }
 }
 
-parentPort?.on('message', async (request: InspectionRequest) => parentPort?.postMessage(await handle(request)));
+parentPort?.on('message', async (request: FileInspectionRequest) => parentPort?.postMessage(await handle(request)));

@@ -4,7 +4,7 @@ import { DATATYPE_TABLE } from './datatypes-table.js';
 import { detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
 import { createLimitedBufferReader, createLimitedFileReader, type LimitedFileReader } from './sniffing/file-window.js';
 import { readHdf5Tree } from './sniffing/hdf5-tree.js';
-import { FileSample, type FileSampleParts } from './sniffing/sample.js';
+import { SniffedFileSample, type SniffedFileSampleParts } from './sniffing/sample.js';
 import { sniffCompressed, sniffSample } from './sniffing/sniff-sample.js';
 import { sqliteTables } from './sniffing/sqlite-tables.js';
 import { tarMembers } from './sniffing/tar-members.js';
@@ -24,7 +24,7 @@ export async function sniffFile(file: string): Promise<string> {
   return DATATYPE_TABLE.some(({ extension }) => extension === inner) ? inner : name;
 }
 
-async function readSample(file: string): Promise<FileSample> {
+async function readSample(file: string): Promise<SniffedFileSample> {
   const { bytes, truncated } = await readPrefix(file);
   const handle = await open(file, 'r');
   try {
@@ -32,13 +32,13 @@ async function readSample(file: string): Promise<FileSample> {
     const tail = Buffer.alloc(Math.min(TAIL_BYTES, size));
     await handle.read(tail, 0, tail.length, size - tail.length);
     const outside = { bytes, truncated, size, tail };
-    if (isZip(bytes)) return new FileSample({ ...outside, packing: 'zip', members: await zipMembers(file) });
+    if (isZip(bytes)) return new SniffedFileSample({ ...outside, packing: 'zip', members: await zipMembers(file) });
     const packing = detectCompression(bytes);
     if (packing === undefined) return await addStructure(outside, createLimitedFileReader(handle));
-    if (packing === 'xz') return new FileSample({ ...outside, packing });
+    if (packing === 'xz') return new SniffedFileSample({ ...outside, packing });
     const inner = await readDecompressedPrefix(file, packing);
     // Decompression failed, so the magic bytes were a coincidence. Sniff the raw bytes.
-    if (inner === undefined) return new FileSample(outside);
+    if (inner === undefined) return new SniffedFileSample(outside);
     return await addStructure({ ...outside, ...inner, packing }, createLimitedBufferReader(inner.bytes));
   } finally {
     await handle.close();
@@ -50,14 +50,14 @@ function isZip(bytes: Buffer): boolean {
 }
 
 /** Builds a sample with the tar members, HDF5 tree or SQLite tables of the file. Corrupt structures are omitted. */
-async function addStructure(parts: FileSampleParts, window: LimitedFileReader): Promise<FileSample> {
-  const sample = new FileSample(parts);
-  if (sample.has(257, 'ustar')) return new FileSample({ ...parts, members: await tarMembers(window) });
+async function addStructure(parts: SniffedFileSampleParts, window: LimitedFileReader): Promise<SniffedFileSample> {
+  const sample = new SniffedFileSample(parts);
+  if (sample.has(257, 'ustar')) return new SniffedFileSample({ ...parts, members: await tarMembers(window) });
   if (sample.has(0, '\x89HDF\r\n\x1a\n')) {
-    return new FileSample({ ...parts, tree: await readHdf5Tree(window).catch(() => undefined) });
+    return new SniffedFileSample({ ...parts, tree: await readHdf5Tree(window).catch(() => undefined) });
   }
   if (sample.has(0, 'SQLite format 3\0')) {
-    return new FileSample({ ...parts, tables: await sqliteTables(window).catch(() => undefined) });
+    return new SniffedFileSample({ ...parts, tables: await sqliteTables(window).catch(() => undefined) });
   }
   return sample;
 }

@@ -4,7 +4,7 @@ import type { FileValidationResult } from '../../../protocol/account/content.js'
 import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { decompressFile, hasBgzfEndMarker } from '../archives/decompress.js';
 import { UnreadableArchiveError } from '../archives/unreadable-archive-error.js';
-import type { DatatypeLineage } from './inspect.js';
+import type { DatatypeWithAncestors } from './inspect.js';
 import { COMPRESSION_HEAD_BYTES, detectCompression, readDecompressedPrefix, readPrefix } from './prefix.js';
 
 /** Maximum line length to validate, chosen to exceed the longest sequencing reads. */
@@ -21,7 +21,7 @@ class TooLong extends Error {}
 /** Validates a file against its datatype. The state is `unknown` if `bytesMax` is reached without finding a problem. */
 export async function validateFile(
   file: string,
-  { extension, lineage }: DatatypeLineage,
+  { extension, lineage }: DatatypeWithAncestors,
   bytesMax: number,
 ): Promise<FileValidationResult> {
   const isBam = extension === 'bam' || extension.endsWith('.bam');

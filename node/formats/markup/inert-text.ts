@@ -1,7 +1,7 @@
 /**
- * Protects the API fields that hold users' text and that Galaxy's client renders as HTML. Text with active markup is escaped
- * as a whole, and all other text stays as it is, because scripts compare names. An HTML sanitiser would lose parts of the
- * text, and would take more than linear time for each row of a list.
+ * Protects the API fields that hold users' text and that Galaxy's client renders as HTML. Text with active markup is
+ * escaped as a whole, and all other text stays as it is, because scripts compare names. An HTML sanitiser would lose
+ * parts of the text, and would take more than linear time for each row of a list.
  */
 
 const TAG_START = /<[a-z]/i;
@@ -27,7 +27,10 @@ export function escapeActiveMarkup(text: string | null): string | null {
   return text !== null && isActive(text) ? text.replaceAll('&', '&amp;').replaceAll('<', '&lt;') : text;
 }
 
-/** The inverse of `escapeActiveMarkup`, for requests: an edit form sends back what it received, and must not change what is stored. */
+/**
+ * The inverse of `escapeActiveMarkup`, for requests: an edit form sends back what it received, and must not change what
+ * is stored.
+ */
 export function unescapeActiveMarkup(text: string): string {
   const original = text.replaceAll('&lt;', '<').replaceAll('&amp;', '&');
   return escapeActiveMarkup(original) === text ? original : text;

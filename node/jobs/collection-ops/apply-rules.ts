@@ -7,27 +7,27 @@ import { InputBudget } from '../../../protocol/runtime/input/limits.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import {
-  invalidOperationError,
-  type OperationElement,
-  type OperationInputs,
-  type OperationResult,
+  type CollectionOpElement,
+  type CollectionOpInputs,
+  type CollectionOpResult,
+  invalidCollectionOpError,
   parseTagCells,
   sortedBy,
 } from './elements.js';
 import {
-  applyRules,
-  RULES_MAX,
-  type RuleRowSource,
-  type RuleSet,
-  type RuleTableRow,
-  ruleSetSchema,
+  applyRuleBuilderRules,
+  RULE_BUILDER_RULES_MAX,
+  type RuleBuilderRow,
+  type RuleBuilderRowSource,
+  type RuleBuilderRuleSet,
+  ruleBuilderRuleSetSchema,
 } from './rule-set.js';
 
-interface DatasetSource extends RuleRowSource {
+interface DatasetSource extends RuleBuilderRowSource {
   dataset: DatasetRecord;
 }
 
-type Group = Map<string, OperationElement | Group>;
+type Group = Map<string, CollectionOpElement | Group>;
 
 const FORWARD = new Set(['f', '1', 'r1', 'forward']);
 const REVERSE = new Set(['r', '2', 'r2', 'reverse']);
@@ -38,18 +38,18 @@ const PAIR_RANKS = ['paired', 'paired_or_unpaired'];
  * Parses and validates a rule set.
  * @throws `operations/impossible`
  */
-export function parseRuleSet(value: JsonValue): RuleSet {
+export function parseRuleSet(value: JsonValue): RuleBuilderRuleSet {
   const given = typeof value === 'string' ? parseRulesJson(value) : value;
-  const { data, problem } = validateWithSchema(ruleSetSchema, given);
+  const { data, problem } = validateWithSchema(ruleBuilderRuleSetSchema, given);
   if (problem === undefined) return data;
   const rules = isObject(given) && Array.isArray(given.rules) ? given.rules : [];
-  throw invalidOperationError((ruleProblem(rules) ?? formatSchemaProblem(problem, 'the rules')).replace(/\.$/, ''));
+  throw invalidCollectionOpError((ruleProblem(rules) ?? formatSchemaProblem(problem, 'the rules')).replace(/\.$/, ''));
 }
 
 /** Describes the first invalid rule by its number and type, as the Rule Builder lists them. */
 function ruleProblem(rules: readonly JsonValue[]): string | undefined {
-  const schema = ruleSetSchema.shape.rules.element;
-  for (const [index, rule] of rules.slice(0, RULES_MAX).entries()) {
+  const schema = ruleBuilderRuleSetSchema.shape.rules.element;
+  for (const [index, rule] of rules.slice(0, RULE_BUILDER_RULES_MAX).entries()) {
     const { problem } = validateWithSchema(schema, rule);
     if (problem === undefined) continue;
     const type = isObject(rule) && typeof rule.type === 'string' ? rule.type.slice(0, 100) : 'without a type';
@@ -61,20 +61,20 @@ function ruleProblem(rules: readonly JsonValue[]): string | undefined {
 
 function parseRulesJson(text: string): JsonValue {
   const value = parseNestedJson(text, 'The JSON of the rules');
-  if (value === undefined) throw invalidOperationError('the rules are not valid JSON');
+  if (value === undefined) throw invalidCollectionOpError('the rules are not valid JSON');
   return value as JsonValue;
 }
 
 /** Returns the collection type, such as `list:paired`, that the mapping's identifier columns produce. */
-export function collectionTypeFromRules({ mapping }: RuleSet): string {
+export function collectionTypeFromRules({ mapping }: RuleBuilderRuleSet): string {
   const ranks = (columnsOf(mapping, 'list_identifiers') ?? []).map(() => 'list');
   const pairs = pairsOf(mapping);
   if (pairs) ranks.push(pairs.rank);
-  if (ranks.length === 0) throw invalidOperationError('the rules do not define a column for the list identifiers');
+  if (ranks.length === 0) throw invalidCollectionOpError('the rules do not define a column for the list identifiers');
   return ranks.join(':');
 }
 
-export function applyRulesToCollection(inputs: OperationInputs): OperationResult {
+export function applyRulesToCollection(inputs: CollectionOpInputs): CollectionOpResult {
   const rules = parseRuleSet(inputs.value('rules'));
   const { mapping } = rules;
   const pairs = pairsOf(mapping);
@@ -82,7 +82,7 @@ export function applyRulesToCollection(inputs: OperationInputs): OperationResult
   collectionTypeFromRules(rules);
   const root: Group = new Map();
   const budget = new InputBudget('rules', 'The result of the rules');
-  for (const row of applyRules(rules, sourcesOf(inputs.elements('input')))) {
+  for (const row of applyRuleBuilderRules(rules, sourcesOf(inputs.elements('input')))) {
     const names = identifierColumns.map((at) => cellOf(row, at));
     const last = pairs ? parsePairIndicator(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
     let group = root;
@@ -94,7 +94,7 @@ export function applyRulesToCollection(inputs: OperationInputs): OperationResult
       group = inner;
     }
     if (group.has(last))
-      throw invalidOperationError(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
+      throw invalidCollectionOpError(`two datasets would have the same identifier "${[...names, last].join('", "')}"`);
     const tags = tagsOf(row, mapping, budget);
     for (const text of [...names, last]) budget.spend('characters', text.length);
     group.set(last, { identifier: last, dataset: row.source.dataset, tags });
@@ -102,21 +102,24 @@ export function applyRulesToCollection(inputs: OperationInputs): OperationResult
   return { collections: { output: elementsOf(root, pairs?.rank) } };
 }
 
-function columnsOf(mapping: RuleSet['mapping'], type: string): number[] | undefined {
+function columnsOf(mapping: RuleBuilderRuleSet['mapping'], type: string): number[] | undefined {
   return mapping.findLast((one) => one.type === type)?.columns;
 }
 
 /** Returns the innermost collection type and its indicator column, if the mapping creates pairs. */
-function pairsOf(mapping: RuleSet['mapping']): { rank: string; column: number } | undefined {
+function pairsOf(mapping: RuleBuilderRuleSet['mapping']): { rank: string; column: number } | undefined {
   const [rank, other] = PAIR_RANKS.filter((one) => columnsOf(mapping, `${one}_identifier`));
   if (rank === undefined) return undefined;
   const [column] = columnsOf(mapping, `${rank}_identifier`) ?? [];
   if (column === undefined || other)
-    throw invalidOperationError('the mapping must name one column as the paired-end indicator');
+    throw invalidCollectionOpError('the mapping must name one column as the paired-end indicator');
   return { rank, column };
 }
 
-function sourcesOf(elements: readonly OperationElement[], above?: Omit<RuleRowSource, 'tags'>): DatasetSource[] {
+function sourcesOf(
+  elements: readonly CollectionOpElement[],
+  above?: Omit<RuleBuilderRowSource, 'tags'>,
+): DatasetSource[] {
   return elements.flatMap((one, index) => {
     const here = {
       identifiers: [...(above?.identifiers ?? []), one.identifier],
@@ -128,10 +131,10 @@ function sourcesOf(elements: readonly OperationElement[], above?: Omit<RuleRowSo
   });
 }
 
-function cellOf({ cells }: RuleTableRow<unknown>, at: number): string {
+function cellOf({ cells }: RuleBuilderRow<unknown>, at: number): string {
   const cell = cells[at];
   if (cell === undefined)
-    throw invalidOperationError(`the mapping uses column ${at + 1}, but the table has only ${cells.length}`);
+    throw invalidCollectionOpError(`the mapping uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
@@ -140,13 +143,17 @@ function parsePairIndicator(written: string, rank: string): string {
   if (FORWARD.has(side)) return 'forward';
   if (REVERSE.has(side)) return 'reverse';
   if (UNPAIRED.has(side) && rank !== 'paired') return 'unpaired';
-  throw invalidOperationError(
+  throw invalidCollectionOpError(
     `"${written}" is not a valid paired-end indicator: use F, R, 1, 2, R1, R2, forward or reverse`,
   );
 }
 
 /** As in Galaxy, a copy has only the tags that the mapping gives it, and none of the original's. */
-function tagsOf(row: RuleTableRow<DatasetSource>, mapping: RuleSet['mapping'], budget: InputBudget): string[] {
+function tagsOf(
+  row: RuleBuilderRow<DatasetSource>,
+  mapping: RuleBuilderRuleSet['mapping'],
+  budget: InputBudget,
+): string[] {
   const cells = (type: string) => (columnsOf(mapping, type) ?? []).flatMap((at) => cellOf(row, at) || []);
   const written = [...cells('group_tags').map((cell) => `group:${cell}`), ...cells('tags')];
   for (const { length } of written) budget.spend('characters', length);
@@ -155,16 +162,16 @@ function tagsOf(row: RuleTableRow<DatasetSource>, mapping: RuleSet['mapping'], b
   return tags;
 }
 
-function elementsOf(group: Group, pairRank: string | undefined, name = 'the result'): OperationElement[] {
+function elementsOf(group: Group, pairRank: string | undefined, name = 'the result'): CollectionOpElement[] {
   const elements = Array.from(
     group,
-    ([identifier, one]): OperationElement =>
+    ([identifier, one]): CollectionOpElement =>
       one instanceof Map ? { identifier, elements: elementsOf(one, pairRank, `"${identifier}"`) } : one,
   );
   const [first] = elements;
   if (pairRank === undefined || first === undefined || 'elements' in first) return elements;
   if (pairRank !== 'paired' && elements.length === 1) return [{ ...first, identifier: 'unpaired' }];
-  if (group.has('unpaired')) throw invalidOperationError(`${name} would have both paired and unpaired datasets`);
+  if (group.has('unpaired')) throw invalidCollectionOpError(`${name} would have both paired and unpaired datasets`);
   // The forward dataset comes first, whatever the order of the rows.
   return sortedBy(elements, ({ identifier }) => identifier);
 }

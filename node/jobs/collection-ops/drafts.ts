@@ -14,20 +14,20 @@ import {
 import {
   buildElementTreeDrafts,
   buildSheetRowDrafts,
-  type ElementTree,
+  type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { buildDatasetCopyDraft } from '../../data/datasets/copies.js';
-import { resultDigest } from '../handover/ranked-outcome.js';
+import { computeJobResultDigest } from '../handover/ranked-outcome.js';
 import { discoveredDatasetId } from '../outputs/found.js';
 import {
-  checkIdentifiers,
-  invalidOperationError,
-  type OperationElement,
-  type OperationLeafElement,
-  type OperationResult,
+  assertValidElementIdentifiers,
+  type CollectionOpElement,
+  type CollectionOpLeafElement,
+  type CollectionOpResult,
+  invalidCollectionOpError,
 } from './elements.js';
 
-export type OperationOutcomeFields = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
+export type CollectionOpOutcomeFields = Pick<JobOutcome, 'epoch' | 'attempt' | 'executor' | 'endedAt' | 'found'>;
 
 /** Maximum number of dataset copies that one operation may create. */
 const COPIES_MAX = 20_000;
@@ -36,29 +36,29 @@ const COPIES_MAX = 20_000;
  * Validates the element identifiers in an operation's result.
  * @throws `operations/impossible`
  */
-export function validateOperationResult({ collections = {} }: OperationResult): void {
-  for (const elements of Object.values(collections)) checkIdentifiers(elements);
+export function validateCollectionOpResult({ collections = {} }: CollectionOpResult): void {
+  for (const elements of Object.values(collections)) assertValidElementIdentifiers(elements);
 }
 
 /**
  * Builds the log entries for an operation's result, including the job outcome.
  * @throws `operations/impossible`
  */
-export function buildOperationEntries(
+export function buildCollectionOpLogEntries(
   now: AccountView,
   job: JobRecord,
-  result: OperationResult,
-  by: OperationOutcomeFields,
+  result: CollectionOpResult,
+  by: CollectionOpOutcomeFields,
 ): DraftEntry[] {
-  validateOperationResult(result);
+  validateCollectionOpResult(result);
   const run = { epoch: by.epoch, attempt: by.attempt };
   const drafts: DraftEntry[] = [];
   let hid = now.nextHid(job.history);
   let copies = 0;
-  const copied = ({ dataset, tags }: OperationLeafElement, key: string): string => {
+  const copied = ({ dataset, tags }: CollectionOpLeafElement, key: string): string => {
     const id = discoveredDatasetId(job.id, key);
     copies += 1;
-    if (copies > COPIES_MAX) throw invalidOperationError(`it would create more than ${COPIES_MAX} datasets`);
+    if (copies > COPIES_MAX) throw invalidCollectionOpError(`it would create more than ${COPIES_MAX} datasets`);
     // A copy written by a former home node may have different content, so rewrite it under the same hid.
     const existing = now.get('dataset', id);
     const draft = buildDatasetCopyDraft(now, dataset, {
@@ -69,13 +69,13 @@ export function buildOperationEntries(
       sharesJob: true,
     });
     if (draft === undefined)
-      throw invalidOperationError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
+      throw invalidCollectionOpError(`dataset ${getHistoryItemNumber(dataset)} (${dataset.name}) has no content`);
     if (existing === undefined) hid += 1;
     const payload = { ...draft.payload, visible: false, made: run, ...(tags ? { tags: [...tags] } : {}) };
     drafts.push({ ...draft, payload });
     return id;
   };
-  const levelOf = (elements: readonly OperationElement[], path: readonly string[]): ElementTree =>
+  const levelOf = (elements: readonly CollectionOpElement[], path: readonly string[]): CollectionElementTree =>
     elements.map((one) => {
       const { identifier } = one;
       const here = [...path, identifier];
@@ -112,20 +112,21 @@ export function buildOperationEntries(
     }
     drafts.push({ type: 'dataset.updated', payload: update });
   }
-  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its elements.
+  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
+  // elements.
   return [...drafts, outcomeDraft(job, outputs, by)];
 }
 
 function outcomeDraft(
   { id, skipped }: JobRecord,
   outputs: Record<string, DatasetContent>,
-  by: OperationOutcomeFields,
+  by: CollectionOpOutcomeFields,
 ): DraftEntry {
   return createDraftEntry('job.outcome', {
     ...by,
     id,
     state: skipped ? 'skipped' : 'ok',
-    ...(skipped ? {} : { result: resultDigest({ outputs, found: by.found }) }),
+    ...(skipped ? {} : { result: computeJobResultDigest({ outputs, found: by.found }) }),
     exitCode: 0,
     commandLine: '',
     stdout: '',

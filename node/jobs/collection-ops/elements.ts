@@ -9,11 +9,11 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
-import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
+import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import { COLLECTION_NESTING_MAX, listCollectionSlots } from '../../data/collections/traversal.js';
 import { normalizeTag } from '../../data/datasets/tag-text.js';
 import { isObject, parseDataReferences } from '../../toolbox/parameters/data-reference.js';
-import { operationErrors } from './errors.js';
+import { collectionOpErrors } from './errors.js';
 
 const IDENTIFIER_CHARS_MAX = 1024;
 const TAG_CHARS_MAX = 255;
@@ -22,37 +22,39 @@ const TAGS_MAX = 200;
 interface ElementBase {
   identifier: string;
   /** The element's values in its sample sheet. */
-  row?: SheetCell[] | undefined;
+  row?: SampleSheetCell[] | undefined;
 }
 
-export interface OperationLeafElement extends ElementBase {
+export interface CollectionOpLeafElement extends ElementBase {
   dataset: DatasetRecord;
   /** Tags that replace the dataset's own tags. */
   tags?: readonly string[];
 }
 
-export type OperationElement = OperationLeafElement | (ElementBase & { elements: readonly OperationElement[] });
+export type CollectionOpElement =
+  | CollectionOpLeafElement
+  | (ElementBase & { elements: readonly CollectionOpElement[] });
 
 /** The collections and datasets that an operation produces, by output name. */
-export interface OperationResult {
-  collections?: Record<string, readonly OperationElement[]>;
+export interface CollectionOpResult {
+  collections?: Record<string, readonly CollectionOpElement[]>;
   datasets?: Record<string, { dataset: DatasetRecord; name?: string }>;
 }
 
-export type OperationRequest = Pick<JobRecord, 'params' | 'inputs'>;
+export type CollectionOpRequest = Pick<JobRecord, 'params' | 'inputs'>;
 
 /** Gives a collection operation access to its job's parameters, datasets and collections. */
-export class OperationInputs {
+export class CollectionOpInputs {
   constructor(
     private readonly view: AccountView,
-    private readonly job: OperationRequest,
+    private readonly job: CollectionOpRequest,
     private readonly texts: ReadonlyMap<string, string>,
   ) {}
 
   /** Returns the elements of the collection passed as the parameter `path`, such as `inputs_0|input`. */
-  elements(path: string): readonly OperationElement[] {
+  elements(path: string): readonly CollectionOpElement[] {
     const record = this.collection(path);
-    if (record === undefined) throw invalidOperationError(`no collection was selected for the input "${path}"`);
+    if (record === undefined) throw invalidCollectionOpError(`no collection was selected for the input "${path}"`);
     return this.readElements(record, 0);
   }
 
@@ -72,7 +74,7 @@ export class OperationInputs {
    */
   needed(path: string): DatasetRecord {
     const found = this.dataset(path);
-    if (found === undefined) throw invalidOperationError(`no dataset was selected for the input "${path}"`);
+    if (found === undefined) throw invalidCollectionOpError(`no dataset was selected for the input "${path}"`);
     return found;
   }
 
@@ -122,40 +124,40 @@ export class OperationInputs {
     return this.texts.get(id) ?? '';
   }
 
-  private readElements(record: CollectionRecord, depth: number): OperationElement[] {
-    return listCollectionSlots(this.view, record).map(({ identifier, dataset, collection }): OperationElement => {
+  private readElements(record: CollectionRecord, depth: number): CollectionOpElement[] {
+    return listCollectionSlots(this.view, record).map(({ identifier, dataset, collection }): CollectionOpElement => {
       const row = record.sheet?.rows[identifier];
       if (dataset) return { identifier, row, dataset };
       if (collection && depth < COLLECTION_NESTING_MAX)
         return { identifier, row, elements: this.readElements(collection, depth + 1) };
-      throw invalidOperationError(`the element "${identifier}" is missing`);
+      throw invalidCollectionOpError(`the element "${identifier}" is missing`);
     });
   }
 }
 
-export function invalidOperationError(reason: string) {
-  return operationErrors('impossible', { reason });
+export function invalidCollectionOpError(reason: string) {
+  return collectionOpErrors('impossible', { reason });
 }
 
 /** Returns the datasets at all nesting levels, in order. */
-export function collectLeafDatasets(elements: readonly OperationElement[]): DatasetRecord[] {
+export function collectLeafDatasets(elements: readonly CollectionOpElement[]): DatasetRecord[] {
   return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : collectLeafDatasets(one.elements)));
 }
 
 /** @throws `operations/impossible` if an element identifier is empty, too long, or not unique in its list */
-export function checkIdentifiers(elements: readonly OperationElement[]): void {
+export function assertValidElementIdentifiers(elements: readonly CollectionOpElement[]): void {
   const seen = new Set<string>();
   for (const one of elements) {
-    if (one.identifier.trim() === '') throw invalidOperationError('an element would have no identifier');
+    if (one.identifier.trim() === '') throw invalidCollectionOpError('an element would have no identifier');
     if (one.identifier.length > IDENTIFIER_CHARS_MAX) {
-      throw invalidOperationError(
+      throw invalidCollectionOpError(
         `the identifier "${one.identifier.slice(0, 40)}…" has more than ${IDENTIFIER_CHARS_MAX} characters`,
       );
     }
     if (seen.has(one.identifier))
-      throw invalidOperationError(`two elements would have the identifier "${one.identifier}"`);
+      throw invalidCollectionOpError(`two elements would have the identifier "${one.identifier}"`);
     seen.add(one.identifier);
-    if ('elements' in one) checkIdentifiers(one.elements);
+    if ('elements' in one) assertValidElementIdentifiers(one.elements);
   }
 }
 
@@ -174,7 +176,7 @@ export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | nu
  */
 export function parseTagCells(cells: readonly string[]): string[] {
   const written = new Set(cells.flatMap((cell) => cell.match(/[^,;]+/g) ?? []));
-  if (written.size > TAGS_MAX) throw invalidOperationError(`a dataset would have more than ${TAGS_MAX} tags`);
+  if (written.size > TAGS_MAX) throw invalidCollectionOpError(`a dataset would have more than ${TAGS_MAX} tags`);
   const tags = new Set(Array.from(written, (tag) => normalizeTag(tag).slice(0, TAG_CHARS_MAX)));
   tags.delete('');
   // Galaxy lists tags in the order of their displayed form.
@@ -183,13 +185,13 @@ export function parseTagCells(cells: readonly string[]): string[] {
 
 /** Renames elements, and also the references to them in the `element_identifier` columns of their sample sheet. */
 export function renameElements(
-  inputs: OperationInputs,
+  inputs: CollectionOpInputs,
   path: string,
   nameOf: (identifier: string, index: number) => string,
-): OperationElement[] {
+): CollectionOpElement[] {
   const elements = inputs.elements(path);
   const columns = inputs.collection(path)?.sheet?.columns ?? [];
-  const names = new Map<SheetCell, string>(
+  const names = new Map<SampleSheetCell, string>(
     elements.map(({ identifier }, index) => [identifier, nameOf(identifier, index)]),
   );
   return elements.map((one) => ({

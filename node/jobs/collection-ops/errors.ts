@@ -1,7 +1,7 @@
 /** Errors of collection operations. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const operationErrors = defineErrors('operations', {
+export const collectionOpErrors = defineErrors('operations', {
   impossible: {
     kind: 'bad-request',
     say: 'The collection operation failed: {reason}.',

@@ -9,7 +9,7 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import {
   createJsonValueContent,
-  createSkippedContent,
+  createSkippedOutputContent,
   JSON_VALUE_DATATYPE,
   storeText,
 } from '../../data/datasets/value-content.js';
@@ -23,23 +23,26 @@ import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import {
   applyFinishedConversions,
-  type ConversionDeps,
+  type DatatypeConversionDeps,
   findJobTool,
   getRequiredConversions,
 } from '../submit/conversions.js';
 import { createToolContext } from '../submit/tool-context.js';
-import { invalidOperationError, type OperationResult } from './elements.js';
+import { type CollectionOpResult, invalidCollectionOpError } from './elements.js';
 
-export type ExpressionDeps = ConversionDeps & {
+export type ExpressionToolJobDeps = DatatypeConversionDeps & {
   toolbox: Pick<Toolbox, 'compute'>;
   blobs: Pick<BlobStore, 'path' | 'put'>;
   links: Pick<LinkedFiles, 'path'>;
 };
 
-/** Evaluates one job at a time for each account, so that a long list neither fills the sandbox's queue nor delays others. */
-export function createExpressionEvaluator(
-  deps: ExpressionDeps,
-): (view: AccountView, job: JobRecord) => Promise<OperationResult> {
+/**
+ * Evaluates one job at a time for each account, so that a long list neither fills the sandbox's queue nor delays
+ * others.
+ */
+export function createExpressionToolEvaluator(
+  deps: ExpressionToolJobDeps,
+): (view: AccountView, job: JobRecord) => Promise<CollectionOpResult> {
   const mutex = new KeyedMutex();
   return (view, job) => mutex.take(view.account, () => expressionResult(deps, view, job));
 }
@@ -48,11 +51,15 @@ export function createExpressionEvaluator(
  * Evaluates an expression tool's job.
  * @throws `toolbox/expression`, `toolbox/expression-failed`, `operations/impossible`
  */
-async function expressionResult(deps: ExpressionDeps, view: AccountView, record: JobRecord): Promise<OperationResult> {
+async function expressionResult(
+  deps: ExpressionToolJobDeps,
+  view: AccountView,
+  record: JobRecord,
+): Promise<CollectionOpResult> {
   const { toolbox, blobs, links } = deps;
   const tool = findJobTool(deps, view, record);
   if (tool === undefined || toolbox.compute === undefined)
-    throw invalidOperationError(`${record.tool} is no longer installed`);
+    throw invalidCollectionOpError(`${record.tool} is no longer installed`);
   const submitted = { state: record.params, inputs: record.inputs };
   const { job, context } = applyFinishedConversions(
     view,
@@ -75,7 +82,7 @@ async function expressionResult(deps: ExpressionDeps, view: AccountView, record:
       const text = stringifyLikePython(value);
       const blob = await storeText(blobs, text);
       // Treat an absent output dataset as skipped, so that it keeps its datatype and the "Filter null" tool removes it.
-      const content = valueType === undefined ? createSkippedContent(blob) : createJsonValueContent(blob, text);
+      const content = valueType === undefined ? createSkippedOutputContent(blob) : createJsonValueContent(blob, text);
       datasets[name] = { dataset: { ...output, extension: JSON_VALUE_DATATYPE, content } };
       continue;
     }

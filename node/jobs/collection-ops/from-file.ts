@@ -1,20 +1,20 @@
 /** Collection operations that filter, relabel or tag elements according to a text file. */
 import {
-  invalidOperationError,
-  type OperationElement,
-  type OperationInputs,
-  type OperationResult,
+  type CollectionOpElement,
+  type CollectionOpInputs,
+  type CollectionOpResult,
+  invalidCollectionOpError,
   parseTagCells,
   renameElements,
 } from './elements.js';
 
 const IDENTIFIER = /^[\p{L}\p{N}_\- .,]+$/u;
 
-export function filterFromFile(inputs: OperationInputs): OperationResult {
+export function filterFromFile(inputs: CollectionOpInputs): CollectionOpResult {
   const named = new Set(inputs.lines('how|filter_source'));
   const keepsNamed = inputs.text('how', 'how_filter') !== 'remove_if_present';
   const elements = inputs.elements('input');
-  const keeps = ({ identifier }: OperationElement) => named.has(identifier) === keepsNamed;
+  const keeps = ({ identifier }: CollectionOpElement) => named.has(identifier) === keepsNamed;
   return {
     collections: {
       output_filtered: elements.filter(keeps),
@@ -23,13 +23,13 @@ export function filterFromFile(inputs: OperationInputs): OperationResult {
   };
 }
 
-export function relabelFromFile(inputs: OperationInputs): OperationResult {
+export function relabelFromFile(inputs: CollectionOpInputs): CollectionOpResult {
   const how = inputs.text('how', 'how_select');
   const isStrict = inputs.value('how', 'strict') === true || inputs.text('how', 'strict') === 'true';
   const elements = inputs.elements('input');
   const lines = inputs.lines('how|labels');
   if (isStrict && lines.length !== elements.length) {
-    throw invalidOperationError(
+    throw invalidCollectionOpError(
       `the number of lines in the file (${lines.length}) differs from the number of elements (${elements.length})`,
     );
   }
@@ -37,16 +37,16 @@ export function relabelFromFile(inputs: OperationInputs): OperationResult {
     how === 'txt' ? labelsByPosition(lines, elements) : labelsByIdentifier(inputs, lines, elements, isStrict);
   for (const label of labels) {
     if (!IDENTIFIER.test(label))
-      throw invalidOperationError(
+      throw invalidCollectionOpError(
         `"${label}" is not a valid identifier, which may contain only letters, digits, spaces and the characters - _ . ,`,
       );
   }
   return { collections: { output: renameElements(inputs, 'input', (_, index) => labels[index] ?? '') } };
 }
 
-function labelsByPosition(lines: readonly string[], elements: readonly OperationElement[]): string[] {
+function labelsByPosition(lines: readonly string[], elements: readonly CollectionOpElement[]): string[] {
   if (lines.length < elements.length) {
-    throw invalidOperationError(
+    throw invalidCollectionOpError(
       `the file has fewer lines (${lines.length}) than the collection has elements (${elements.length})`,
     );
   }
@@ -54,9 +54,9 @@ function labelsByPosition(lines: readonly string[], elements: readonly Operation
 }
 
 function labelsByIdentifier(
-  inputs: OperationInputs,
+  inputs: CollectionOpInputs,
   lines: readonly string[],
-  elements: readonly OperationElement[],
+  elements: readonly CollectionOpElement[],
   isStrict: boolean,
 ): string[] {
   const isExtended = inputs.text('how', 'how_select') === 'tabular_extended';
@@ -67,14 +67,14 @@ function labelsByIdentifier(
     const cells = line.split('\t');
     const [old, label] = [cells[from], cells[to]];
     if (old === undefined || label === undefined || (!isExtended && cells.length !== 2)) {
-      throw invalidOperationError(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
+      throw invalidCollectionOpError(`line ${index + 1} of the file has the wrong number of columns (${cells.length})`);
     }
     labels.set(old, label);
   }
   return elements.map(({ identifier }) => {
     const label = labels.get(identifier) ?? (isStrict ? undefined : identifier);
     if (label === undefined)
-      throw invalidOperationError(`the file has no new identifier for the element "${identifier}"`);
+      throw invalidCollectionOpError(`the file has no new identifier for the element "${identifier}"`);
     return label.trim();
   });
 }
@@ -82,7 +82,7 @@ function labelsByIdentifier(
 /**
  * Tags elements from a file. The first column is an element identifier (also within pairs), and the others are tags.
  */
-export function tagFromFile(inputs: OperationInputs): OperationResult {
+export function tagFromFile(inputs: CollectionOpInputs): CollectionOpResult {
   const how = inputs.text('how');
   const tags = new Map(
     inputs.lines('tags').map((line) => {
@@ -90,7 +90,7 @@ export function tagFromFile(inputs: OperationInputs): OperationResult {
       return [name, given];
     }),
   );
-  const tagged = (one: OperationElement): OperationElement => {
+  const tagged = (one: CollectionOpElement): CollectionOpElement => {
     if ('elements' in one) return { ...one, elements: one.elements.map(tagged) };
     const [own, given] = [one.dataset.tags ?? [], parseTagCells(tags.get(one.identifier) ?? [])];
     if (given.length === 0) return one;

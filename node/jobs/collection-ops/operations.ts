@@ -9,11 +9,11 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { getDatasetContent } from '../../../protocol/account/records.js';
 import type { CollectionOperationId } from '../../toolbox/operation-ids.js';
 import { applyRulesToCollection } from './apply-rules.js';
-import type { OperationInputs, OperationResult } from './elements.js';
+import type { CollectionOpInputs, CollectionOpResult } from './elements.js';
 import { filterFromFile, relabelFromFile, tagFromFile } from './from-file.js';
 import {
   buildListCollection,
-  convertSampleSheet,
+  convertSampleSheetToList,
   duplicateToCollection,
   extractDataset,
   flatCrossProduct,
@@ -37,7 +37,7 @@ import {
 } from './select.js';
 
 export interface CollectionOperation {
-  make(inputs: OperationInputs): OperationResult;
+  make(inputs: CollectionOpInputs): CollectionOpResult;
   /**
    * What the operation requires of its input datasets:
    * - `places`: only their positions, so it can run while they are still being computed.
@@ -47,7 +47,7 @@ export interface CollectionOperation {
    */
   needs: 'places' | 'ends' | 'ends-or-pause' | 'success';
   /** The output whose datasets are replaced by nulls, if these inputs call for one. */
-  nullOutput?(inputs: OperationInputs): string | undefined;
+  nullOutput?(inputs: CollectionOpInputs): string | undefined;
   /** Parameters whose files the operation reads. These datasets must have succeeded. */
   files?: readonly string[];
   /** Whether the operation needs to read the content of this element. */
@@ -89,7 +89,7 @@ const OPERATIONS: Record<CollectionOperationId, CollectionOperation> = {
   __TAG_FROM_FILE__: { make: tagFromFile, needs: 'places', files: ['tags'] },
   __APPLY_RULES__: { make: applyRulesToCollection, needs: 'success' },
   __NEST__: { make: nestCollection, needs: 'places' },
-  __CONVERT_SAMPLE_SHEET__: { make: convertSampleSheet, needs: 'places' },
+  __CONVERT_SAMPLE_SHEET__: { make: convertSampleSheetToList, needs: 'places' },
 };
 
 export function findCollectionOperation(tool: string): CollectionOperation | undefined {

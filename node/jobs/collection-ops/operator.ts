@@ -13,17 +13,22 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { StoreOp } from '../../../protocol/runtime/store/store.js';
 import { type DatasetInspectionDeps, inspectDatasetFile } from '../../data/datasets/inspection.js';
-import { createSkippedContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
+import { createSkippedOutputContent, storeJsonNullBlob } from '../../data/datasets/value-content.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { detectCompression, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
 import { listJobInputDatasets } from '../dispatch/readiness.js';
 import { getOutcomeRankingEpoch } from '../handover/failover-jobs.js';
-import { buildOperationEntries, validateOperationResult } from './drafts.js';
-import { invalidOperationError, OperationInputs, type OperationRequest, type OperationResult } from './elements.js';
+import { buildCollectionOpLogEntries, validateCollectionOpResult } from './drafts.js';
+import {
+  CollectionOpInputs,
+  type CollectionOpRequest,
+  type CollectionOpResult,
+  invalidCollectionOpError,
+} from './elements.js';
 import { type CollectionOperation, findCollectionOperation, getOperationInputFiles } from './operations.js';
-import { checkOperationReadiness } from './readiness.js';
+import { checkCollectionOpReadiness } from './readiness.js';
 import { serializeOperationElements } from './selection.js';
-import { buildSkippedResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
+import { buildSkippedStepResult, replaceDatasetsWithNulls, withOutputChanges } from './step-effects.js';
 
 export interface CollectionOperationRunnerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -33,7 +38,7 @@ export interface CollectionOperationRunnerDeps {
   datatypes?: DatasetInspectionDeps['datatypes'];
   links: Pick<LinkedFiles, 'path'>;
   /** Evaluates the job of an expression tool. */
-  evaluate?(view: AccountView, job: JobRecord): Promise<OperationResult>;
+  evaluate?(view: AccountView, job: JobRecord): Promise<CollectionOpResult>;
   clock: Clock;
 }
 
@@ -51,7 +56,7 @@ export class CollectionOperationRunner {
    * Rejects an operation that is already known to fail, before anything is written.
    * @throws `operations/impossible`
    */
-  async check(view: AccountView, tool: string, job: OperationRequest): Promise<void> {
+  async check(view: AccountView, tool: string, job: CollectionOpRequest): Promise<void> {
     const operation = findCollectionOperation(tool);
     if (operation === undefined) return;
     const needed = new Set<string>();
@@ -60,11 +65,11 @@ export class CollectionOperationRunner {
       return this.deps.blobs.has(blob);
     };
     const context = { peerId: this.executor, hasBlob, isPaused: () => false };
-    const ready = checkOperationReadiness(view, job, operation, context);
-    if (ready.is === 'failed') throw invalidOperationError(ready.reason.replace(/\.$/, ''));
+    const ready = checkCollectionOpReadiness(view, job, operation, context);
+    if (ready.is === 'failed') throw invalidCollectionOpError(ready.reason.replace(/\.$/, ''));
     // Skip the check if a file is damaged. The job fetches the file again and is validated then.
     for (const blob of needed) if (!(await hasIntactBlob(this.deps.blobs, blob))) return;
-    if (ready.is === 'ready') validateOperationResult(operation.make(await this.inputs(view, job, operation)));
+    if (ready.is === 'ready') validateCollectionOpResult(operation.make(await this.inputs(view, job, operation)));
   }
 
   /**
@@ -81,11 +86,11 @@ export class CollectionOperationRunner {
     const finish =
       submitted &&
       operation &&
-      (await this.stepEffects(submitted, operation, new OperationInputs(before, submitted, texts)));
+      (await this.stepEffects(submitted, operation, new CollectionOpInputs(before, submitted, texts)));
     // The element list is stored to resolve conflicts between home nodes, so a standalone node (epoch 0) needs none.
     const isRecorded = submitted && finish && !submitted.skipped && (leases.current(account)?.epoch ?? 0) > 0;
     const selection = isRecorded
-      ? serializeOperationElements(before, finish(new OperationInputs(before, submitted, texts)))
+      ? serializeOperationElements(before, finish(new CollectionOpInputs(before, submitted, texts)))
       : undefined;
     const list = selection && (await blobs.put(Readable.from([Buffer.from(selection)])));
     let isStale = false;
@@ -96,11 +101,11 @@ export class CollectionOperationRunner {
       }
       const epoch = getOutcomeRankingEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
-      const result = (finish ?? operation.make)(new OperationInputs(now, job, texts));
+      const result = (finish ?? operation.make)(new CollectionOpInputs(now, job, texts));
       isStale = selection !== undefined && selection !== serializeOperationElements(now, result);
       if (isStale) return [];
       const ending = list ? { ...by, found: { blob: list.blob, size: list.size } } : by;
-      return { drafts: buildOperationEntries(now, job, result, ending), also: [...also] };
+      return { drafts: buildCollectionOpLogEntries(now, job, result, ending), also: [...also] };
     });
     // Start over if an input changed while the element list was being stored.
     if (isStale) await this.perform(account, id, attempt, also);
@@ -117,17 +122,17 @@ export class CollectionOperationRunner {
   private async stepEffects(
     job: JobRecord,
     operation: CollectionOperation,
-    before: OperationInputs,
+    before: CollectionOpInputs,
   ): Promise<CollectionOperation['make']> {
     const { blobs, links, datatypes } = this.deps;
     if (job.skipped) {
-      const content = createSkippedContent(await storeJsonNullBlob(blobs));
-      return (inputs) => buildSkippedResult(() => operation.make(inputs), content);
+      const content = createSkippedOutputContent(await storeJsonNullBlob(blobs));
+      return (inputs) => buildSkippedStepResult(() => operation.make(inputs), content);
     }
     const nullOutput = operation.nullOutput?.(before);
-    const nothing = nullOutput && createSkippedContent(await storeJsonNullBlob(blobs));
+    const nothing = nullOutput && createSkippedOutputContent(await storeJsonNullBlob(blobs));
     const make = nothing
-      ? (inputs: OperationInputs) => replaceDatasetsWithNulls(operation.make(inputs), nothing, nullOutput)
+      ? (inputs: CollectionOpInputs) => replaceDatasetsWithNulls(operation.make(inputs), nothing, nullOutput)
       : operation.make;
     if (job.outputChanges === undefined) return make;
     const wanted = new Map<string, [DatasetRecord, string]>();
@@ -145,7 +150,7 @@ export class CollectionOperationRunner {
         const path = file.linked ? await links.path(file.linked, dataset.name) : blobs.path(file.id);
         inspected.set(key, await inspectDatasetFile({ datatypes }, { id: file.id, path }, type));
       } catch (error) {
-        throw invalidOperationError(`"${dataset.name}" cannot be read as ${type}: ${describeError(error)}`);
+        throw invalidCollectionOpError(`"${dataset.name}" cannot be read as ${type}: ${describeError(error)}`);
       }
     }
     return (inputs) => withOutputChanges(make(inputs), job, inputs, ({ id }, type) => inspected.get(id + type));
@@ -153,15 +158,15 @@ export class CollectionOperationRunner {
 
   private async inputs(
     view: AccountView,
-    job: OperationRequest,
+    job: CollectionOpRequest,
     operation: CollectionOperation,
-  ): Promise<OperationInputs> {
-    return new OperationInputs(view, job, await this.texts(view, job, operation));
+  ): Promise<CollectionOpInputs> {
+    return new CollectionOpInputs(view, job, await this.texts(view, job, operation));
   }
 
   private async texts(
     view: AccountView,
-    job: OperationRequest,
+    job: CollectionOpRequest,
     operation: CollectionOperation,
   ): Promise<Map<string, string>> {
     const datasets = listJobInputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
@@ -178,9 +183,9 @@ export class CollectionOperationRunner {
     const plain = await readPrefix(path, FILE_BYTES_MAX);
     const compression = detectCompression(plain.bytes);
     if (compression === 'xz')
-      throw invalidOperationError(`"${name}" is compressed with xz, which this tool cannot read`);
+      throw invalidCollectionOpError(`"${name}" is compressed with xz, which this tool cannot read`);
     const prefix = compression ? await readDecompressedPrefix(path, compression, FILE_BYTES_MAX) : plain;
-    if (prefix?.truncated) throw invalidOperationError(`"${name}" is larger than ${FILE_BYTES_MAX / 1024 ** 2} MiB`);
+    if (prefix?.truncated) throw invalidCollectionOpError(`"${name}" is larger than ${FILE_BYTES_MAX / 1024 ** 2} MiB`);
     return prefix?.bytes.toString('utf8') ?? '';
   }
 }

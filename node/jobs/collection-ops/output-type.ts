@@ -1,15 +1,20 @@
 /** Determines the type of an operation's output collection, which must be known when the job is submitted. */
-import type { ExpandedJob, Tool, ToolCollection, ToolContext } from '../../toolbox/tool.js';
-import type { SubmittedCollection } from '../job.js';
+import type { ExpandedJobParameters, Tool, ToolContext, ToolInputCollection } from '../../toolbox/tool.js';
+import type { JobCollectionDeclaration } from '../job.js';
 import { collectionTypeFromRules, parseRuleSet } from './apply-rules.js';
 
-type OutputType = Partial<Pick<SubmittedCollection, 'collectionType' | 'sheet'>>;
+type OutputType = Partial<Pick<JobCollectionDeclaration, 'collectionType' | 'sheet'>>;
 
 /**
  * Returns the output's collection type, or `{}` if the wrapper's declared type applies.
  * @throws `operations/impossible`
  */
-export function operationOutputType(tool: Tool, output: string, job: ExpandedJob, context: ToolContext): OutputType {
+export function getCollectionOpOutputType(
+  tool: Tool,
+  output: string,
+  job: ExpandedJobParameters,
+  context: ToolContext,
+): OutputType {
   const given = (path = '') => context.collection(job.inputs[path]?.[0]?.id ?? '');
   const source = given(tool.outputs.find(({ name }) => name === output)?.typeSource);
   switch (tool.id) {
@@ -30,12 +35,12 @@ export function operationOutputType(tool: Tool, output: string, job: ExpandedJob
   }
 }
 
-function typeOf(source: ToolCollection | undefined): OutputType {
+function typeOf(source: ToolInputCollection | undefined): OutputType {
   if (source === undefined) return {};
   const { collectionType, sheetType, sheet } = source;
   return { collectionType: sheetType ?? collectionType, sheet: sheet && { columns: sheet.columns, rows: {} } };
 }
 
-function columnsOf(collection: ToolCollection | undefined): string | undefined {
+function columnsOf(collection: ToolInputCollection | undefined): string | undefined {
   return collection?.sheet?.columns.map(({ name, type }) => `${name}:${type}`).join();
 }

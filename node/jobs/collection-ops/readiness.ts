@@ -11,7 +11,7 @@ import { checkCollectionsPopulated, type InputReadiness, listJobInputDatasets } 
 import { type CollectionOperation, getOperationInputFiles } from './operations.js';
 import { getDatatypeOverrides } from './step-effects.js';
 
-export interface OperationReadinessContext {
+export interface CollectionOpReadinessContext {
   /** PeerId of this node. */
   peerId: string;
   hasBlob(blob: string): boolean;
@@ -25,11 +25,11 @@ function isPending(view: AccountView, dataset: DatasetRecord): boolean {
   return job === undefined || (job.outcome === undefined && !job.cancelled);
 }
 
-export function checkOperationReadiness(
+export function checkCollectionOpReadiness(
   view: AccountView,
   job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
   operation: CollectionOperation,
-  { hasBlob, isPaused, peerId }: OperationReadinessContext,
+  { hasBlob, isPaused, peerId }: CollectionOpReadinessContext,
 ): InputReadiness {
   const found = listJobInputDatasets(view, job);
   const unknown = found.find(({ dataset }) => dataset === undefined);

@@ -5,18 +5,18 @@
 
 import { z } from 'zod';
 import { InputBudget } from '../../../protocol/runtime/input/limits.js';
-import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
+import type { SampleSheetCell } from '../../data/collections/sample-sheet-columns.js';
 import {
+  InterpreterStepBudget,
   InvalidPatternError,
   PatternStepLimitError,
   type RegexMatch,
-  StepBudget,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
 import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
 import { enforceRegexBudget } from '../../toolbox/parameters/pattern-limit.js';
 import { parsePythonFloat } from '../../toolbox/parameters/python-number.js';
-import { invalidOperationError, sortedBy } from './elements.js';
+import { invalidCollectionOpError, sortedBy } from './elements.js';
 
 const column = z.number().int().nonnegative().max(1000);
 const columns = z.array(column).max(100);
@@ -71,10 +71,10 @@ const rule = z.discriminatedUnion('type', [
   z.object({ type: z.literal('split_columns'), target_columns_0: columns, target_columns_1: columns }),
 ]);
 
-export const RULES_MAX = 1000;
+export const RULE_BUILDER_RULES_MAX = 1000;
 
-export const ruleSetSchema = z.object({
-  rules: z.array(rule).max(RULES_MAX),
+export const ruleBuilderRuleSetSchema = z.object({
+  rules: z.array(rule).max(RULE_BUILDER_RULES_MAX),
   mapping: z
     .array(z.object({ type: z.string().max(100), columns }))
     .max(100)
@@ -82,24 +82,24 @@ export const ruleSetSchema = z.object({
 });
 
 type Rule = z.output<typeof rule>;
-export type RuleSet = z.output<typeof ruleSetSchema>;
+export type RuleBuilderRuleSet = z.output<typeof ruleBuilderRuleSetSchema>;
 
-export interface RuleTableRow<T> {
+export interface RuleBuilderRow<T> {
   cells: string[];
   source: T;
 }
 
 /** Metadata of the collection element behind a table row, available to rules. */
-export interface RuleRowSource {
+export interface RuleBuilderRowSource {
   identifiers: readonly string[];
   tags: readonly string[];
   /** The position at each level of the collection, from 0. */
   indices?: readonly number[];
   /** The row in the sample sheet. */
-  columns?: readonly SheetCell[] | undefined;
+  columns?: readonly SampleSheetCell[] | undefined;
 }
 
-/** Error in a single rule. `applyRules` adds the rule's number and type to the message. */
+/** Error in a single rule. `applyRuleBuilderRules` adds the rule's number and type to the message. */
 class RuleFailure extends Error {}
 
 /** Maximum number of rows, enough for 10,000 paired samples. A rule may double the number of rows. */
@@ -120,15 +120,15 @@ const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
  * Applies the rules to a table with one row per source.
  * @throws `operations/impossible`, `input/over-limit`
  */
-export function applyRules<T extends RuleRowSource>(
-  { rules }: Pick<RuleSet, 'rules'>,
+export function applyRuleBuilderRules<T extends RuleBuilderRowSource>(
+  { rules }: Pick<RuleBuilderRuleSet, 'rules'>,
   given: readonly T[],
-): RuleTableRow<T>[] {
+): RuleBuilderRow<T>[] {
   enforceRegexBudget(rules, 'The rule set');
   const matches = given.length * rules.filter((one) => 'expression' in one).length;
-  const effort = new StepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
+  const effort = new InterpreterStepBudget(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
   const budget = new InputBudget('rules', 'The rule set');
-  let rows: RuleTableRow<T>[] = given.map((source) => ({ cells: [], source }));
+  let rows: RuleBuilderRow<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
     chargeRule(one, rows, budget);
     try {
@@ -142,15 +142,15 @@ export function applyRules<T extends RuleRowSource>(
         )
       )
         throw error;
-      throw invalidOperationError(`rule ${index + 1} (${one.type}): ${error.message}`);
+      throw invalidCollectionOpError(`rule ${index + 1} (${one.type}): ${error.message}`);
     }
-    if (rows.length > ROWS_MAX) throw invalidOperationError(`rule ${index + 1} produces more than ${ROWS_MAX} rows`);
+    if (rows.length > ROWS_MAX) throw invalidCollectionOpError(`rule ${index + 1} produces more than ${ROWS_MAX} rows`);
   }
   return rows;
 }
 
 /** Charges the budget for the cells that a rule will read and copy. */
-function chargeRule(rule: Rule, rows: readonly RuleTableRow<RuleRowSource>[], budget: InputBudget): void {
+function chargeRule(rule: Rule, rows: readonly RuleBuilderRow<RuleBuilderRowSource>[], budget: InputBudget): void {
   const readsTags =
     rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
   const cost = RULE_COSTS[rule.type] ?? 1;
@@ -166,10 +166,10 @@ function chargeRule(rule: Rule, rows: readonly RuleTableRow<RuleRowSource>[], bu
 }
 
 function withCells<T>(
-  { cells, source }: RuleTableRow<T>,
+  { cells, source }: RuleBuilderRow<T>,
   added: readonly string[],
   budget: InputBudget,
-): RuleTableRow<T> {
+): RuleBuilderRow<T> {
   for (const { length } of added) {
     budget.check('cellLength', length);
     budget.spend('characters', length);
@@ -177,15 +177,15 @@ function withCells<T>(
   return { cells: cells.concat(added), source };
 }
 
-function applyOne<T extends RuleRowSource>(
+function applyOne<T extends RuleBuilderRowSource>(
   rule: Rule,
-  rows: RuleTableRow<T>[],
-  effort: StepBudget,
+  rows: RuleBuilderRow<T>[],
+  effort: InterpreterStepBudget,
   budget: InputBudget,
-): RuleTableRow<T>[] {
-  const adding = (cell: (row: RuleTableRow<T>, index: number) => string) =>
+): RuleBuilderRow<T>[] {
+  const adding = (cell: (row: RuleBuilderRow<T>, index: number) => string) =>
     rows.map((row, index) => withCells(row, [cell(row, index)], budget));
-  const keeping = (keeps: (row: RuleTableRow<T>, index: number) => boolean, invert = false) =>
+  const keeping = (keeps: (row: RuleBuilderRow<T>, index: number) => boolean, invert = false) =>
     rows.filter((row, index) => keeps(row, index) !== invert);
   switch (rule.type) {
     case 'add_column_metadata':
@@ -239,7 +239,7 @@ function applyOne<T extends RuleRowSource>(
     // Split each row in two. A listed column appears only in the row for its list; the first list takes precedence.
     case 'split_columns': {
       const { target_columns_0: first, target_columns_1: second } = rule;
-      const without = (row: RuleTableRow<T>, leftOut: (at: number) => boolean) => ({
+      const without = (row: RuleBuilderRow<T>, leftOut: (at: number) => boolean) => ({
         ...row,
         cells: row.cells.filter((_, at) => !leftOut(at)),
       });
@@ -251,13 +251,13 @@ function applyOne<T extends RuleRowSource>(
   }
 }
 
-function cellOf({ cells }: RuleTableRow<unknown>, at: number): string {
+function cellOf({ cells }: RuleBuilderRow<unknown>, at: number): string {
   const cell = cells[at];
   if (cell === undefined) throw new RuleFailure(`it uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
-function metadataCell(value: string, { identifiers, indices, tags }: RuleRowSource): string {
+function metadataCell(value: string, { identifiers, indices, tags }: RuleBuilderRowSource): string {
   if (value === 'tags') return [...tags].sort().join(',');
   const [, kind, level] = /^(identifier|index)(\d+)$/.exec(value) ?? [];
   const found = (kind === 'index' ? indices : identifiers)?.[Number(level)];
@@ -265,7 +265,7 @@ function metadataCell(value: string, { identifiers, indices, tags }: RuleRowSour
   return String(found);
 }
 
-function sheetCell(at: number, { columns }: RuleRowSource): string {
+function sheetCell(at: number, { columns }: RuleBuilderRowSource): string {
   if (columns === undefined) throw new RuleFailure('the collection is not a sample sheet');
   if (at >= columns.length)
     throw new RuleFailure(`it uses column ${at + 1}, but the sample sheet has only ${columns.length}`);
@@ -274,10 +274,10 @@ function sheetCell(at: number, { columns }: RuleRowSource): string {
 
 function addRegexColumns<T>(
   rule: Rule & { type: 'add_column_regex' },
-  rows: RuleTableRow<T>[],
-  effort: StepBudget,
+  rows: RuleBuilderRow<T>[],
+  effort: InterpreterStepBudget,
   budget: InputBudget,
-): RuleTableRow<T>[] {
+): RuleBuilderRow<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
   const pattern = new StepLimitedRegex(expression);
   const template = typeof replacement === 'string' ? pattern.replacement(replacement) : undefined;

@@ -1,30 +1,30 @@
 /** Collection operations that filter or sort elements. */
 import type { DatasetRecord } from '../../../protocol/account/records.js';
 import {
+  type CollectionOpElement,
+  type CollectionOpInputs,
+  type CollectionOpResult,
   collectLeafDatasets,
-  invalidOperationError,
-  type OperationElement,
-  type OperationInputs,
-  type OperationResult,
+  invalidCollectionOpError,
   sortedBy,
 } from './elements.js';
 
-type DatasetPredicate = (dataset: DatasetRecord, inputs: OperationInputs) => boolean;
+type DatasetPredicate = (dataset: DatasetRecord, inputs: CollectionOpInputs) => boolean;
 
 /** Creates a filter operation. A pair passes if both datasets do. With a `replacement`, no element is removed. */
 export function createFilterOperation(
   keeps: DatasetPredicate,
   { replacesInPairs = false } = {},
-): (inputs: OperationInputs) => OperationResult {
+): (inputs: CollectionOpInputs) => CollectionOpResult {
   return (inputs) => {
     const elements = inputs.elements('input');
     const replacement = inputs.dataset('replacement');
-    const isKept = (one: OperationElement) => collectLeafDatasets([one]).every((dataset) => keeps(dataset, inputs));
+    const isKept = (one: CollectionOpElement) => collectLeafDatasets([one]).every((dataset) => keeps(dataset, inputs));
     if (replacement === undefined) return { collections: { output: elements.filter(isKept) } };
-    const replaced = (one: OperationElement): OperationElement => {
+    const replaced = (one: CollectionOpElement): CollectionOpElement => {
       if ('dataset' in one) return isKept(one) ? one : { ...one, dataset: replacement, tags: one.dataset.tags ?? [] };
       if (!replacesInPairs)
-        throw invalidOperationError('a replacement works only in a plain list, and this is a list of pairs');
+        throw invalidCollectionOpError('a replacement works only in a plain list, and this is a list of pairs');
       return { ...one, elements: one.elements.map(replaced) };
     };
     return { collections: { output: elements.map(replaced) } };
@@ -49,7 +49,7 @@ export function mayBeEmptyCompressedFile({ extension }: Pick<DatasetRecord, 'ext
 }
 
 /** Whether the dataset is the null placeholder that a skipped workflow step produces. */
-export function isNullDataset(dataset: DatasetRecord, inputs: OperationInputs): boolean {
+export function isNullDataset(dataset: DatasetRecord, inputs: CollectionOpInputs): boolean {
   const content = inputs.content(dataset);
   if (content?.state === 'discarded') return true;
   return dataset.extension === 'expression.json' && inputs.bytesOf(dataset).trim() === 'null';
@@ -61,11 +61,11 @@ export const NULL_DATASET_BYTES_MAX = 16;
  * Removes or replaces null elements. Unlike Galaxy, allows a replacement within pairs, for compatibility with release
  * 0.2.0.
  */
-export function filterNull(inputs: OperationInputs): OperationResult {
+export function filterNull(inputs: CollectionOpInputs): CollectionOpResult {
   return createFilterOperation((dataset) => !isNullDataset(dataset, inputs), { replacesInPairs: true })(inputs);
 }
 
-export function sortCollection(inputs: OperationInputs): OperationResult {
+export function sortCollection(inputs: CollectionOpInputs): CollectionOpResult {
   const elements = inputs.elements('input');
   const how = inputs.text('sort_type', 'sort_type');
   if (how === 'file') return { collections: { output: inOrderOf(inputs.lines('sort_type|sort_file'), elements) } };
@@ -75,13 +75,13 @@ export function sortCollection(inputs: OperationInputs): OperationResult {
 
 function numberIn(identifier: string): bigint {
   const digits = identifier.replace(/\D/g, '');
-  if (digits === '') throw invalidOperationError(`the element "${identifier}" has no number to sort by`);
+  if (digits === '') throw invalidCollectionOpError(`the element "${identifier}" has no number to sort by`);
   return BigInt(digits);
 }
 
-function inOrderOf(names: readonly string[], elements: readonly OperationElement[]): OperationElement[] {
+function inOrderOf(names: readonly string[], elements: readonly CollectionOpElement[]): CollectionOpElement[] {
   if (names.length !== elements.length) {
-    throw invalidOperationError(
+    throw invalidCollectionOpError(
       `the number of lines in the file (${names.length}) differs from the number of elements (${elements.length})`,
     );
   }
@@ -89,13 +89,13 @@ function inOrderOf(names: readonly string[], elements: readonly OperationElement
   return names.map((name) => {
     const found = byName.get(name);
     if (found === undefined)
-      throw invalidOperationError(`the file lists "${name}", but the collection has no such element`);
+      throw invalidCollectionOpError(`the file lists "${name}", but the collection has no such element`);
     return found;
   });
 }
 
 /** Reduces two collections to the identifiers that they have in common, in the order of the first. */
-export function harmonizeCollections(inputs: OperationInputs): OperationResult {
+export function harmonizeCollections(inputs: CollectionOpInputs): CollectionOpResult {
   const first = inputs.elements('input1');
   const second = inputs.collection('input2') ? inputs.elements('input2') : first;
   const others = new Map(second.map((one) => [one.identifier, one]));

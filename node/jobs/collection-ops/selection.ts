@@ -4,18 +4,18 @@
  */
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import {
+  DISCOVERED_COLLECTION_DEPTH_MAX,
   DISCOVERED_DATASETS_MAX,
-  DISCOVERED_LIST_BYTES_MAX,
-  DISCOVERED_NESTING_MAX,
+  DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
 } from '../outputs/found.js';
-import type { OperationElement, OperationLeafElement, OperationResult } from './elements.js';
+import type { CollectionOpElement, CollectionOpLeafElement, CollectionOpResult } from './elements.js';
 
 /**
  * Serialises the result's elements as JSON. Returns undefined if there is no collection, an element is unfinished, or
  * the list would be too large.
  */
-export function serializeOperationElements(view: AccountView, { collections }: OperationResult): string | undefined {
+export function serializeOperationElements(view: AccountView, { collections }: CollectionOpResult): string | undefined {
   if (collections === undefined) return undefined;
   const list: DiscoveredOutputList = { version: 1, datasets: [], collections: {}, files: {}, said: {} };
   for (const [output, elements] of Object.entries(collections)) {
@@ -24,7 +24,7 @@ export function serializeOperationElements(view: AccountView, { collections }: O
       const content = getDatasetContent(view, dataset);
       if (
         content === undefined ||
-        identifiers.length > DISCOVERED_NESTING_MAX ||
+        identifiers.length > DISCOVERED_COLLECTION_DEPTH_MAX ||
         list.datasets.length >= DISCOVERED_DATASETS_MAX
       )
         return undefined;
@@ -35,13 +35,13 @@ export function serializeOperationElements(view: AccountView, { collections }: O
     }
   }
   const text = JSON.stringify(list);
-  return Buffer.byteLength(text) > DISCOVERED_LIST_BYTES_MAX ? undefined : text;
+  return Buffer.byteLength(text) > DISCOVERED_OUTPUT_LIST_BYTES_MAX ? undefined : text;
 }
 
 function* leavesOf(
-  elements: readonly OperationElement[],
+  elements: readonly CollectionOpElement[],
   path: readonly string[],
-): Iterable<[string[], OperationLeafElement]> {
+): Iterable<[string[], CollectionOpLeafElement]> {
   for (const one of elements) {
     if ('elements' in one) yield* leavesOf(one.elements, [...path, one.identifier]);
     else yield [[...path, one.identifier], one];

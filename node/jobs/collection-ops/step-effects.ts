@@ -4,9 +4,11 @@ import type { DatasetContent, RecomputedMetadata } from '../../../protocol/accou
 import type { DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
-import type { OperationElement, OperationInputs, OperationResult } from './elements.js';
+import type { CollectionOpElement, CollectionOpInputs, CollectionOpResult } from './elements.js';
 
-/** The datatypes that the step sets. The inputs must then be finished and on this node, to read their metadata again. */
+/**
+ * The datatypes that the step sets. The inputs must then be finished and on this node, to read their metadata again.
+ */
 export function getDatatypeOverrides({ outputChanges = {} }: Pick<JobRecord, 'outputChanges'>): string[] {
   return Object.values(outputChanges).flatMap(({ extension }) => extension ?? []);
 }
@@ -16,11 +18,11 @@ export function getDatatypeOverrides({ outputChanges = {} }: Pick<JobRecord, 'ou
  * skipped dataset keeps its type, as in Galaxy.
  */
 export function withOutputChanges(
-  result: OperationResult,
+  result: CollectionOpResult,
   { outputChanges = {} }: Pick<JobRecord, 'outputChanges'>,
-  inputs: OperationInputs,
+  inputs: CollectionOpInputs,
   inspect: (dataset: DatasetRecord, extension: string) => RecomputedMetadata | undefined,
-): OperationResult {
+): CollectionOpResult {
   const changed = withDatasets(result, (dataset, output) => {
     const { extension = dataset.extension } = outputChanges[output] ?? {};
     if (extension === dataset.extension || inputs.content(dataset)?.blurb === 'skipped') return dataset;
@@ -40,7 +42,7 @@ export function withOutputChanges(
 /**
  * Returns the result of a skipped step: the usual structure filled with nulls, or nothing if the inputs are invalid.
  */
-export function buildSkippedResult(make: () => OperationResult, content: DatasetContent): OperationResult {
+export function buildSkippedStepResult(make: () => CollectionOpResult, content: DatasetContent): CollectionOpResult {
   try {
     return replaceDatasetsWithNulls(make(), content);
   } catch (error) {
@@ -51,10 +53,10 @@ export function buildSkippedResult(make: () => OperationResult, content: Dataset
 
 /** Replaces the datasets of the output `only`, or of all outputs, by nulls. */
 export function replaceDatasetsWithNulls(
-  result: OperationResult,
+  result: CollectionOpResult,
   content: DatasetContent,
   only?: string,
-): OperationResult {
+): CollectionOpResult {
   return withDatasets(result, (dataset, output) =>
     only === undefined || output === only
       ? { ...dataset, extension: JSON_VALUE_DATATYPE, content, metadata: {}, moreFiles: [] }
@@ -63,10 +65,10 @@ export function replaceDatasetsWithNulls(
 }
 
 function withDatasets(
-  result: OperationResult,
+  result: CollectionOpResult,
   change: (dataset: DatasetRecord, output: string) => DatasetRecord,
-): OperationResult {
-  const within = (elements: readonly OperationElement[], output: string): OperationElement[] =>
+): CollectionOpResult {
+  const within = (elements: readonly CollectionOpElement[], output: string): CollectionOpElement[] =>
     elements.map((one) =>
       'elements' in one
         ? { ...one, elements: within(one.elements, output) }

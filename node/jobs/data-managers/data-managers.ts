@@ -20,7 +20,7 @@ import { extraFilesFolder } from '../outputs/collect.js';
 import { resolvesOutsideFolder } from '../outputs/work-files.js';
 import type { RunResult, RunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
-import { moveFiles } from './move-files.js';
+import { moveReferenceFiles } from './move-files.js';
 import { planDataTableChanges } from './table-changes.js';
 
 export interface DataManagersDeps {
@@ -99,7 +99,7 @@ export class DataManagers {
     const isTransient = await this.transientFilePredicate(work.isolation && [run, ...work.isolation.blobs, ...linked]);
     // Serialise the updates, because two jobs may move files to the same paths.
     await this.mutex.take('tables', async () => {
-      for (const move of changes.moves) await moveFiles(move, isTransient);
+      for (const move of changes.moves) await moveReferenceFiles(move, isTransient);
       for (const { name, add, remove } of changes.tables) {
         appendMissingTableRows(tables, name, add);
         for (const fields of remove) removeDataTableRow(tables, name, fields);

@@ -13,7 +13,7 @@ const LEVELS_MAX = 64;
 /**
  * Moves a file or folder. `isPassing` tells whether a link's target may disappear, like run files and input datasets.
  */
-export async function moveFiles(move: ReferenceFileMove, isPassing: (file: string) => boolean): Promise<void> {
+export async function moveReferenceFiles(move: ReferenceFileMove, isPassing: (file: string) => boolean): Promise<void> {
   const stats = await lstat(move.source).catch(ignoreMissing);
   if (stats === undefined) return;
   const isInto = !stats.isDirectory() && (await stat(move.target).catch(ignoreMissing))?.isDirectory();

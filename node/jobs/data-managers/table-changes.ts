@@ -6,11 +6,11 @@ import { z } from 'zod';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { PyValue } from '../../toolbox/cheetah/values.js';
-import type { TableDefinition } from '../../toolbox/data-tables/data-table-conf.js';
+import type { DataTableDefinition } from '../../toolbox/data-tables/data-table-conf.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { columnNames } from '../../toolbox/data-tables/table-fields.js';
 import { translateTemplateErrors } from '../../toolbox/errors.js';
-import type { DataManager, DataManagerColumn } from '../../toolbox/wrapper/data-manager-conf.js';
+import type { DataManagerColumn, DataManagerConfig } from '../../toolbox/wrapper/data-manager-conf.js';
 import { compileAttributeTemplate } from '../../toolbox/wrapper/source-template.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { dataManagerErrors } from './errors.js';
@@ -21,7 +21,7 @@ export interface ReferenceFileMove {
   relativeLinks: boolean;
 }
 
-export interface TableChanges {
+export interface DataTableChangePlan {
   moves: ReferenceFileMove[];
   /** Rows to add to and remove from each table. A row is the list of its fields. */
   tables: { name: string; add: string[][]; remove: string[][] }[];
@@ -62,12 +62,12 @@ const refuse = (reason: string) => dataManagerErrors('bad-output', { reason });
  * @throws `data-manager/bad-output`, `toolbox/template`
  */
 export function planDataTableChanges(
-  manager: DataManager,
+  manager: DataManagerConfig,
   outputs: readonly unknown[],
   paths: DataManagerPaths,
   tables: Pick<DataTables, 'definition'>,
-): TableChanges {
-  const changes: TableChanges = { moves: [], tables: [], ignored: [] };
+): DataTableChangePlan {
+  const changes: DataTableChangePlan = { moves: [], tables: [], ignored: [] };
   const reported = outputs.flatMap((output) => {
     const { data, problem } = validateWithSchema(outputSchema, output);
     if (problem !== undefined) throw refuse(`in the output of the data manager ${formatSchemaProblem(problem)}`);
@@ -166,7 +166,7 @@ function relocateRunPaths(given: Row, paths: DataManagerPaths, lastMoves: Map<st
   return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, relocate(value)]));
 }
 
-function fieldsOf(given: Row, definition: TableDefinition): string[] {
+function fieldsOf(given: Row, definition: DataTableDefinition): string[] {
   const { name: table, separator, comment, empty } = definition;
   const values = new Map(Object.entries(given));
   if (!values.get('value')?.trim()) throw refuse(`a row for ${table} has an empty "value" column`);

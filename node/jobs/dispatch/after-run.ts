@@ -21,10 +21,10 @@ import type { FinishedRun, PreparedRunWithEpoch, RunFinalizer } from '../outputs
 import type { RunDurationStats } from '../queue/estimate.js';
 import type { JobQueue } from '../queue/queue.js';
 import type { Resubmission } from '../routing/routing.js';
-import type { RunEvents, RunResult } from '../run-spec.js';
+import type { JobRunCallbacks, RunResult } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import type { DispatchedJobs } from './held-jobs.js';
-import { type DispatchStep, decideNextDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
+import { decideNextDispatchStep, type JobDispatchStep, WAITING_FOR_SPACE_MESSAGE } from './next.js';
 import type { JobRouter } from './router.js';
 
 export interface RunCompletionHandlerDeps {
@@ -91,7 +91,7 @@ export class RunCompletionHandler {
   }
 
   /** Creates the callbacks through which the executor reports on a run. */
-  eventsOf(item: TrackedJob, ready: PreparedRunWithEpoch): RunEvents {
+  eventsOf(item: TrackedJob, ready: PreparedRunWithEpoch): JobRunCallbacks {
     const { spec } = ready;
     const isCurrent = () => !this.starter.isStopped && item.attempt === spec.attempt && this.deps.held.holds(item);
     return {
@@ -133,7 +133,7 @@ export class RunCompletionHandler {
   }
 
   /** Carries out a step that leaves the normal path: giving up, failing, retrying or requeueing the job. */
-  async leave(item: TrackedJob, step: DispatchStep, ran?: FinishedRun): Promise<void> {
+  async leave(item: TrackedJob, step: JobDispatchStep, ran?: FinishedRun): Promise<void> {
     if (step.do === 'give up') await this.giveUp(item, step.why);
     else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
     else if (step.do === 'again') await this.retry(item, step.why);

@@ -21,7 +21,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -40,7 +40,7 @@ import type { JobExecutor, RunLimits } from '../run-spec.js';
 import { RUN_ABORT_REASONS, type RunAbortReason, type TrackedJob } from '../tracked.js';
 import { type DispatchedJobEvents, RunCompletionHandler, type RunCompletionHandlerOptions } from './after-run.js';
 import { DispatchedJobs } from './held-jobs.js';
-import { type DispatchStep, decideNextDispatchStep, mustRecordJobStart, type StartRecordResult } from './next.js';
+import { decideNextDispatchStep, type JobDispatchStep, type JobStartWriteResult, mustRecordJobStart } from './next.js';
 import { isMissingRequirementError, prepareRun } from './prepared-run.js';
 import { JobRouter, type JobRouterDeps } from './router.js';
 import type { ProgramResolver } from './run-sandbox.js';
@@ -54,7 +54,7 @@ export interface JobDispatcherDeps extends Omit<JobRouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** Resolves the environment in which a tool runs. May be omitted if no tool has requirements. */
   programs?: ProgramResolver;
-  capabilities?: ToolCapabilities | undefined;
+  capabilities?: RunRequirementChecker | undefined;
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
@@ -265,7 +265,10 @@ export class JobDispatcher {
   /**
    * Returns the prepared run, or the step to take instead. Undefined if the job was released or the node is stopping.
    */
-  private async prepare(item: TrackedJob, isEarly: boolean): Promise<PreparedRunWithEpoch | DispatchStep | undefined> {
+  private async prepare(
+    item: TrackedJob,
+    isEarly: boolean,
+  ): Promise<PreparedRunWithEpoch | JobDispatchStep | undefined> {
     // Yield first: the view only shows a job that is being accepted once the synchronous append callback has returned.
     if (isEarly) await Promise.resolve();
     const view = getLoanAccountView(item.note) ?? (await this.deps.log.view(item.account));
@@ -321,7 +324,7 @@ export class JobDispatcher {
     return { type: 'job.started', payload };
   }
 
-  private async recordStart(item: TrackedJob): Promise<StartRecordResult> {
+  private async recordStart(item: TrackedJob): Promise<JobStartWriteResult> {
     if (!mustRecordJobStart(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
     const start = this.startEntry(item, item.attempt);
     try {

@@ -5,7 +5,7 @@
  *
  * Such a job never overtakes another: the queue must be empty, with no earlier job about to be added.
  */
-import { entrySchemas } from '../../../protocol/account/entries.js';
+import { logEntrySchemas } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -105,6 +105,6 @@ export class EarlyJobStarter {
 /** Builds the job's record as it will appear once the drafts are applied. */
 function recordIn(drafts: readonly DraftEntry[], job: string): JobRecord | undefined {
   const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
-  const submitted = draft && entrySchemas['job.submitted'].safeParse(draft.payload).data;
+  const submitted = draft && logEntrySchemas['job.submitted'].safeParse(draft.payload).data;
   return submitted && { ...submitted, applied: 0, writtenAt: 0, attempts: {}, cancelled: false };
 }

@@ -3,25 +3,25 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import {
   getRequiredTool,
   hasProvisionalDigest,
-  type ReferenceDataEntry,
+  type RequiredDataTableRow,
   type RunRequirement,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import type { ToolCapabilities, UnmetNeed } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker, UnmetRunRequirement } from '../../toolbox/capabilities.js';
 import { getSelectedTableRows } from '../../toolbox/data-tables/used-lines.js';
-import { type ConversionDeps, findJobTool } from '../submit/conversions.js';
+import { type DatatypeConversionDeps, findJobTool } from '../submit/conversions.js';
 import type { TrackedJob } from '../tracked.js';
 
-export interface JobRequirementWatcherDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'> {
-  capabilities?: ToolCapabilities | undefined;
+export interface JobRequirementWatcherDeps extends Pick<DatatypeConversionDeps, 'toolbox' | 'tables'> {
+  capabilities?: RunRequirementChecker | undefined;
   log: Pick<AccountLog, 'append'>;
   background: BackgroundTasks;
 }
 
-const asNeed = (line: ReferenceDataEntry): RunRequirement => ({ kind: 'reference', ...line });
+const asNeed = (line: RequiredDataTableRow): RunRequirement => ({ kind: 'reference', ...line });
 
 export class JobRequirementWatcher {
   /**
@@ -32,7 +32,7 @@ export class JobRequirementWatcher {
 
   constructor(private readonly deps: JobRequirementWatcherDeps) {}
 
-  lackOf(view: AccountView, job: JobRecord): UnmetNeed | undefined {
+  lackOf(view: AccountView, job: JobRecord): UnmetRunRequirement | undefined {
     const { capabilities } = this.deps;
     if (capabilities === undefined) return undefined;
     const findTool = () => findJobTool(this.deps, view, job);
@@ -48,7 +48,7 @@ export class JobRequirementWatcher {
     return tool ? getSelectedTableRows(tool, job.params, this.deps.tables).map(asNeed) : [];
   }
 
-  wait(item: TrackedJob, lack: UnmetNeed, wake: () => void): void {
+  wait(item: TrackedJob, lack: UnmetRunRequirement, wake: () => void): void {
     const release = this.deps.capabilities?.watch(lack, wake);
     if (release) this.waiting.set(item, release);
   }

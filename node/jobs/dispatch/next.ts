@@ -14,13 +14,13 @@ import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../trac
 /**
  * Result of writing `job.started`. `failed`: a temporary write error. `refused`: the job must not start on this node.
  */
-export type StartRecordResult = 'recorded' | 'refused' | 'failed';
+export type JobStartWriteResult = 'recorded' | 'refused' | 'failed';
 
-export type DispatchEvent =
+export type JobDispatchEvent =
   /** The job was taken from the queue. `isKnown` tells whether it is in the account log. */
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** The attempt to record the job's start has completed. */
-  | { is: 'noted'; start: StartRecordResult }
+  | { is: 'noted'; start: JobStartWriteResult }
   /** The job's start was recorded, but no handler accepted the run. */
   | { is: 'not taken' }
   /** The job must finish without a run result, for the reason in `why`. */
@@ -30,7 +30,7 @@ export type DispatchEvent =
   /** The run's processes are gone without a result. The job's `crashes` already includes this loss. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
-export type DispatchStep = { why: string } & (
+export type JobDispatchStep = { why: string } & (
   | { do: 'prepare'; attempt: number }
   | { do: 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
   /** Return the job to the job tracker, after a delay if `pause` is set. */
@@ -45,7 +45,7 @@ export type DispatchedJobState = Pick<TrackedJob, 'unwanted' | 'attempt' | 'cras
 export const WAITING_FOR_SPACE_MESSAGE = 'the disk of this node is full; the job will resume when there is free space';
 const NOT_RECORDED = 'the start of the job could not be recorded yet';
 
-export function decideNextDispatchStep(job: DispatchedJobState, event: DispatchEvent): DispatchStep {
+export function decideNextDispatchStep(job: DispatchedJobState, event: JobDispatchEvent): JobDispatchStep {
   const step = nextStepForOwnJob(job, event);
   if (job.note.loan === undefined) return step;
   // Use the attempt number that the job's home node assigned.
@@ -69,7 +69,7 @@ export function mustRecordJobStart({ note }: Pick<DispatchedJobState, 'note'>, i
   return note.loan === undefined && (isHome || note.fetch === undefined);
 }
 
-function nextStepForOwnJob(job: DispatchedJobState, event: DispatchEvent): DispatchStep {
+function nextStepForOwnJob(job: DispatchedJobState, event: JobDispatchEvent): JobDispatchStep {
   if (event.is === 'ending') return { do: 'end', as: event.as, why: event.why };
   // Cancellation is checked when the job is requeued.
   if (event.is === 'not taken') return { do: 'again', why: '' };
@@ -99,7 +99,10 @@ function nextStepForOwnJob(job: DispatchedJobState, event: DispatchEvent): Dispa
   }
 }
 
-function afterLoss(job: DispatchedJobState, { reason, isHome }: Extract<DispatchEvent, { is: 'lost' }>): DispatchStep {
+function afterLoss(
+  job: DispatchedJobState,
+  { reason, isHome }: Extract<JobDispatchEvent, { is: 'lost' }>,
+): JobDispatchStep {
   if (job.crashes >= JOB_CRASHES_MAX)
     return { do: 'end', as: 'error', why: tooManyCrashesMessage(job.crashes, reason) };
   // An upload must be retried on this node, which has the only copy of its files.

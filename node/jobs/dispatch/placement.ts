@@ -2,15 +2,15 @@
  * Decides how to schedule a job that is not running, from the account log and this node's state. Has no side effects.
  */
 
-import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
+import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import type { UnmetNeed } from '../../toolbox/capabilities.js';
+import type { UnmetRunRequirement } from '../../toolbox/capabilities.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
-import { checkOperationReadiness } from '../collection-ops/readiness.js';
+import { checkCollectionOpReadiness } from '../collection-ops/readiness.js';
 import { DATA_MANAGER_NODE_PARAMETER } from '../data-managers/data-managers.js';
 import { getLatestLentAttempt } from '../lending/fence.js';
 import type { JobEndWithoutResult } from '../outputs/outcome.js';
-import type { JobConversion } from '../submit/conversions.js';
+import type { JobInputConversion } from '../submit/conversions.js';
 import { getUploadSourceNode } from '../submit/submission.js';
 import { JOB_CRASHES_MAX, type TrackedJob, tooManyCrashesMessage } from '../tracked.js';
 import { checkInputReadiness, type InputReadinessContext } from './readiness.js';
@@ -22,7 +22,7 @@ export type SchedulingDecision =
   | { in: 'outcome'; end: JobEndWithoutResult; reason: string }
   | { in: 'queue' }
   /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
-  | { in: 'lacking'; lack: UnmetNeed }
+  | { in: 'lacking'; lack: UnmetRunRequirement }
   /** The job is a collection operation or expression, which the node runs immediately (collection-ops/). */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
@@ -36,12 +36,12 @@ export type SchedulingDecision =
       /** Sizes of the awaited blobs, where known. */
       sizes?: ReadonlyMap<string, number> | undefined;
       /** Datatype conversions that the job needs and that have not been submitted yet. */
-      convert?: readonly JobConversion[];
+      convert?: readonly JobInputConversion[];
     };
 
 export interface SchedulingContext extends InputReadinessContext {
   isHome: boolean;
-  lackOf?(job: JobRecord): UnmetNeed | undefined;
+  lackOf?(job: JobRecord): UnmetRunRequirement | undefined;
   isExpression?(job: JobRecord): boolean;
 }
 
@@ -53,7 +53,7 @@ export function decideJobScheduling(
 ): SchedulingDecision {
   if (job === undefined) return { in: 'nowhere' };
   // An upload that another node failed for lack of its files must still run on the node that has them.
-  const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasUnableToRun(job.outcome));
+  const isOpen = job.outcome === undefined || (item.note.fetch !== undefined && wasJobUnableToRun(job.outcome));
   if (!isOpen) return { in: 'nowhere' };
   if (job.cancelled) return { in: 'outcome', end: 'deleted', reason: job.cancelReason ?? 'The job was cancelled.' };
   if (item.crashes >= JOB_CRASHES_MAX) {
@@ -91,7 +91,7 @@ export function decideJobScheduling(
   }
   const operation = findCollectionOperation(job.tool);
   const ready = operation
-    ? checkOperationReadiness(view, job, operation, context)
+    ? checkCollectionOpReadiness(view, job, operation, context)
     : checkInputReadiness(view, job, context);
   const lack = ready.is === 'ready' && !operation ? context.lackOf?.(job) : undefined;
   if (lack)

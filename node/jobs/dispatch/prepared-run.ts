@@ -17,7 +17,7 @@ import type { DataManagers } from '../data-managers/data-managers.js';
 import type { JobDestination } from '../destination.js';
 import { adaptSpecForInteractiveTool } from '../interactive/interactive-run.js';
 import type { JobIsolation } from '../isolation/job-isolation.js';
-import type { TableRows } from '../isolation/reference-files.js';
+import type { DataTableRowList } from '../isolation/reference-files.js';
 import { extraFilesFolder } from '../outputs/collect.js';
 import { isSafeRelativePath } from '../outputs/work-files.js';
 import {
@@ -249,8 +249,11 @@ export async function prepareRun(
   };
 }
 
-function trackTableReads(all: ToolContextDeps['tables']): { tables: ToolContextDeps['tables']; asked: TableRows[] } {
-  const asked: TableRows[] = [];
+function trackTableReads(all: ToolContextDeps['tables']): {
+  tables: ToolContextDeps['tables'];
+  asked: DataTableRowList[];
+} {
+  const asked: DataTableRowList[] = [];
   const table = (name: string) => {
     const found = all.table(name);
     if (found) asked.push(found.rows);

@@ -7,16 +7,16 @@ import { getPopulatedState, iterateNestedCollections } from '../../data/collecti
 import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import {
-  type ConversionStatus,
   conversionFailedError,
   createConvertedInputLookup,
+  type InputConversionStatus,
   isDeferredDownload,
 } from '../submit/conversions.js';
 
 export type InputReadiness =
   | { is: 'ready' }
   /** The job waits for the outcomes of `jobs`. */
-  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (ConversionStatus & { is: 'absent' })[] }
+  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (InputConversionStatus & { is: 'absent' })[] }
   /** The inputs have finished, but their content must be fetched from other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[]; sizes?: ReadonlyMap<string, number> }
   /** An input failed, was deleted, or depends on another paused job. */
@@ -32,7 +32,7 @@ export interface InputReadinessContext {
   /** The reason that a paused job shows. */
   whyPaused?(job: string): string | undefined;
   /** Returns the datatype conversions that the job needs. Called once all inputs have finished. */
-  conversions?(job: JobRecord): ConversionStatus[];
+  conversions?(job: JobRecord): InputConversionStatus[];
 }
 
 const LIST_MAX = 3;
@@ -125,7 +125,7 @@ export function checkInputReadiness(view: AccountView, job: JobRecord, context: 
 export function findRemoteLinkedInput(
   view: AccountView,
   job: Pick<JobRecord, 'inputs'>,
-  conversions: readonly ConversionStatus[],
+  conversions: readonly InputConversionStatus[],
   peerId: string,
 ): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
   const converting = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
@@ -136,7 +136,7 @@ export function findRemoteLinkedInput(
   return undefined;
 }
 
-function checkConversions(conversions: readonly ConversionStatus[]): InputReadiness | undefined {
+function checkConversions(conversions: readonly InputConversionStatus[]): InputReadiness | undefined {
   for (const one of conversions) {
     if (one.is === 'failed') return { is: 'failed', reason: describeError(conversionFailedError(one, one.reason)) };
   }

@@ -17,14 +17,14 @@ import {
 } from '../handler/run-state.js';
 import { type JobHandover, resolveRemoteExecutor } from '../handover/job-handover.js';
 import type { JobOutcomeOutbox } from '../handover/outbox.js';
-import { type JobComponents, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
+import { type JobManagerComponents, returnWaitingJobsToBorrowers } from '../lending/job-side.js';
 import { getLoanAccountView } from '../lending/loan.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { JobExecutor } from '../run-spec.js';
 import { removeRunCgroups } from '../runners/resource-limits.js';
 import { type PastedTextSpool, rebaseUploadPaths, uploadedPaths } from '../submit/spool.js';
 
-export interface JobRecoveryDeps extends JobComponents {
+export interface JobRecoveryDeps extends JobManagerComponents {
   across: Pick<JobHandover, 'adopt' | 'reclaim'>;
   executor: Pick<JobExecutor, 'follow' | 'free' | 'slots'>;
   outbox: Pick<JobOutcomeOutbox, 'start'>;

@@ -3,7 +3,7 @@
  * is event-driven: a new outcome or blob wakes the jobs that wait for it.
  */
 
-import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
+import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
@@ -12,7 +12,7 @@ import type { Store } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { getJobState, type JobState, type LocalJobState } from '../../data/datasets/job-state.js';
-import { createExpressionEvaluator } from '../collection-ops/expression-job.js';
+import { createExpressionToolEvaluator } from '../collection-ops/expression-job.js';
 import type { SavedRun } from '../handler/run-state.js';
 import type { RemoteJob } from '../handover/remote-runs.js';
 import { LenderCooldowns } from '../lending/failed-runs.js';
@@ -95,7 +95,7 @@ export class JobTracker {
     this.early = new EarlyJobStarter({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new CollectionOperationJobs(
-      { ...deps, evaluate: createExpressionEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
+      { ...deps, evaluate: createExpressionToolEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
       options,
     );
     this.prospects = new QueueStatusReporter({
@@ -199,7 +199,7 @@ export class JobTracker {
     item.tool = record.tool;
     item.attempt = run.spec.attempt;
     this.dispatcher.follow(item, run);
-    if (outcome !== undefined && !wasUnableToRun(outcome)) this.dispatcher.overtake(item);
+    if (outcome !== undefined && !wasJobUnableToRun(outcome)) this.dispatcher.overtake(item);
     else if (cancelled) this.dispatcher.cancel(item);
   }
 
@@ -365,7 +365,7 @@ export class JobTracker {
       if (type === 'job.outcome') {
         this.restedLenders.ended(job, payload.state === 'ok');
         for (const waiter of this.waiters.of('job', job)) woken.add(waiter);
-        if (this.dispatcher.holds(job) && !wasUnableToRun(payload)) this.yieldTo(job, payload.executor);
+        if (this.dispatcher.holds(job) && !wasJobUnableToRun(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);
         if (this.isHome(account)) this.announce(account, job);
       } else if (type === 'job.pinned') {

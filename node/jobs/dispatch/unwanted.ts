@@ -10,7 +10,7 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getProducingJobIds } from '../../data/collections/traversal.js';
-import type { DeletedItem } from '../../data/datasets/deletion-listener.js';
+import type { DeletedRecordRef } from '../../data/datasets/deletion-listener.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
 
@@ -44,7 +44,7 @@ export class OrphanedJobCanceller implements LifecycleService {
   }
 
   /** Cancels the jobs that produce these deleted items, unless they have other outputs that are still wanted. */
-  deleted(account: string, items: readonly DeletedItem[]): void {
+  deleted(account: string, items: readonly DeletedRecordRef[]): void {
     // Only the account's home node may cancel its jobs.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
     this.background.run(TASK_NAME, async () => {
@@ -64,7 +64,7 @@ export class OrphanedJobCanceller implements LifecycleService {
   }
 }
 
-function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number]): DeletedItem[] {
+function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number]): DeletedRecordRef[] {
   const id = String(payload.id);
   if (type === 'dataset.purged') return [{ kind: 'dataset', id }];
   if (type === 'history.purged') return [{ kind: 'history', id }];
@@ -72,7 +72,7 @@ function deletedItemsIn({ type, payload }: EntriesAppliedEvent['entries'][number
 }
 
 /** Returns the jobs affected by the deletion of an item. */
-function affectedJobs(view: AccountView, { kind, id }: DeletedItem): string[] {
+function affectedJobs(view: AccountView, { kind, id }: DeletedRecordRef): string[] {
   switch (kind) {
     case 'dataset': {
       const job = view.get('dataset', id)?.job;

@@ -5,7 +5,7 @@ import type { RunSpec } from '../run-spec.js';
 import type { JobRunner } from '../runners/runner.js';
 import type { ActiveRun } from './active-run.js';
 import { DiskFillDetector } from './full-disk.js';
-import { type RunMarkers, readRunMarkers, type StopReason, writeStopMarker } from './run-state.js';
+import { type RunMarkerFileState, type RunStopReason, readRunMarkers, writeStopMarker } from './run-state.js';
 import type { ToolExitEvidence } from './tool-exit.js';
 
 /** How long to wait for a batch system to report why it killed a tool. */
@@ -24,7 +24,7 @@ export async function waitForRunExit(
 ): Promise<ToolExitEvidence['gone']> {
   const { runner, clock } = deps;
   const { folder, batch } = spec;
-  const stop = (reason: StopReason) => {
+  const stop = (reason: RunStopReason) => {
     writeStopMarker(folder, reason);
     runner.cancel(spec, id);
   };
@@ -73,7 +73,7 @@ export async function waitForRunExit(
 }
 
 /** Reads the run's marker files, or returns undefined on an error: a shared disk glitch must not fail a long run. */
-function tryReadMarkers(folder: string): RunMarkers | undefined {
+function tryReadMarkers(folder: string): RunMarkerFileState | undefined {
   try {
     return readRunMarkers(folder);
   } catch {
@@ -81,7 +81,7 @@ function tryReadMarkers(folder: string): RunMarkers | undefined {
   }
 }
 
-function isEndedFromOutside({ stopped, exitCode }: RunMarkers): boolean {
+function isEndedFromOutside({ stopped, exitCode }: RunMarkerFileState): boolean {
   if (stopped !== undefined) return stopped === 'signal';
   return exitCode === 128 + constants.signals.SIGKILL || exitCode === 128 + constants.signals.SIGTERM;
 }

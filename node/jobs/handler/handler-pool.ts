@@ -20,16 +20,16 @@ import {
   handlerMessageSchema,
   type IsolationSupport,
   type JobExecutor,
+  type JobRunCallbacks,
   type MessageFromHandler,
   type MessageToHandler,
   type ResourceLimitBackend,
-  type RunEvents,
   type RunSpec,
 } from '../run-spec.js';
 import { detectResourceLimitBackend, readCgroupHostInfo } from '../runners/resource-limits.js';
 import { killRunProcesses } from './process-sweep.js';
 
-export interface HandlerPoolOptions {
+export interface JobHandlerPoolOptions {
   handlers: number;
   slots: number;
   heartbeatMs: number;
@@ -51,7 +51,7 @@ export interface HandlerPoolOptions {
   probesIsolation?: boolean;
 }
 
-export const HANDLER_DEFAULTS = {
+export const JOB_HANDLER_DEFAULTS = {
   heartbeatMs: 1_000,
   leaseMs: 10_000,
   startMs: 30_000,
@@ -62,7 +62,7 @@ export const HANDLER_DEFAULTS = {
 
 interface ActiveRun {
   spec: RunSpec;
-  events: RunEvents;
+  events: JobRunCallbacks;
   isCancelled: boolean;
 }
 
@@ -81,7 +81,7 @@ interface HandlerProcess {
   ended: Promise<void>;
 }
 
-export class HandlerPool implements JobExecutor, LifecycleService {
+export class JobHandlerPool implements JobExecutor, LifecycleService {
   private handlers: HandlerProcess[] = [];
   private readonly listeners = new Listeners();
   private readonly restarts = new Map<number, Cancel>();
@@ -99,7 +99,7 @@ export class HandlerPool implements JobExecutor, LifecycleService {
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
-    private readonly options: HandlerPoolOptions,
+    private readonly options: JobHandlerPoolOptions,
   ) {}
 
   async start(): Promise<void> {
@@ -180,7 +180,7 @@ export class HandlerPool implements JobExecutor, LifecycleService {
     this.send(handler, { type: 'prepare', spec });
   }
 
-  run(given: RunSpec, events: RunEvents): boolean {
+  run(given: RunSpec, events: JobRunCallbacks): boolean {
     const preparer = this.preparedBy.get(given.work);
     const isPrepared = preparer !== undefined && this.holdsLease(preparer);
     const handler = isPrepared ? preparer : this.leastBusy();
@@ -194,7 +194,7 @@ export class HandlerPool implements JobExecutor, LifecycleService {
     return true;
   }
 
-  follow(spec: RunSpec, events: RunEvents): void {
+  follow(spec: RunSpec, events: JobRunCallbacks): void {
     this.slotsTaken += slotsOf(spec);
     this.detachedRuns.set(runKey(spec), { spec, events, isCancelled: false });
     this.assignDetachedRuns();

@@ -1,8 +1,8 @@
 /**
  * This folder implements the handler processes that supervise runs, and the run state that they keep on disk.
  *
- * A `JobHandler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects their
- * outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop without a
+ * A `JobHandler` receives runs from the node over a channel, starts tools through a runner, waits for them, collects
+ * their outputs and reports the result. It performs uploads itself. When the channel closes, its uploads stop without a
  * report, while its tools keep running for another handler to reattach to. Heartbeats renew the handler's lease: a
  * handler that misses them gets no runs and is killed.
  */
@@ -41,14 +41,14 @@ import { buildRunEnvironment, createRunFolder, createToolRunFolder, isRunFolderM
 import { readRunLogs } from './run-log.js';
 import { describeRunCorruption, readRunMarkers, readSavedRun, type SavedRun, saveRun } from './run-state.js';
 
-export interface HandlerChannel {
+export interface JobHandlerChannel {
   send(message: MessageFromHandler): void;
   onMessage(listener: (message: MessageToHandler) => void): void;
   onClose(listener: () => void): void;
 }
 
 export interface JobHandlerDeps {
-  channel: HandlerChannel;
+  channel: JobHandlerChannel;
   clock: Clock;
   datatypes: Datatypes;
   log: Logger;

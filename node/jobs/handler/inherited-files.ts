@@ -1,6 +1,6 @@
 /**
- * LevelDB opens its files without close-on-exec, so a handler inherits descriptors of the node's store and would pass them on to
- * tools. An open descriptor works inside any sandbox, whatever is mounted there.
+ * LevelDB opens its files without close-on-exec, so a handler inherits descriptors of the node's store and would pass
+ * them on to tools. An open descriptor works inside any sandbox, whatever is mounted there.
  */
 import { closeSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 

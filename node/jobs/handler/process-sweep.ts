@@ -3,7 +3,7 @@
  * and processes that left their process group. Needs Linux's /proc; other systems rely on the process group.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { RUN_MARKER_VARIABLE } from '../run-spec.js';
+import { RUN_MARKER_ENV_VARIABLE } from '../run-spec.js';
 
 /** Returns the most recently assigned process id, or undefined if the system does not expose it. */
 export function lastProcessId(): number | undefined {
@@ -19,9 +19,9 @@ export function lastProcessId(): number | undefined {
  * `after` is an earlier result of `lastProcessId`, only newer processes are inspected.
  */
 export function findRunProcesses(folder: string, spared: readonly string[] = [], after?: number): number[] {
-  const exact = `${RUN_MARKER_VARIABLE}=${folder}`;
+  const exact = `${RUN_MARKER_ENV_VARIABLE}=${folder}`;
   const below = `${exact}/`;
-  const others = new Set(spared.map((one) => `${RUN_MARKER_VARIABLE}=${one}`));
+  const others = new Set(spared.map((one) => `${RUN_MARKER_ENV_VARIABLE}=${one}`));
   const isOwn = (line: string) => (line === exact || line.startsWith(below)) && !others.has(line);
   return processIds(after).filter((pid) => pid !== process.pid && environmentOf(pid).some(isOwn));
 }

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { extraFilesFolder } from '../outputs/collect.js';
-import { getRunFolderPaths, isConfinedAsUntrusted, RUN_MARKER_VARIABLE, type RunSpec } from '../run-spec.js';
+import { getRunFolderPaths, isConfinedAsUntrusted, RUN_MARKER_ENV_VARIABLE, type RunSpec } from '../run-spec.js';
 import type { ToolCommandWorkload } from '../runners/start.js';
 import { runStateFolder } from './run-state.js';
 
@@ -28,7 +28,7 @@ export function buildRunEnvironment(
     GALAXY_MEMORY_MB_PER_SLOT: String(Math.floor(spec.memoryMb / spec.cores)),
     ...(work.kind === 'command' ? work.environment : {}),
     ...own,
-    [RUN_MARKER_VARIABLE]: folder,
+    [RUN_MARKER_ENV_VARIABLE]: folder,
   };
 }
 

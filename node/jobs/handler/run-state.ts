@@ -33,7 +33,7 @@ import { savedRunSpecSchema } from './saved-spec.js';
 const SUFFIX = '.run';
 export const STAGED_INPUTS_LINK = 'inputs';
 
-export function stagedInputsName(folder: string): string {
+export function getStagedInputsFolderName(folder: string): string {
   return uniqueRunName(`inputs-${basename(folder)}`, folder);
 }
 
@@ -50,12 +50,12 @@ export function runStateFile(folder: string, name: string): string {
  * disk.
  */
 const STOP_REASONS = ['cancel', 'walltime', 'stdout', 'stderr', 'output', 'filled', 'room', 'signal'] as const;
-export type StopReason = (typeof STOP_REASONS)[number];
+export type RunStopReason = (typeof STOP_REASONS)[number];
 
-export interface RunMarkers {
+export interface RunMarkerFileState {
   /** The tool's process group. */
   group: number | undefined;
-  stopped: StopReason | undefined;
+  stopped: RunStopReason | undefined;
   exitCode: number | undefined;
   /** Whether the system killed one of the run's processes for using too much memory. */
   isOutOfMemory: boolean;
@@ -67,7 +67,7 @@ export interface RunMarkers {
   left: number;
 }
 
-export function readRunMarkers(folder: string): RunMarkers {
+export function readRunMarkers(folder: string): RunMarkerFileState {
   const names = namesIn(runStateFolder(folder));
   const numbered = (prefix: string) =>
     names.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
@@ -95,7 +95,7 @@ export function getRunMarkerTime(folder: string, name: string): number | undefin
 }
 
 /** Writes the stop markers, which the supervisor notices within a second on any machine. Returns false on failure. */
-export function writeStopMarker(folder: string, reason: StopReason): boolean {
+export function writeStopMarker(folder: string, reason: RunStopReason): boolean {
   try {
     writeRunMarker(folder, `stopped.${reason}`);
     writeRunMarker(folder, 'stopped');
@@ -204,7 +204,7 @@ export async function removeStagedInputs(folder: string): Promise<void> {
   if (!existsSync(link)) return;
   const staged = await readlink(link);
   // Remove only this run's staging folder. In a copied data folder, the link points to the original's inputs.
-  if (basename(staged) === stagedInputsName(folder)) await removeAll(staged);
+  if (basename(staged) === getStagedInputsFolderName(folder)) await removeAll(staged);
 }
 
 /** Removes a folder that mostly holds files and empty folders, with half the system calls of a recursive `rm`. */

@@ -6,10 +6,15 @@
 import { z } from 'zod';
 import { resolvedPackagesSchema } from '../../../protocol/account/kinds/job.js';
 import { CONTAINER_ENGINES } from '../../toolbox/requirements/requirement-engine.js';
-import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../../toolbox/tool.js';
-import { dataManager } from '../../toolbox/wrapper/data-manager-conf.js';
 import type {
-  IsolationSpec,
+  DatasetDiscoveryRule,
+  PreparedCommand,
+  ToolEntryPointDefinition,
+  ToolFailureRule,
+} from '../../toolbox/tool.js';
+import { dataManagerConfigSchema } from '../../toolbox/wrapper/data-manager-conf.js';
+import type {
+  JobIsolationSpec,
   ResourceLimitBackend,
   RunInputLink,
   RunLimits,
@@ -34,7 +39,7 @@ const optionalLimit = z
 
 const severity = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
 
-const failureRule: z.ZodType<FailureRule> = z.discriminatedUnion('when', [
+const failureRule: z.ZodType<ToolFailureRule> = z.discriminatedUnion('when', [
   z.looseObject({ when: z.literal('exit-code'), from: numberOrZero, to: numberOrZero, ...severity }),
   z.looseObject({
     when: z.literal('output'),
@@ -44,7 +49,7 @@ const failureRule: z.ZodType<FailureRule> = z.discriminatedUnion('when', [
   }),
 ]);
 
-const entryPoint: z.ZodType<EntryPoint> = z.looseObject({
+const entryPoint: z.ZodType<ToolEntryPointDefinition> = z.looseObject({
   name: z.string(),
   label: z.string().optional(),
   port: z.number(),
@@ -65,11 +70,11 @@ const command: z.ZodType<PreparedCommand> = z.looseObject({
   home: z.enum(['job', 'shared']).optional(),
   providedMetadataFile: z.string().optional(),
   entryPoints: z.array(entryPoint).optional(),
-  dataManager: dataManager.optional(),
+  dataManager: dataManagerConfigSchema.optional(),
   confine: z.literal('sandbox').optional(),
 });
 
-const discoverRule: z.ZodType<DiscoverRule> = z.looseObject({
+const discoverRule: z.ZodType<DatasetDiscoveryRule> = z.looseObject({
   pattern: z.string(),
   directory: z.string(),
   recurse: z.boolean(),
@@ -121,7 +126,7 @@ const place: z.ZodType<SandboxOrContainer> = z.discriminatedUnion('kind', [
   }),
 ]);
 
-const isolation: z.ZodType<IsolationSpec> = z.looseObject({
+const isolation: z.ZodType<JobIsolationSpec> = z.looseObject({
   bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
   rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
   blobs: texts,

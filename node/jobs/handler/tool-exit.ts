@@ -7,7 +7,7 @@ import type { RunFailureReason } from '../destination.js';
 import type { RunSpec } from '../run-spec.js';
 import { formatTimeLimit } from '../runners/local.js';
 import type { RunState } from '../runners/runner.js';
-import type { RunMarkers } from './run-state.js';
+import type { RunMarkerFileState } from './run-state.js';
 
 export interface ToolExitStatus {
   /** The tool's exit code, or null if it was killed by a signal or the code is unknown. */
@@ -18,7 +18,7 @@ export interface ToolExitStatus {
 }
 
 export interface ToolExitEvidence {
-  marks: RunMarkers;
+  marks: RunMarkerFileState;
   /** The runner's final state. Only queried if the marker files are inconclusive. */
   gone: Extract<RunState, { is: 'gone' }> | undefined;
   /** Whether the shell reported that a signal killed the tool. An exit code above 128 alone does not prove that. */

@@ -6,7 +6,7 @@
  * jobs that have not been reported (remote-runs.ts).
  */
 
-import { entrySchemas, type JobOutcome } from '../../../protocol/account/entries.js';
+import { type JobOutcome, logEntrySchemas } from '../../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
@@ -18,7 +18,7 @@ import type { JobTracker } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
 import { shouldRetryLentFailure } from '../lending/failed-runs.js';
 import { getLatestLentAttempt } from '../lending/fence.js';
-import { listDiscoveredFiles, readDiscoveredList } from '../outputs/found.js';
+import { listDiscoveredFiles, readDiscoveredOutputList } from '../outputs/found.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { appendOutcome, isOutcomeObsolete, type JobOutcomeOutbox } from './outbox.js';
@@ -131,7 +131,7 @@ export class JobHandover {
    */
   async acceptOutcome(account: string, reported: unknown, peer: string, signal: AbortSignal): Promise<void> {
     const { log, leases, blobs } = this.deps;
-    const { data, problem } = validateWithSchema(entrySchemas['job.outcome'], reported);
+    const { data, problem } = validateWithSchema(logEntrySchemas['job.outcome'], reported);
     if (problem !== undefined) throw jobErrors('bad-outcome', { reason: formatSchemaProblem(problem) });
     const outcome: JobOutcome = data;
     const { id: job, executor, epoch } = outcome;
@@ -153,7 +153,7 @@ export class JobHandover {
         if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, stop, from, size);
       });
     await fetchBlobs([...outputs, ...logs, ...(outcome.found ? [outcome.found] : [])]);
-    const found = await readDiscoveredList(blobs, outcome);
+    const found = await readDiscoveredOutputList(blobs, outcome);
     await fetchBlobs(listDiscoveredFiles(found));
     await appendOutcome(log, account, outcome, found, []);
   }

@@ -7,9 +7,9 @@
  */
 import {
   createDraftEntry,
-  type EntryPayload,
   getPrimaryFile,
   type JobOutcome,
+  type LogEntryPayload,
 } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import {
@@ -24,13 +24,13 @@ import {
   buildElementTree,
   buildElementTreeDrafts,
   buildSheetRowDrafts,
-  type ElementTree,
+  type CollectionElementTree,
 } from '../../data/collections/collection-drafts.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { splitLongFileLists } from '../../data/datasets/content-files.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import { remapJobItemIds } from '../../data/provenance/job-references.js';
-import { COPY_DEPTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
+import { COPIED_FROM_CHAIN_LENGTH_MAX, getRequiredRoles } from '../../data/sharing/restrictions.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { type DiscoveredDataset, type DiscoveredOutputList, discoveredDatasetId } from '../outputs/found.js';
 import { addInheritedAccess } from '../submit/new-access.js';
@@ -150,14 +150,14 @@ function differs(
   });
 }
 
-function idsIn(level: ElementTree): string[] {
+function idsIn(level: CollectionElementTree): string[] {
   return level.flatMap((one) => ('inner' in one ? idsIn(one.inner) : [one.id]));
 }
 
 /**
  * Builds the entries that point a finished job at the inputs that it actually read. Empty if they are already correct.
  */
-export function buildInputCorrections(view: AccountView, shown: JobRecord): DraftEntry[] {
+export function buildJobInputCorrectionEntries(view: AccountView, shown: JobRecord): DraftEntry[] {
   const { outcome } = shown;
   if (outcome === undefined) return [];
   const job = asSubmitted(shown);
@@ -202,7 +202,7 @@ function datasetRead(view: AccountView, id: string, reader: Outcome): string {
   )
     return id;
   let source: DatasetRecord | undefined = view.get('dataset', id);
-  for (let step = 0; source !== undefined && step < COPY_DEPTH_MAX; step++) {
+  for (let step = 0; source !== undefined && step < COPIED_FROM_CHAIN_LENGTH_MAX; step++) {
     const hasBlob = (one: string) => blob === undefined || getPrimaryFile(contentById(view, one))?.id === blob;
     const versions = versionsOf(view, 'dataset', source).filter((one) => hasBlob(one.id));
     const read = likeliest(versions, reader);
@@ -276,7 +276,11 @@ function contentById(view: AccountView, id: string) {
   return dataset && getDatasetContent(view, dataset);
 }
 
-function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dataset: string) => string): ElementTree {
+function levelOf(
+  view: AccountView,
+  { elements }: CollectionRecord,
+  rename: (dataset: string) => string,
+): CollectionElementTree {
   return elements.map(({ identifier, kind, id }) => {
     const inner = kind === 'collection' ? view.get('collection', id) : undefined;
     return inner ? { identifier, inner: levelOf(view, inner, rename) } : { identifier, kind, id: rename(id) };
@@ -285,8 +289,8 @@ function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dat
 
 function collectionDrafts(
   { name, collectionType, sheet }: CollectionRecord,
-  level: ElementTree,
-  place: Pick<EntryPayload<'collection.created'>, 'id' | 'history' | 'hid' | 'createdAt' | 'visible' | 'job'>,
+  level: CollectionElementTree,
+  place: Pick<LogEntryPayload<'collection.created'>, 'id' | 'history' | 'hid' | 'createdAt' | 'visible' | 'job'>,
 ): DraftEntry[] {
   const { id, history, hid, createdAt } = place;
   const columns = sheet ? { sheet: { ...sheet, rows: {} } } : {};

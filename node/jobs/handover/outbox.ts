@@ -26,10 +26,10 @@ import { jobErrors } from '../errors.js';
 import { isOutcomeFenced } from '../lending/fence.js';
 import { JOB_NAMESPACES } from '../namespaces.js';
 import {
-  buildDiscoveredEntries,
+  buildDiscoveredOutputEntries,
   type DiscoveredOutputList,
   listDiscoveredBlobIds,
-  readDiscoveredList,
+  readDiscoveredOutputList,
 } from '../outputs/found.js';
 import { buildOutcomeWithoutRun } from '../outputs/outcome.js';
 import { addInheritedAccess } from '../submit/new-access.js';
@@ -141,7 +141,7 @@ export class JobOutcomeOutbox implements LifecycleService {
   async erase(account: string, onOutputs: (blobs: Iterable<string>) => Promise<void>): Promise<void> {
     for (const [key, { account: owner, outcome }] of [...this.pending, ...this.delivered]) {
       if (owner !== account) continue;
-      const found = await readDiscoveredList(this.deps.blobs, outcome).catch(() => undefined);
+      const found = await readDiscoveredOutputList(this.deps.blobs, outcome).catch(() => undefined);
       await onOutputs(extractBlobIds(JSON.stringify([outcome, found])));
       await this.deps.store.commit([removal(key)]);
       this.pending.delete(key);
@@ -160,7 +160,7 @@ export class JobOutcomeOutbox implements LifecycleService {
 
   private async readFiles(outcome: JobOutcome): Promise<ReadonlySet<string>> {
     // Evict a failed read from the cache, so that the next request retries.
-    const found = await readDiscoveredList(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
+    const found = await readDiscoveredOutputList(this.deps.blobs, outcome).catch(() => void this.files.delete(outcome));
     const named = getReferencedBlobs(createDraftEntry('job.outcome', outcome)).map(({ blob }) => blob);
     return new Set([...named, ...listDiscoveredBlobIds(found)]);
   }
@@ -197,7 +197,7 @@ export class JobOutcomeOutbox implements LifecycleService {
     for (;;) {
       try {
         if (this.deps.leases.current(account) !== undefined) {
-          const found = await readDiscoveredList(this.deps.blobs, outcome);
+          const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, also);
           return;
         }
@@ -271,7 +271,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       const { account, outcome } = one;
       try {
         if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
-        else await appendOutcome(log, account, outcome, await readDiscoveredList(blobs, outcome), []);
+        else await appendOutcome(log, account, outcome, await readDiscoveredOutputList(blobs, outcome), []);
         if (this.isExpired(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
       } catch (error) {
         if (isDomainError(error) && PERMANENT_ERRORS.includes(error.code)) continue;
@@ -302,7 +302,7 @@ export class JobOutcomeOutbox implements LifecycleService {
       if (!this.pending.has(key)) return;
       try {
         if (this.deps.leases.current(account) !== undefined) {
-          const found = await readDiscoveredList(this.deps.blobs, outcome);
+          const found = await readDiscoveredOutputList(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
         } else {
           await this.deps.home.deliver(account, outcome, signal);
@@ -397,8 +397,9 @@ export function buildOutcomeEntries(
   // The datasets of a second successful result are created by result-conflicts.ts.
   const made = isOutcomeOutranked(outcome, job?.outcome)
     ? []
-    : addInheritedAccess(view, buildDiscoveredEntries(view, outcome, found));
-  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its datasets.
+    : addInheritedAccess(view, buildDiscoveredOutputEntries(view, outcome, found));
+  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its
+  // datasets.
   return [...made, createDraftEntry('job.outcome', outcome)];
 }
 

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { DatasetContent, JobOutcome } from '../../../protocol/account/entries.js';
-import { getOutcomeRank } from '../../../protocol/account/outcome-rank.js';
+import { getJobOutcomeRank } from '../../../protocol/account/outcome-rank.js';
 import type { JobRecord } from '../../../protocol/account/records.js';
 
 type Outcome = Omit<JobOutcome, 'id'>;
@@ -19,7 +19,7 @@ export function isFailedOutcome({ state }: Outcome): boolean {
 /** Whether the `known` outcome ranks at least as high as the new one, and so stays visible. */
 export function isOutcomeOutranked(outcome: JobOutcome, known: Outcome | undefined): boolean {
   if (known === undefined) return false;
-  const [[epoch, attempt], [knownEpoch, knownAttempt]] = [getOutcomeRank(outcome), getOutcomeRank(known)];
+  const [[epoch, attempt], [knownEpoch, knownAttempt]] = [getJobOutcomeRank(outcome), getJobOutcomeRank(known)];
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
 }
 
@@ -35,10 +35,10 @@ export function assignOutcomeRank(outcome: JobOutcome, job: JobRecord | undefine
     const ranked = isFailedOutcome(outcome) ? { ...outcome, epoch: 0 } : outcome;
     return isOutcomeOutranked(ranked, known) ? undefined : ranked;
   }
-  const good = { ...outcome, result: resultDigest(outcome) };
+  const good = { ...outcome, result: computeJobResultDigest(outcome) };
   if (known?.state === 'ok') {
     const isKnown = [known, ...(job?.outcomeRivals ?? [])].some(
-      (one) => isSameRun(one, good) || resultDigest(one) === good.result,
+      (one) => isSameRun(one, good) || computeJobResultDigest(one) === good.result,
     );
     // The user has already seen the known result, so store the new one with a lower rank.
     return isKnown ? undefined : { ...good, epoch: 0 };
@@ -57,7 +57,7 @@ function isSameRun(a: Outcome, b: Outcome): boolean {
   return a.executor === b.executor && a.attempt === b.attempt && a.endedAt === b.endedAt;
 }
 
-export function resultDigest({ outputs, found }: Pick<Outcome, 'outputs' | 'found'>): string {
+export function computeJobResultDigest({ outputs, found }: Pick<Outcome, 'outputs' | 'found'>): string {
   const hash = createHash('sha256').update(found?.blob ?? '');
   for (const name of Object.keys(outputs).sort()) hash.update(`\0${name}\0${contentComparisonKey(outputs[name])}`);
   return hash.digest('hex').slice(0, 16);

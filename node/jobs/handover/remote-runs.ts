@@ -14,7 +14,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 
 export interface RemoteJob {
@@ -239,7 +239,7 @@ export class RemoteJobMonitor implements LifecycleService {
 
   private async queryPeer(peer: string, jobs: readonly RemoteJob[], signal: AbortSignal): Promise<void> {
     try {
-      await within(this.deps.clock, QUERY_TIMEOUT_MS, signal, async (limit) => {
+      await runWithTimeout(this.deps.clock, QUERY_TIMEOUT_MS, signal, async (limit) => {
         for (let first = 0; first < jobs.length; first += JOBS_PER_STATUS_QUERY_MAX) {
           const some = jobs.slice(first, first + JOBS_PER_STATUS_QUERY_MAX);
           const statuses = await this.deps.ask(peer, some, limit);

@@ -16,8 +16,8 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { readDiscoveredList } from '../outputs/found.js';
-import { buildDuplicateRunEntries, buildInputCorrections } from './other-run.js';
+import { readDiscoveredOutputList } from '../outputs/found.js';
+import { buildDuplicateRunEntries, buildJobInputCorrectionEntries } from './other-run.js';
 import { buildOutcomeEntries } from './outbox.js';
 import { isFailedOutcome } from './ranked-outcome.js';
 
@@ -106,7 +106,7 @@ export class ResultConflictResolver {
       this.scanned.get(account) === epoch ? ended.flatMap((id) => view.get('job', id) ?? []) : view.list('job');
     for (const job of jobs) {
       signal.throwIfAborted();
-      if (buildInputCorrections(view, job).length > 0) await this.correctInputs(account, job.id);
+      if (buildJobInputCorrectionEntries(view, job).length > 0) await this.correctInputs(account, job.id);
       if (slices.isDue()) await slices.pause();
     }
     this.scanned.set(account, epoch);
@@ -117,7 +117,7 @@ export class ResultConflictResolver {
   private async saveResult(account: string, run: JobOutcome, signal: AbortSignal): Promise<void> {
     const { log, blobs, bringBlob, clock, logger } = this.deps;
     if (run.found && !blobs.has(run.found.blob)) await bringBlob(account, run.found.blob, signal);
-    const found = await readDiscoveredList(blobs, run);
+    const found = await readDiscoveredOutputList(blobs, run);
     this.scanned.delete(account);
     await log.append(account, (view) => {
       const job = view.get('job', run.id);
@@ -139,7 +139,9 @@ export class ResultConflictResolver {
 
   private async correctInputs(account: string, id: string): Promise<void> {
     try {
-      await this.deps.log.append(account, (view) => buildInputCorrections(view, view.get('job', id) as JobRecord));
+      await this.deps.log.append(account, (view) =>
+        buildJobInputCorrectionEntries(view, view.get('job', id) as JobRecord),
+      );
     } catch (error) {
       if (!isDomainError(error, 'log/too-large')) throw error;
       this.deps.logger.warn(

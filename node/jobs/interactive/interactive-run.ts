@@ -9,13 +9,13 @@
  * discard the outputs, and a signal is lost if the container is still starting.
  */
 
-import type { FailureRule } from '../../toolbox/tool.js';
+import type { ToolFailureRule } from '../../toolbox/tool.js';
 import type { RunSpec } from '../run-spec.js';
 import { quoteForShell } from '../runners/enclosed.js';
 import { entryPointStartPath } from './addresses.js';
 import { interactiveErrors } from './errors.js';
 
-const ANY_FAILURE: FailureRule = { when: 'exit-code', from: 1, to: 255, level: 'fatal', description: '' };
+const ANY_FAILURE: ToolFailureRule = { when: 'exit-code', from: 1, to: 255, level: 'fatal', description: '' };
 
 export function interactiveStopFilePath(folder: string): string {
   return `${folder}/finish`;

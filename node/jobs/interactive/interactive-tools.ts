@@ -11,9 +11,9 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import type { EntryPoint, Toolbox } from '../../toolbox/tool.js';
+import type { Toolbox, ToolEntryPointDefinition } from '../../toolbox/tool.js';
 import { isMissingPathError, readSavedRun } from '../handler/run-state.js';
 import type { ContainerSpec, RunSpec } from '../run-spec.js';
 import { type EntryPointAddress, entryPointStartPath } from './addresses.js';
@@ -41,7 +41,7 @@ export interface InteractiveToolsDeps {
 export interface InteractiveEntryPoint extends EntryPointAddress {
   id: string;
   record: JobRecord;
-  point: EntryPoint;
+  point: ToolEntryPointDefinition;
   /** Whether the name and URL are still the wrapper's templates, because the run had not started. */
   isTemplate?: boolean;
 }
@@ -49,7 +49,7 @@ export interface InteractiveEntryPoint extends EntryPointAddress {
 /** An interactive tool running on this node. Their number is limited by the node's slots. */
 interface RunningTool {
   folder: string;
-  points: readonly EntryPoint[];
+  points: readonly ToolEntryPointDefinition[];
   connector: PortConnector;
   /** Ports that have accepted a connection. */
   answered: Set<number>;
@@ -131,7 +131,7 @@ export class InteractiveTools implements LifecycleService {
       throw interactiveErrors('busy', { max: INTERACTIVE_CONNECTIONS_MAX });
     run.connecting += 1;
     try {
-      const socket = await within(this.deps.clock, CONNECT_MS, undefined, (limit) =>
+      const socket = await runWithTimeout(this.deps.clock, CONNECT_MS, undefined, (limit) =>
         run.connector.connect(port, limit),
       );
       if (this.running.get(job) !== run) {

@@ -3,12 +3,12 @@
  * credentials, and cannot set anything that applies outside its own path.
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
-import type { EntryPoint } from '../../toolbox/tool.js';
+import type { ToolEntryPointDefinition } from '../../toolbox/tool.js';
 
 export interface ToolProxyRoute {
   /** The entry point's URL path, without a trailing slash. */
   prefix: string;
-  point: Pick<EntryPoint, 'keepsPath' | 'pathHeader'>;
+  point: Pick<ToolEntryPointDefinition, 'keepsPath' | 'pathHeader'>;
   /** This Galaxy's origin as the browser sees it, such as `https://galaxy.example`. */
   origin: string;
 }

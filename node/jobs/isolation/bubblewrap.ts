@@ -38,7 +38,9 @@ export function withDefaultSignals({ ignoresSignals }: BubblewrapInfo, command: 
   return ignoresSignals ? [ENV_PROGRAM, `${ENV_DEFAULT_SIGNAL_OPTION}=${SIGNALS}`, ...command] : command;
 }
 
-/** Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs. */
+/**
+ * Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs.
+ */
 export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
   const program = path
     .split(':')

@@ -1,9 +1,10 @@
 /**
- * Starts a script of a run in isolation. The run's folder is one writable mount, because tools rename files from `working` to
- * `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool has started.
+ * Starts a script of a run in isolation. The run's folder is one writable mount, because tools rename files from
+ * `working` to `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool
+ * has started.
  */
 import { replaceFile } from '../outputs/work-files.js';
-import { getRunFolderPaths, type IsolationSpec, type PathAccessRule, RUN_MARKER_VARIABLE } from '../run-spec.js';
+import { getRunFolderPaths, type JobIsolationSpec, type PathAccessRule, RUN_MARKER_ENV_VARIABLE } from '../run-spec.js';
 import { quoteForShell } from '../runners/enclosed.js';
 import type { LaunchCommand, ScriptLaunchRequest } from '../runners/start.js';
 import { buildShellExports, quoteShellArguments } from '../runners/supervisor.js';
@@ -18,7 +19,7 @@ const MOUNTS_MAX = 2000;
 
 export function buildIsolatedCommand(
   folder: string,
-  isolation: IsolationSpec,
+  isolation: JobIsolationSpec,
   start: ScriptLaunchRequest,
 ): LaunchCommand {
   const { bubblewrap } = isolation;
@@ -47,11 +48,11 @@ exit $?
   }
   return {
     argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
-    environment: { [RUN_MARKER_VARIABLE]: folder },
+    environment: { [RUN_MARKER_ENV_VARIABLE]: folder },
   };
 }
 
-function resolvedRules(folder: string, isolation: IsolationSpec): ResolvedPathAccessRule[] {
+function resolvedRules(folder: string, isolation: JobIsolationSpec): ResolvedPathAccessRule[] {
   const { stdout, stderr } = getRunFolderPaths(folder);
   const staging = getInputStagingFolders(folder, isolation.blobs);
   const inputs = staging

@@ -1,6 +1,6 @@
 /**
- * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/tools/isolation.md). This file decides
- * whether a job is isolated, and which paths it may read and write.
+ * This folder isolates local jobs from the node's data and keys with bubblewrap (docs/tools/isolation.md). This file
+ * decides whether a job is isolated, and which paths it may read and write.
  */
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { readBackupTargets } from '../../../protocol/ops/backup/record.js';
@@ -9,15 +9,15 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
-import type { IsolationProblem, IsolationSpec, JobExecutor, PathAccessRule } from '../run-spec.js';
+import type { IsolationProblem, JobExecutor, JobIsolationSpec, PathAccessRule } from '../run-spec.js';
 import {
   acceleratorDevices,
   findAdjacentDataFolders,
   findDataFolderSymlinks,
   findDataFoldersOfPeer,
 } from './machine-paths.js';
-import { findReferenceFiles, type TableRows, withIndexFiles } from './reference-files.js';
-import { inputsToCopy } from './staged-inputs.js';
+import { type DataTableRowList, findReferenceFiles, listPathAndIndexFiles } from './reference-files.js';
+import { selectSmallInputsToCopy } from './staged-inputs.js';
 
 type PathsByAccess = Record<PathAccessRule['access'], readonly string[]>;
 
@@ -51,12 +51,12 @@ export interface JobAccessRequirements {
   blobs: string[];
   linkedFiles: readonly string[];
   /** The data tables that the command's templates asked for. */
-  tables: readonly TableRows[];
+  tables: readonly DataTableRowList[];
   /** The variables that the administrator's rules give the job. */
   environment: Readonly<Record<string, string>>;
 }
 
-export const ISOLATION_OFF_PROBLEM: IsolationProblem = {
+export const ISOLATION_DISABLED_REASON: IsolationProblem = {
   cause: 'the option jobs.isolation is "off"',
   remedy: 'Set it to "auto", and restart the node.',
 };
@@ -88,7 +88,7 @@ export class JobIsolation implements LifecycleService {
 
   /** Why jobs are not isolated. Undefined if they are, or if the executor starts no local processes. */
   get problem(): IsolationProblem | undefined {
-    if (!this.isWanted) return ISOLATION_OFF_PROBLEM;
+    if (!this.isWanted) return ISOLATION_DISABLED_REASON;
     const support = this.deps.executor.isolationSupport?.();
     return support && 'cause' in support ? support : undefined;
   }
@@ -100,7 +100,7 @@ export class JobIsolation implements LifecycleService {
   /**
    * Returns a job's isolation settings, or undefined to run it unisolated. Throws if required isolation is unavailable.
    */
-  async of(job: JobAccessRequirements): Promise<IsolationSpec | undefined> {
+  async of(job: JobAccessRequirements): Promise<JobIsolationSpec | undefined> {
     const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
@@ -110,7 +110,7 @@ export class JobIsolation implements LifecycleService {
     }
     await this.searchIfDue();
     const references = findReferenceFiles(job.tables, job.command);
-    const indexFiles = (await Promise.all(references.map(withIndexFiles))).flat();
+    const indexFiles = (await Promise.all(references.map(listPathAndIndexFiles))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
     // If several rules have the same path, the last one wins.
@@ -126,7 +126,7 @@ export class JobIsolation implements LifecycleService {
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder]),
     ].flat();
-    const copied = job.tool.bundled ? [] : await inputsToCopy(job.blobs);
+    const copied = job.tool.bundled ? [] : await selectSmallInputsToCopy(job.blobs);
     return { bubblewrap, rules, blobs: job.blobs, copied };
   }
 

@@ -48,7 +48,7 @@ const STICKY_BIT = 0o1000;
 const SIBLINGS_MAX = 1000;
 
 /** Returns the system paths to hide from jobs: secrets, container sockets and the default folders of our services. */
-export function privateSystemPaths(environment: Environment): string[] {
+export function listSystemPathsHiddenFromJobs(environment: Environment): string[] {
   const below = (folder: string | undefined, names: string[]) =>
     folder ? names.map((name) => join(folder, name)) : [];
   const named = PRIVATE_VARIABLES.flatMap((name) => environment[name]?.replace(/^unix:\/\//, '') || []);
@@ -62,8 +62,9 @@ export function privateSystemPaths(environment: Environment): string[] {
 }
 
 /**
- * Creates the folder in which Java locks a file named after its process id, so that it can be hidden. Isolated jobs have equal
- * process ids, and a Java that finds the file locked prints a warning to its standard output, which is often the job's result.
+ * Creates the folder in which Java locks a file named after its process id, so that it can be hidden. Isolated jobs
+ * have equal process ids, and a Java that finds the file locked prints a warning to its standard output, which is often
+ * the job's result.
  */
 export function ensureJavaPerfDataFolder(): string | undefined {
   try {
@@ -92,7 +93,10 @@ export async function findDataFolderSymlinks(dataFolder: string): Promise<string
     .map(({ name }) => join(dataFolder, name));
 }
 
-/** Data folders and backups beside the data folder. A public folder such as /tmp is not searched: anybody can write there. */
+/**
+ * Data folders and backups beside the data folder. A public folder such as /tmp is not searched: anybody can write
+ * there.
+ */
 export async function findAdjacentDataFolders(dataFolder: string): Promise<string[]> {
   const parent = dirname(dataFolder);
   if ((await stat(parent)).mode & STICKY_BIT) return [];
@@ -105,7 +109,9 @@ export async function findAdjacentDataFolders(dataFolder: string): Promise<strin
   return found;
 }
 
-/** The data folder of the process with this peer id, if it runs on this machine. The kernel lists its control socket. */
+/**
+ * The data folder of the process with this peer id, if it runs on this machine. The kernel lists its control socket.
+ */
 export async function findDataFoldersOfPeer(peerId: string): Promise<string[]> {
   const sockets = await readFile('/proc/net/unix', 'utf8').catch(() => '');
   const found: string[] = [];

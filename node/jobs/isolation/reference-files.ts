@@ -9,10 +9,10 @@ import type { PreparedCommand } from '../../toolbox/tool.js';
 
 const PATH_WORD = /\/[^\s'",;:]+/g;
 
-export type TableRows = DataTable['rows'];
+export type DataTableRowList = DataTable['rows'];
 
 /** Returns the paths in `tables` that the command, its files or its variables mention. */
-export function findReferenceFiles(tables: readonly TableRows[], command: PreparedCommand): string[] {
+export function findReferenceFiles(tables: readonly DataTableRowList[], command: PreparedCommand): string[] {
   const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
   if (paths.length === 0) return [];
   const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];
@@ -34,7 +34,7 @@ function mentionedIn(text: string, paths: readonly string[]): string[] {
 }
 
 /** Returns a path and the index files next to it that share its prefix, such as `hg38.dict` for `hg38.fa`. */
-export async function withIndexFiles(path: string): Promise<string[]> {
+export async function listPathAndIndexFiles(path: string): Promise<string[]> {
   const folder = dirname(path);
   const names = await readdir(folder).catch(() => []);
   const base = basename(path);

@@ -5,7 +5,7 @@
 import { constants } from 'node:fs';
 import { chmod, copyFile, link, mkdir, rm, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { runStateFile, STAGED_INPUTS_LINK, stagedInputsName } from '../handler/run-state.js';
+import { getStagedInputsFolderName, runStateFile, STAGED_INPUTS_LINK } from '../handler/run-state.js';
 
 /** Maximum number of inputs that are mounted individually, which is cheaper than staging up to this number. */
 const MOUNTED_MAX = 32;
@@ -16,7 +16,7 @@ const COPIED_BYTES_MAX = 64 * 2 ** 20;
  * Selects the inputs that are small enough to present as copies with Galaxy's file mode, still mounted read-only. Some
  * programs copy an input with its mode and then write to the copy, which fails for read-only blobs.
  */
-export async function inputsToCopy(blobs: readonly string[]): Promise<string[]> {
+export async function selectSmallInputsToCopy(blobs: readonly string[]): Promise<string[]> {
   if (blobs.length > MOUNTED_MAX) return [];
   const copied: string[] = [];
   let bytesLeft = COPIED_BYTES_MAX;
@@ -43,7 +43,7 @@ export function getInputStagingFolders(
   const [first] = blobs;
   if (first === undefined || blobs.length <= MOUNTED_MAX) return undefined;
   const blobFolder = dirname(dirname(first));
-  return { blobFolder, folder: join(blobFolder, stagedInputsName(run)) };
+  return { blobFolder, folder: join(blobFolder, getStagedInputsFolderName(run)) };
 }
 
 export async function stageInputs(

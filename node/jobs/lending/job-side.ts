@@ -12,7 +12,7 @@ import type { JobExecutor } from '../run-spec.js';
 import type { TrackedJob } from '../tracked.js';
 import type { OffloadCheckDeps } from './lendable.js';
 
-export interface JobComponents extends OffloadCheckDeps {
+export interface JobManagerComponents extends OffloadCheckDeps {
   /** PeerId of this node. */
   self: string;
   keeper: JobTracker;
@@ -29,11 +29,15 @@ export interface JobComponents extends OffloadCheckDeps {
 }
 
 /** Returns another node's job to its home node with a reason, unless it has already started. */
-export function returnJobToBorrower({ keeper, background }: JobComponents, item: TrackedJob, reason: string): void {
+export function returnJobToBorrower(
+  { keeper, background }: JobManagerComponents,
+  item: TrackedJob,
+  reason: string,
+): void {
   if (keeper.dispatcher.holds(item.job)) return;
   background.run('returning a job to its home node', () => keeper.dispatcher.endWithout(item, 'unable', reason));
 }
 
-export function returnWaitingJobsToBorrowers(side: JobComponents, reason: string): void {
+export function returnWaitingJobsToBorrowers(side: JobManagerComponents, reason: string): void {
   for (const item of [...side.keeper.loans]) returnJobToBorrower(side, item, reason);
 }

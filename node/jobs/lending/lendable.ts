@@ -27,7 +27,7 @@ import { findCollectionSlot, iterateNestedCollections, listCollectionSlots } fro
 import { createCustomBuildLookup } from '../../data/datasets/genome-builds.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import { restrictTablesToRows, usesDataTables } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { asLoadedTool } from '../../toolbox/loaded.js';
@@ -49,7 +49,7 @@ export interface OffloadCheckDeps {
   tables: ToolContextDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
   programs?: ProgramResolver;
-  capabilities?: ToolCapabilities | undefined;
+  capabilities?: RunRequirementChecker | undefined;
 }
 
 const NO_TABLES: OffloadCheckDeps['tables'] = { table: () => undefined };
@@ -141,7 +141,7 @@ function containsState(rendered: JsonValue | undefined, checked: JsonValue): boo
 /**
  * Builds the records to send with an offloaded job, or returns why it must stay. `run` has the job's local resources.
  */
-export async function buildLoanRecords(
+export async function buildLentJobRecords(
   deps: OffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
@@ -177,7 +177,7 @@ export async function buildLoanRecords(
  * Builds the records to send to a lender with a job that this node cannot run. Skips the usual check that they render
  * the same command.
  */
-export function buildUnverifiedLoanRecords(
+export function buildLoanRecordsWithoutRendering(
   deps: OffloadCheckDeps,
   view: AccountView,
   job: JobRecord,
@@ -196,7 +196,10 @@ export function buildUnverifiedLoanRecords(
  * Returns why the lender might render a different command from the job's records, or undefined. Used when the home node
  * cannot run the job and so could not check that itself.
  */
-export function checkUnverifiedLoan({ toolbox }: OffloadCheckDeps, job: LentJobRecords['job']): string | undefined {
+export function checkLentCommandReproducible(
+  { toolbox }: OffloadCheckDeps,
+  job: LentJobRecords['job'],
+): string | undefined {
   const tool = toolbox.tool(job.tool, job.toolVersion);
   if (tool === undefined) return undefined;
   if (job.references === undefined && usesDataTables(tool)) return 'the job does not identify its reference data';

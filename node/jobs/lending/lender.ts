@@ -13,7 +13,7 @@ import type {
   LendingRejection,
   LendingSlotRequest,
   LendingSlotResponse,
-  LentAttempt,
+  LentJobAttemptRef,
 } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -24,20 +24,20 @@ import type { JobQueueRecord } from '../queue/queue.js';
 import { getRequiredConversions } from '../submit/conversions.js';
 import { createTrackedJob, type TrackedJob } from '../tracked.js';
 import { isAttemptObsolete } from './fence.js';
-import { type JobComponents, returnJobToBorrower } from './job-side.js';
+import { type JobManagerComponents, returnJobToBorrower } from './job-side.js';
 import {
+  checkLentCommandReproducible,
   checkOffloadedParameters,
   checkToolOffloadable,
-  checkUnverifiedLoan,
   getLocalToolDigest,
   TOOL_MISMATCH_REASON,
 } from './lendable.js';
 import { createViewFromLoanRecords, listLoanInputFiles, type SlotLoan, sumFileSizes } from './loan.js';
 
 export interface LenderDeps {
-  side: JobComponents;
+  side: JobManagerComponents;
   /** Asks the account's home node whether the attempt is obsolete. Rejects if that node does not respond. */
-  renew(attempt: LentAttempt, signal: AbortSignal): Promise<boolean>;
+  renew(attempt: LentJobAttemptRef, signal: AbortSignal): Promise<boolean>;
   /** Returns the name of a member's institution. */
   nameOf(peer: string): string;
   /**
@@ -55,7 +55,7 @@ export interface LenderOptions {
 
 export const LOAN_RENEW_INTERVAL_MS = 30_000;
 /** Base time allowed for fetching an accepted job's inputs. Their transfer time over a very slow link is added. */
-export const LOAN_FETCH_TIMEOUT_MS_MIN = 300_000;
+export const LOAN_INPUT_FETCH_TIMEOUT_MS_MIN = 300_000;
 const FETCH_BYTES_PER_MS = 250;
 const REASON_CHARS_MAX = 400;
 
@@ -111,7 +111,7 @@ export class Lender implements LifecycleService {
     const loan: SlotLoan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
     const note: JobQueueRecord = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const incoming = createTrackedJob(note, { attempt, crashes: 0 });
-    const uncertain = isUnchecked ? checkUnverifiedLoan(side, records.job) : undefined;
+    const uncertain = isUnchecked ? checkLentCommandReproducible(side, records.job) : undefined;
     const refusal =
       this.checkJobKind(peer, { tool, toolVersion, toolDigest, toolCode, references, files }) ??
       (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
@@ -139,7 +139,7 @@ export class Lender implements LifecycleService {
   /**
    * Drops a job recalled by the node that offered it. A recall from any other peer triggers a check with the home node.
    */
-  async recall(peer: string, { account, job, attempt }: LentAttempt): Promise<void> {
+  async recall(peer: string, { account, job, attempt }: LentJobAttemptRef): Promise<void> {
     const item = this.deps.side.keeper.get(job);
     const loan = item?.note.loan;
     if (item?.account !== account || loan?.attempt !== attempt) return;
@@ -148,7 +148,7 @@ export class Lender implements LifecycleService {
   }
 
   /** Tells a lender whether an attempt is obsolete, according to this node's copy of the account log. */
-  async isOver({ account, job, attempt }: LentAttempt): Promise<boolean> {
+  async isOver({ account, job, attempt }: LentJobAttemptRef): Promise<boolean> {
     const { keeper, log } = this.deps.side;
     return keeper.isHome(account) && isAttemptObsolete((await log.view(account)).get('job', job), attempt);
   }
@@ -158,7 +158,7 @@ export class Lender implements LifecycleService {
     const { account, job, note } = item;
     if (note.loan === undefined) return;
     const { attempt, acceptedAt, records } = note.loan;
-    const fetchMs = LOAN_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLoanInputFiles(records)) / FETCH_BYTES_PER_MS;
+    const fetchMs = LOAN_INPUT_FETCH_TIMEOUT_MS_MIN + sumFileSizes(listLoanInputFiles(records)) / FETCH_BYTES_PER_MS;
     if (side.clock.now() - acceptedAt > fetchMs)
       returnJobToBorrower(side, item, "the job's inputs did not arrive in time");
     try {

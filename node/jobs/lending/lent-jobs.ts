@@ -10,7 +10,7 @@ import type {
   LendingRejection,
   LendingSlotRequest,
   LendingSlotResponse,
-  LentAttempt,
+  LentJobAttemptRef,
   LentJobRecords,
 } from '../../../protocol/calls/lending.js';
 import type { EntriesAppliedEvent } from '../../../protocol/log/account-log.js';
@@ -19,7 +19,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { getLatestLentAttempt } from './fence.js';
-import type { JobComponents } from './job-side.js';
+import type { JobManagerComponents } from './job-side.js';
 import { getLocalToolDigest } from './lendable.js';
 import type { LenderRejectionCache } from './refusals.js';
 
@@ -27,11 +27,11 @@ import type { LenderRejectionCache } from './refusals.js';
 export interface LenderClient {
   slot(peer: string, question: LendingSlotRequest, signal: AbortSignal): Promise<LendingSlotResponse>;
   offer(peer: string, offer: LendingJobOffer, signal: AbortSignal): Promise<LendingRejection | undefined>;
-  recall(peer: string, attempt: LentAttempt, signal: AbortSignal): Promise<void>;
+  recall(peer: string, attempt: LentJobAttemptRef, signal: AbortSignal): Promise<void>;
 }
 
 export interface OffloadedJobsDeps {
-  side: JobComponents;
+  side: JobManagerComponents;
   line: LenderClient;
   refusals: Pick<LenderRejectionCache, 'remember'>;
   background: BackgroundTasks;
@@ -40,7 +40,7 @@ export interface OffloadedJobsDeps {
 }
 
 /** Whether this node may offload the job. Only the home node may; a temporary home runs its jobs itself. */
-export function canOffloadJob({ leases }: Pick<JobComponents, 'leases'>, { account }: TrackedJob): boolean {
+export function canOffloadJob({ leases }: Pick<JobManagerComponents, 'leases'>, { account }: TrackedJob): boolean {
   const lease = leases.current(account);
   return lease !== undefined && lease.standIn === undefined;
 }
@@ -180,7 +180,7 @@ export class OffloadedJobs {
    * Asks the lender, without retrying, to drop the job. A lender that misses the request finds out when it next polls
    * the home node.
    */
-  private recall(peer: string, attempt: LentAttempt): void {
+  private recall(peer: string, attempt: LentJobAttemptRef): void {
     this.deps.background.run('recalling a job', (signal) =>
       this.deps.line.recall(peer, attempt, signal).catch((error: unknown) => {
         this.deps.side.logger.debug({ peer, job: attempt.job, err: error }, 'failed to recall an offloaded job');

@@ -27,10 +27,10 @@ import {
   type OffloadDecisionInput,
 } from './choice.js';
 import { listPastLenders } from './failed-runs.js';
-import type { JobComponents } from './job-side.js';
+import type { JobManagerComponents } from './job-side.js';
 import {
-  buildLoanRecords,
-  buildUnverifiedLoanRecords,
+  buildLentJobRecords,
+  buildLoanRecordsWithoutRendering,
   checkDestinationOffloadable,
   getLocalToolDigest,
   TOOL_MISMATCH_REASON,
@@ -42,7 +42,7 @@ import { jobRequirementsKey, LenderRejectionCache } from './refusals.js';
 export interface JobOffloaderDeps {
   /** Returns why placement rules forbid running the account's jobs on the peer, if they do. */
   whyNotPlaced?(account: string, peer: string): string | undefined;
-  side: JobComponents;
+  side: JobManagerComponents;
   line: LenderClient;
   peers: { list(): LenderCandidate[]; onChange(listener: () => void): () => void };
   /** Returns the members that advertise all of the required tools and reference data. They are queried first. */
@@ -147,7 +147,10 @@ export class JobOffloader implements LifecycleService {
     return wasOffered;
   }
 
-  /** Offers the jobs that this node cannot run. Once a job of a kind finds no lender, the others of that kind are not tried. */
+  /**
+   * Offers the jobs that this node cannot run. Once a job of a kind finds no lender, the others of that kind are not
+   * tried.
+   */
   private async offerLacking(signal: AbortSignal): Promise<boolean> {
     const { keeper, log, clock } = this.deps.side;
     const stuck = new Map<string, string[]>();
@@ -189,7 +192,7 @@ export class JobOffloader implements LifecycleService {
     const { side, nodesWith } = this.deps;
     const { router } = side.keeper.dispatcher;
     const route = router.route(view, job, item.note);
-    const packed = route.is === 'placed' ? buildUnverifiedLoanRecords(side, view, job) : { why: route.reason };
+    const packed = route.is === 'placed' ? buildLoanRecordsWithoutRendering(side, view, job) : { why: route.reason };
     if ('why' in packed) {
       item.lending = [`The job stays on this node: ${packed.why.replace(/\.$/, '')}.`];
       return 'stays';
@@ -233,7 +236,7 @@ export class JobOffloader implements LifecycleService {
     const { open, closed } = this.sortPeers(item.account, job, had);
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
-      const built = await buildLoanRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
+      const built = await buildLentJobRecords(side, view, job, side.keeper.dispatcher.router.provision(item));
       if ('why' in built) return this.pin(item, built.why);
       records = built.records;
       this.packed.set(item, records);
@@ -254,7 +257,7 @@ export class JobOffloader implements LifecycleService {
     item.lending = reasons;
     if (to === undefined || records === undefined) return false;
     // Rebuild the records, because names and metadata may have changed since they were cached.
-    const fresh = await buildLoanRecords(
+    const fresh = await buildLentJobRecords(
       side,
       await side.log.view(item.account),
       job,

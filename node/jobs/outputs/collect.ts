@@ -8,8 +8,8 @@ import { writeFileSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import type { Datatypes, Inspection, InspectLimits } from '../../formats/datatypes/datatypes.js';
-import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, writeImmediately } from '../disk-space.js';
+import type { Datatypes, FileInspectionLimits, FileInspectionResult } from '../../formats/datatypes/datatypes.js';
+import { DISK_FULL_MESSAGE, type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import { getRunFolderPaths, type RunOutputResult, type RunOutputSpec } from '../run-spec.js';
 import { EXTRA_FILES_MAX } from './found.js';
 import {
@@ -34,7 +34,7 @@ export async function collectOutputs(
   outputs: readonly RunOutputSpec[],
   taken = new MovedWorkFiles(folder, deps.inRoom, deps.beforeMove),
 ): Promise<RunOutputResult[]> {
-  const { inRoom = writeImmediately } = deps;
+  const { inRoom = noopDiskSpaceGuard } = deps;
   const results: RunOutputResult[] = [];
   let extraCount = 0;
   for (const output of outputs) {
@@ -62,8 +62,8 @@ export async function inspectOutput(
   deps: { datatypes: Datatypes },
   output: RunOutputSpec,
   info: string,
-  limits?: InspectLimits,
-): Promise<RunOutputResult & Pick<Inspection, 'fault'>> {
+  limits?: FileInspectionLimits,
+): Promise<RunOutputResult & Pick<FileInspectionResult, 'fault'>> {
   try {
     const inspection = await deps.datatypes.inspect(output.file, output.extension, limits);
     return { name: output.name, file: output.file, info, ...inspection };

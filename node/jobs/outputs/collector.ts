@@ -12,7 +12,7 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { INSPECT_DEFAULTS } from '../../formats/datatypes/inspect.js';
+import { DEFAULT_FILE_INSPECTION_LIMITS } from '../../formats/datatypes/inspect.js';
 import type { RunFailureReason } from '../destination.js';
 import { type DiskSpaceGuard, hasDiskFullMessage, InsufficientSpaceError, isOutOfSpaceError } from '../disk-space.js';
 import { type DiskFullCause, findDiskFullCause, isDiskFull } from '../handler/full-disk.js';
@@ -56,7 +56,7 @@ import {
 } from '../runners/start.js';
 import { collectOutputs, describeOutputError, failedOutputResult, isAutoDetectExtension } from './collect.js';
 import { type DiscoveredOutputs, discoverDatasets } from './discover.js';
-import { applyFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
+import { applyToolFailureRules, OUT_OF_MEMORY_MESSAGE } from './failure-detection.js';
 import type { OutputIndexer } from './index-files.js';
 import { checkLinkedInputsUnchanged } from './linked-inputs.js';
 import { readToolProvidedMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
@@ -76,7 +76,7 @@ export interface RunResultCollectorDeps {
 }
 
 /** The handler's helpers for collecting one run. */
-export interface OutputCollectionContext {
+export interface RunResultCollectorContext {
   inRoom: DiskSpaceGuard;
   indexer: OutputIndexer;
   signal: AbortSignal;
@@ -114,7 +114,7 @@ export class RunResultCollector {
     run: SavedRun,
     work: ToolCommandWorkload,
     gone: ToolExitEvidence['gone'],
-    context: OutputCollectionContext,
+    context: RunResultCollectorContext,
   ): Promise<RunResult | { lost: string }> {
     try {
       return await this.result(run, work, gone, context);
@@ -127,7 +127,7 @@ export class RunResultCollector {
     run: SavedRun,
     work: ToolCommandWorkload,
     gone: ToolExitEvidence['gone'],
-    context: OutputCollectionContext,
+    context: RunResultCollectorContext,
   ): Promise<RunResult | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
@@ -191,7 +191,7 @@ export class RunResultCollector {
     work: ToolCommandWorkload,
     end: ToolExitStatus,
     logs: Logs,
-    context: OutputCollectionContext,
+    context: RunResultCollectorContext,
   ): Promise<CollectedOutputs | { lost: string }> {
     const { spec } = run;
     const { folder } = spec;
@@ -230,7 +230,7 @@ export class RunResultCollector {
   private async collectFiles(
     spec: RunSpec,
     work: ToolCommandWorkload,
-    { inRoom, indexer }: OutputCollectionContext,
+    { inRoom, indexer }: RunResultCollectorContext,
     assessment: RunAssessment,
   ): Promise<
     Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<RunResult, 'state' | 'failure'>>
@@ -317,7 +317,7 @@ export class RunResultCollector {
     const rules = work.command.failureRules;
     const needsText = exitCode !== 0 || rules.some((rule) => rule.when === 'output');
     const read = (log: RunLog) => (needsText ? readFullLog(log) : '');
-    const assessment = applyFailureRules(
+    const assessment = applyToolFailureRules(
       { exitCode, signal, stdout: await read(logs.stdout), stderr: await read(logs.stderr) },
       rules,
     );
@@ -338,7 +338,7 @@ export class RunResultCollector {
 function validating(datatypes: Datatypes): Datatypes {
   return {
     ...datatypes,
-    inspect: (file, extension, limits = INSPECT_DEFAULTS) =>
+    inspect: (file, extension, limits = DEFAULT_FILE_INSPECTION_LIMITS) =>
       datatypes.inspect(file, extension, { ...limits, validates: true }),
   };
 }

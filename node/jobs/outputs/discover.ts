@@ -6,23 +6,27 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import {
+  InterpreterStepBudget,
   InvalidPatternError,
   PatternStepLimitError,
-  StepBudget,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
-import type { DiscoverRule } from '../../toolbox/tool.js';
-import { type DiskSpaceGuard, isOutOfSpaceError, writeImmediately } from '../disk-space.js';
+import type { DatasetDiscoveryRule } from '../../toolbox/tool.js';
+import { type DiskSpaceGuard, isOutOfSpaceError, noopDiskSpaceGuard } from '../disk-space.js';
 import {
+  type DiscoveredCollectionSpec,
   type DiscoveredFileResult,
   getRunFolderPaths,
-  type RunCollectionSpec,
   type RunOutputResult,
   type RunOutputSpec,
 } from '../run-spec.js';
 import { describeOutputError, extraFilesFolder, inspectOutput } from './collect.js';
-import { DISCOVERED_DATASETS_MAX, DISCOVERED_NESTING_MAX, EXTRA_FILES_MAX } from './found.js';
-import { ANY_OUTPUT_KEY, type ProvidedFileMetadata, type ToolProvidedMetadata } from './provided-metadata.js';
+import { DISCOVERED_COLLECTION_DEPTH_MAX, DISCOVERED_DATASETS_MAX, EXTRA_FILES_MAX } from './found.js';
+import {
+  PROVIDED_METADATA_ANY_OUTPUT_KEY,
+  type ProvidedFileMetadata,
+  type ToolProvidedMetadata,
+} from './provided-metadata.js';
 import {
   type BeforeMoveHook,
   isRealSubfolder,
@@ -73,7 +77,7 @@ const STEPS_MAX = 10_000_000;
 export async function discoverDatasets(
   deps: { datatypes: Datatypes; inRoom?: DiskSpaceGuard; beforeMove?: BeforeMoveHook },
   folder: string,
-  work: { outputs: readonly RunOutputSpec[]; collections: readonly RunCollectionSpec[] },
+  work: { outputs: readonly RunOutputSpec[]; collections: readonly DiscoveredCollectionSpec[] },
   provided: ToolProvidedMetadata,
 ): Promise<DiscoveredOutputs> {
   const finder = new DatasetFinder(deps, folder, provided);
@@ -88,7 +92,7 @@ class DatasetFinder {
   private readonly keys = new Set<string>();
   /** Cached folder listings, as of the end of the run. */
   private readonly listings = new Map<string, string[]>();
-  private readonly effort = new StepBudget(STEPS_MAX);
+  private readonly effort = new InterpreterStepBudget(STEPS_MAX);
   private count = 0;
   private extraCount = 0;
 
@@ -108,7 +112,7 @@ class DatasetFinder {
       throw new Error('The tool replaced its output folder, so no outputs were collected.');
     }
     await rm(found, { recursive: true, force: true });
-    const { inRoom = writeImmediately } = this.deps;
+    const { inRoom = noopDiskSpaceGuard } = this.deps;
     await inRoom(() => mkdir(found, { mode: 0o700 }));
   }
 
@@ -144,7 +148,7 @@ class DatasetFinder {
     }
   }
 
-  async collection(collection: RunCollectionSpec): Promise<void> {
+  async collection(collection: DiscoveredCollectionSpec): Promise<void> {
     const depth = collection.collectionType.split(':').length;
     const elements: DiscoveredOutputs['elements'][string] = [];
     this.result.elements[collection.name] = elements;
@@ -156,7 +160,11 @@ class DatasetFinder {
         own.add(match.path);
         const identifiers = identifiersOf(match).map((one) => one.slice(0, NAME_MAX));
         const shown = match.path;
-        if (identifiers.length !== depth || depth > DISCOVERED_NESTING_MAX || identifiers.some((one) => one === '')) {
+        if (
+          identifiers.length !== depth ||
+          depth > DISCOVERED_COLLECTION_DEPTH_MAX ||
+          identifiers.some((one) => one === '')
+        ) {
           this.note(
             `${shown} was skipped: its identifiers do not fit ${collection.name}, which is a ${collection.collectionType}.`,
           );
@@ -247,7 +255,7 @@ class DatasetFinder {
   }
 
   /** Chooses a discovered file's datatype. If its file extension is not a known datatype, the content is sniffed. */
-  private extensionOf({ groups }: Match, rule: DiscoverRule): string {
+  private extensionOf({ groups }: Match, rule: DatasetDiscoveryRule): string {
     if (rule.fixedFormat !== undefined) return rule.fixedFormat;
     if (!groups.ext) return rule.format === '' ? 'auto' : rule.format;
     return this.deps.datatypes.get(groups.ext) === undefined ? 'auto' : groups.ext;
@@ -270,10 +278,10 @@ class DatasetFinder {
     }
   }
 
-  private async matches(rule: DiscoverRule, output: string, datasetId: string): Promise<Match[]> {
+  private async matches(rule: DatasetDiscoveryRule, output: string, datasetId: string): Promise<Match[]> {
     if (!isSafeRelativePath(rule.directory)) return [];
     if (rule.fromProvidedMetadata) {
-      const files = (this.provided.get(output) ?? this.provided.get(ANY_OUTPUT_KEY))?.files ?? [];
+      const files = (this.provided.get(output) ?? this.provided.get(PROVIDED_METADATA_ANY_OUTPUT_KEY))?.files ?? [];
       return files.flatMap(({ filename, groups }) => {
         const path = this.insideWorking(filename);
         return path === undefined ? [] : [{ ...this.match(path, groups, output), groups }];
@@ -293,7 +301,7 @@ class DatasetFinder {
   }
 
   private match(path: string, groups: Match['groups'], output: string): Match {
-    const all = [this.provided.get(output)?.described, this.provided.get(ANY_OUTPUT_KEY)?.described];
+    const all = [this.provided.get(output)?.described, this.provided.get(PROVIDED_METADATA_ANY_OUTPUT_KEY)?.described];
     const names = [path, path.split('/').at(-1) ?? ''];
     const details = all.flatMap((described) => names.flatMap((name) => described?.get(name) ?? []))[0];
     return details === undefined ? { path, groups } : { path, groups: { ...groups, ...details.groups }, said: details };
@@ -311,7 +319,7 @@ class DatasetFinder {
 
   private groupsIn(name: string, pattern: StepLimitedRegex, path: string): Match['groups'] | undefined {
     try {
-      return pattern.match(name, new StepBudget(NAME_STEPS_MAX, this.effort));
+      return pattern.match(name, new InterpreterStepBudget(NAME_STEPS_MAX, this.effort));
     } catch (error) {
       if (!(error instanceof PatternStepLimitError)) throw error;
       this.note(`${path} was skipped: matching it against the pattern ${pattern.source} takes too long.`);
@@ -319,7 +327,7 @@ class DatasetFinder {
     }
   }
 
-  private async listing(root: string, rule: DiscoverRule): Promise<readonly string[]> {
+  private async listing(root: string, rule: DatasetDiscoveryRule): Promise<readonly string[]> {
     const key = `${rule.recurse ? 'below' : 'in'} ${root}`;
     const cached = this.listings.get(key);
     if (cached !== undefined) return cached;
@@ -358,7 +366,7 @@ function datasetIdIn(file: string): string {
   return /dataset_([0-9a-f]+)\.dat$/.exec(file)?.[1] ?? '[0-9a-f]+';
 }
 
-function genomeBuildOf({ groups }: Match, rule: DiscoverRule): string | undefined {
+function genomeBuildOf({ groups }: Match, rule: DatasetDiscoveryRule): string | undefined {
   return groups.dbkey || rule.genomeBuild;
 }
 
@@ -367,7 +375,7 @@ function genomeBuildOf({ groups }: Match, rule: DiscoverRule): string | undefine
  */
 function identifiersOf({ groups, path }: Match): string[] {
   const identifiers: string[] = [];
-  for (let level = 0; level < DISCOVERED_NESTING_MAX; level++) {
+  for (let level = 0; level < DISCOVERED_COLLECTION_DEPTH_MAX; level++) {
     const one = groups[`identifier_${level}`];
     if (one === undefined) break;
     identifiers.push(one);
@@ -376,7 +384,7 @@ function identifiersOf({ groups, path }: Match): string[] {
   return [groups.designation ?? groups.name ?? path.split('/').at(-1) ?? ''];
 }
 
-function orderOf({ sortBy, sortReverse, sortNumeric }: DiscoverRule): (a: Match, b: Match) => number {
+function orderOf({ sortBy, sortReverse, sortNumeric }: DatasetDiscoveryRule): (a: Match, b: Match) => number {
   const keyOf = ({ path, groups }: Match) => (sortBy === 'filename' ? path.split('/').at(-1) : groups[sortBy]) ?? '';
   const compare = (a: Match, b: Match) => {
     const [x, y] = [keyOf(a), keyOf(b)];

@@ -5,14 +5,14 @@
  * case-insensitive, as in Galaxy. A pattern that exceeds its step budget does not match, and the job's message says so.
  */
 import {
+  InterpreterStepBudget,
   InvalidPatternError,
   PatternStepLimitError,
   type RegexMatch,
-  StepBudget,
   StepLimitedRegex,
 } from '../../toolbox/cheetah/pattern.js';
 import { RegexInput } from '../../toolbox/cheetah/regex-machine.js';
-import type { FailureRule } from '../../toolbox/tool.js';
+import type { ToolFailureRule } from '../../toolbox/tool.js';
 import { DISK_FULL_MESSAGE, hasDiskFullMessage } from '../disk-space.js';
 
 export interface ToolProcessOutput {
@@ -23,7 +23,7 @@ export interface ToolProcessOutput {
   stderr: string;
 }
 
-export interface FailureRuleResult {
+export interface ToolFailureDetectionResult {
   state: 'ok' | 'error';
   /** Messages for the user, one per line, if there are any. */
   message?: string;
@@ -45,17 +45,17 @@ export const OUT_OF_MEMORY_MESSAGE = 'The tool ran out of memory.';
  * Applies the wrapper's failure rules to a finished run.
  * @param baseSteps the part of a pattern's step budget that does not grow with the output.
  */
-export function applyFailureRules(
+export function applyToolFailureRules(
   ended: ToolProcessOutput,
-  rules: readonly FailureRule[],
+  rules: readonly ToolFailureRule[],
   baseSteps = STEPS_MAX,
-): FailureRuleResult {
+): ToolFailureDetectionResult {
   if (ended.exitCode === null) {
     const because = ended.signal === 'SIGKILL' ? ' It may have used too much memory.' : '';
     return { state: 'error', message: `The tool was ended by signal ${ended.signal ?? 'unknown'}.${because}` };
   }
   const matcher = new OutputMatcher(ended, baseSteps);
-  const found: { level: FailureRule['level']; text: string }[] = [];
+  const found: { level: ToolFailureRule['level']; text: string }[] = [];
   // Check exit codes first, as Galaxy does, and stop at the first out-of-memory match.
   for (const rule of [...rules].sort((a, b) => Number(a.when === 'output') - Number(b.when === 'output'))) {
     const text = rule.when === 'output' ? matcher.matched(rule) : ofExitCode(rule, ended.exitCode);
@@ -71,33 +71,33 @@ export function applyFailureRules(
 }
 
 /** Galaxy's message prefix for each error level. Wrapper tests match this text. */
-const LEVELS: Readonly<Record<FailureRule['level'], string>> = {
+const LEVELS: Readonly<Record<ToolFailureRule['level'], string>> = {
   log: 'Log',
   warning: 'Warning',
   fatal: 'Fatal error',
   fatal_oom: 'Out of memory error',
 };
 
-function ofExitCode(rule: Extract<FailureRule, { when: 'exit-code' }>, exitCode: number): string | undefined {
+function ofExitCode(rule: Extract<ToolFailureRule, { when: 'exit-code' }>, exitCode: number): string | undefined {
   return exitCode >= rule.from && exitCode <= rule.to
     ? `Exit code ${exitCode}${rule.description ? ` (${rule.description})` : ''}`
     : undefined;
 }
 
-type OutputRule = Extract<FailureRule, { when: 'output' }>;
+type OutputRule = Extract<ToolFailureRule, { when: 'output' }>;
 
 /** Matches failure rule patterns against a tool's stdout and stderr. */
 class OutputMatcher {
   /** Messages about patterns that could not be evaluated. */
   readonly notes: string[] = [];
-  private readonly effort: StepBudget;
+  private readonly effort: InterpreterStepBudget;
   private readonly inputs = new Map<'stdout' | 'stderr', RegexInput>();
 
   constructor(
     private readonly ended: Pick<ToolProcessOutput, 'stdout' | 'stderr'>,
     private readonly baseSteps: number,
   ) {
-    this.effort = new StepBudget(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
+    this.effort = new InterpreterStepBudget(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
   }
 
   /** Returns the rule's message if its pattern occurs in the tool's output. */
@@ -127,7 +127,7 @@ class OutputMatcher {
     const text = this.ended[name];
     const input = this.inputs.get(name) ?? new RegexInput(text);
     this.inputs.set(name, input);
-    return pattern.search(input, new StepBudget(stepsFor(text.length, this.baseSteps), this.effort));
+    return pattern.search(input, new InterpreterStepBudget(stepsFor(text.length, this.baseSteps), this.effort));
   }
 }
 

@@ -5,7 +5,7 @@
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { INLINE_FILE_LIST_BYTES_MAX } from '../../data/datasets/content-files.js';
 import { getJsonByteLength } from '../../data/datasets/outcome-size.js';
-import { DISCOVERED_LIST_BYTES_MAX, type DiscoveredDataset, type DiscoveredOutputList } from './found.js';
+import { DISCOVERED_OUTPUT_LIST_BYTES_MAX, type DiscoveredDataset, type DiscoveredOutputList } from './found.js';
 
 /** Maximum size of a dataset's description. The rest of a log entry is reserved for its files and ids. */
 const DESCRIPTION_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - INLINE_FILE_LIST_BYTES_MAX - 4 * 1024;
@@ -18,9 +18,9 @@ const STEPS: readonly Step[] = [
 ];
 
 /** Trims the list to `bytesMax`. Throws a user-facing error if it is too large even without peeks and metadata. */
-export function trimDiscoveredList(
+export function trimDiscoveredOutputList(
   list: DiscoveredOutputList,
-  bytesMax = DISCOVERED_LIST_BYTES_MAX,
+  bytesMax = DISCOVERED_OUTPUT_LIST_BYTES_MAX,
 ): DiscoveredOutputList {
   let fitting = { ...list, datasets: list.datasets.map(trimDataset) };
   for (const step of STEPS) {

@@ -36,9 +36,9 @@ export const EXTRA_FILES_MAX = 10_000;
 /** Maximum number of files in one dataset: its extra files, its primary file and its index. */
 const FILES_MAX = EXTRA_FILES_MAX + 2;
 /** Maximum size of the list of discovered outputs, including dataset descriptions. */
-export const DISCOVERED_LIST_BYTES_MAX = 64 * 2 ** 20;
+export const DISCOVERED_OUTPUT_LIST_BYTES_MAX = 64 * 2 ** 20;
 /** Maximum nesting depth of a discovered collection, which is enough for Galaxy's tools. */
-export const DISCOVERED_NESTING_MAX = 4;
+export const DISCOVERED_COLLECTION_DEPTH_MAX = 4;
 
 const key = z.string().min(1).max(4096);
 
@@ -57,12 +57,12 @@ export const discoveredDatasetSchema = z.object({
 
 export const discoveredElementSchema = z.object({
   /** Element identifiers from the outermost list to the innermost. */
-  identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_NESTING_MAX),
+  identifiers: z.array(z.string().max(1024)).min(1).max(DISCOVERED_COLLECTION_DEPTH_MAX),
   /** The key of the dataset in the same list. */
   key,
 });
 
-export const discoveredListSchema = z.object({
+export const discoveredOutputListSchema = z.object({
   version: z.literal(1),
   datasets: z.array(discoveredDatasetSchema).max(DISCOVERED_DATASETS_MAX),
   /** Collection elements, by output name. */
@@ -75,9 +75,9 @@ export const discoveredListSchema = z.object({
 
 export type DiscoveredDataset = z.output<typeof discoveredDatasetSchema>;
 export type DiscoveredElement = z.output<typeof discoveredElementSchema>;
-export type DiscoveredOutputList = z.output<typeof discoveredListSchema>;
+export type DiscoveredOutputList = z.output<typeof discoveredOutputListSchema>;
 
-export function isDiscoveredListEmpty(list: DiscoveredOutputList): boolean {
+export function isDiscoveredOutputListEmpty(list: DiscoveredOutputList): boolean {
   const { datasets, collections, files, said } = list;
   return datasets.length === 0 && [collections, files, said].every((one) => Object.keys(one).length === 0);
 }
@@ -86,18 +86,19 @@ export function isDiscoveredListEmpty(list: DiscoveredOutputList): boolean {
  * Reads an outcome's list of discovered outputs, if it has one. The blob must be local.
  * @throws `jobs/bad-outcome`
  */
-export async function readDiscoveredList(
+export async function readDiscoveredOutputList(
   blobs: Pick<BlobStore, 'read'>,
   outcome: Pick<JobOutcome, 'found'>,
 ): Promise<DiscoveredOutputList | undefined> {
   if (outcome.found === undefined) return undefined;
-  if (outcome.found.size > DISCOVERED_LIST_BYTES_MAX)
+  if (outcome.found.size > DISCOVERED_OUTPUT_LIST_BYTES_MAX)
     throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of blobs.read(outcome.found.blob)) {
     length += chunk.length;
-    if (length > DISCOVERED_LIST_BYTES_MAX) throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
+    if (length > DISCOVERED_OUTPUT_LIST_BYTES_MAX)
+      throw jobErrors('bad-outcome', { reason: 'its list of files is too long' });
     chunks.push(chunk);
   }
   let read: unknown;
@@ -106,7 +107,7 @@ export async function readDiscoveredList(
   } catch {
     throw jobErrors('bad-outcome', { reason: 'its list of files is not valid JSON' });
   }
-  const { data, problem } = validateWithSchema(discoveredListSchema, read);
+  const { data, problem } = validateWithSchema(discoveredOutputListSchema, read);
   if (problem !== undefined)
     throw jobErrors('bad-outcome', { reason: formatSchemaProblem(problem, 'its list of files') });
   return data;
@@ -137,7 +138,7 @@ export function discoveredDatasetIdSeed(datasetKey: string): string {
 }
 
 /** Builds the log entries that create an outcome's discovered datasets and collection elements. */
-export function buildDiscoveredEntries(
+export function buildDiscoveredOutputEntries(
   view: AccountView,
   outcome: JobOutcome,
   list: DiscoveredOutputList | undefined,

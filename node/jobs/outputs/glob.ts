@@ -5,7 +5,7 @@
 
 type Part = '*' | ((code: number) => boolean);
 
-export function compileSegmentGlob(pattern: string): (name: string) => boolean {
+export function compilePathSegmentGlob(pattern: string): (name: string) => boolean {
   const parts = parse(codesOf(pattern));
   return (name) => fits(parts, codesOf(name));
 }

@@ -10,7 +10,7 @@ const LOG_CHARS_MAX = 8192;
 /** Space reserved in an outcome for everything except the outputs: ids, times and a message. */
 const REST_BYTES = 4 * 1024;
 
-export interface OutcomeBase {
+export interface JobOutcomeBaseFields {
   id: string;
   epoch: number;
   attempt: number;
@@ -57,7 +57,7 @@ export type JobEndWithoutResult = 'deleted' | 'error' | 'unable';
 export function buildOutcomeWithoutRun(
   view: AccountView,
   job: JobRecord,
-  { id, epoch, attempt, executor, endedAt }: OutcomeBase,
+  { id, epoch, attempt, executor, endedAt }: JobOutcomeBaseFields,
   end: JobEndWithoutResult,
   message: string,
 ): JobOutcome {
@@ -92,7 +92,11 @@ export function buildOutcomeWithoutRun(
   });
 }
 
-export function buildOutcomeFromRun(base: OutcomeBase, result: RunResult, details: RunOutcomeDetails): JobOutcome {
+export function buildOutcomeFromRun(
+  base: JobOutcomeBaseFields,
+  result: RunResult,
+  details: RunOutcomeDetails,
+): JobOutcome {
   const isError = result.state !== 'ok';
   const outputs: Record<string, DatasetContent> = {};
   for (const output of result.outputs) {

@@ -45,7 +45,7 @@ export interface ProvidedFileMetadata {
 export type ToolProvidedMetadata = ReadonlyMap<string, ProvidedOutputMetadata>;
 
 /** Key for `galaxy.json` lines that do not refer to a particular output. */
-export const ANY_OUTPUT_KEY = '';
+export const PROVIDED_METADATA_ANY_OUTPUT_KEY = '';
 
 const BYTES_MAX = 16 * 2 ** 20;
 const FILES_MAX = 20_000;
@@ -143,7 +143,7 @@ function readLine(
 ): void {
   if (!isObject(entry)) return;
   const named = textOf(entry.dataset) ?? textOf(entry.dataset_id) ?? textOf(entry.base_dataset_id);
-  const output = named === undefined ? ANY_OUTPUT_KEY : (outputOf(named) ?? named);
+  const output = named === undefined ? PROVIDED_METADATA_ANY_OUTPUT_KEY : (outputOf(named) ?? named);
   if (entry.type === 'dataset') {
     // Ignore a line that does not identify a dataset.
     if (named === undefined) return;
@@ -153,11 +153,11 @@ function readLine(
     if (one.files.length < FILES_MAX) one.files.push(...fileOf(entry, {}));
     into.set(output, one);
     // The line also describes the file if a discovery pattern of any output matches it.
-    const any = into.get(ANY_OUTPUT_KEY) ?? parseOutput({});
+    const any = into.get(PROVIDED_METADATA_ANY_OUTPUT_KEY) ?? parseOutput({});
     any.described ??= new Map();
     if (any.described.size < FILES_MAX)
       for (const [name, file] of describedFiles([entry])) any.described.set(name, file);
-    into.set(ANY_OUTPUT_KEY, any);
+    into.set(PROVIDED_METADATA_ANY_OUTPUT_KEY, any);
   }
 }
 

@@ -24,7 +24,7 @@ import {
   buildOutcomeFromRun,
   buildOutcomeWithoutRun,
   type JobEndWithoutResult,
-  type OutcomeBase,
+  type JobOutcomeBaseFields,
   type RunLogsAndExit,
 } from './outcome.js';
 import type { OutputBlobWriter } from './output-blob-writer.js';
@@ -160,7 +160,7 @@ export class RunFinalizer {
     return getOutcomeRankingEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 
-  private baseOf(item: TrackedJob, attempt: number, epoch: number): OutcomeBase {
+  private baseOf(item: TrackedJob, attempt: number, epoch: number): JobOutcomeBaseFields {
     return { id: item.job, epoch, attempt, executor: this.options.executor, endedAt: this.deps.clock.now() };
   }
 }

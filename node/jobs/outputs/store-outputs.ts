@@ -15,12 +15,12 @@ import {
   type RunResult,
   type RunSpec,
 } from '../run-spec.js';
-import { trimDiscoveredList } from './fitted-list.js';
+import { trimDiscoveredOutputList } from './fitted-list.js';
 import {
   type DiscoveredDataset,
   type DiscoveredOutputList,
-  discoveredListSchema,
-  isDiscoveredListEmpty,
+  discoveredOutputListSchema,
+  isDiscoveredOutputListEmpty,
 } from './found.js';
 import { type StoredOutput, toContentFiles } from './outcome.js';
 
@@ -73,8 +73,8 @@ export async function storeRunOutputs(
     );
   }
   list.collections = result.elements ?? {};
-  if (isDiscoveredListEmpty(list)) return { adopted, found: undefined };
-  const { data, problem } = validateWithSchema(discoveredListSchema, trimDiscoveredList(list));
+  if (isDiscoveredOutputListEmpty(list)) return { adopted, found: undefined };
+  const { data, problem } = validateWithSchema(discoveredOutputListSchema, trimDiscoveredOutputList(list));
   if (problem !== undefined) throw new Error(formatSchemaProblem(problem, "the list of the tool's output files"));
   const bytes = Buffer.from(JSON.stringify(data));
   const { blob, size } = await deps.blobs.put(once(bytes));

@@ -5,9 +5,9 @@
 import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
-import { type DiskSpaceGuard, writeImmediately } from '../disk-space.js';
+import { type DiskSpaceGuard, noopDiskSpaceGuard } from '../disk-space.js';
 import { getRunFolderPaths } from '../run-spec.js';
-import { compileSegmentGlob } from './glob.js';
+import { compilePathSegmentGlob } from './glob.js';
 
 /** Maximum number of entries listed in one folder of a run. The job's message reports any excess. */
 const ENTRIES_MAX = 100_000;
@@ -68,7 +68,7 @@ async function copyTo(target: string, source: string, inRoom: DiskSpaceGuard): P
 export async function moveOutputFile(
   real: string,
   target: string,
-  inRoom: DiskSpaceGuard = writeImmediately,
+  inRoom: DiskSpaceGuard = noopDiskSpaceGuard,
 ): Promise<void> {
   // Copy a hard-linked file, because it could later be modified through the other link.
   if ((await lstat(real)).nlink > 1) return copyTo(target, real, inRoom);
@@ -94,7 +94,7 @@ export class MovedWorkFiles {
 
   constructor(
     private readonly folder: string,
-    private readonly inRoom: DiskSpaceGuard = writeImmediately,
+    private readonly inRoom: DiskSpaceGuard = noopDiskSpaceGuard,
     /** Called before a file is moved. */
     private readonly beforeMove?: BeforeMoveHook,
   ) {}
@@ -168,7 +168,7 @@ export async function replaceWithCopy(
   folder: string,
   source: string,
   file: string,
-  inRoom = writeImmediately,
+  inRoom = noopDiskSpaceGuard,
 ): Promise<void> {
   const copy = join(folder, 'copy');
   await copyTo(copy, source, inRoom);
@@ -200,7 +200,7 @@ export async function findFirstGlobMatch(
   let paths = [''];
   let outside: string | undefined;
   for (const part of pattern.split('/').filter((one) => one !== '' && one !== '.')) {
-    const fits = compileSegmentGlob(part);
+    const fits = compilePathSegmentGlob(part);
     const next: string[] = [];
     for (const path of paths) {
       const names = await readdir(join(working, path)).catch(noFolder);
@@ -218,7 +218,7 @@ export async function findFirstGlobMatch(
   const parts = pattern
     .split('/')
     .filter((one) => one !== '' && one !== '.')
-    .map(compileSegmentGlob);
+    .map(compilePathSegmentGlob);
   const taken = also.filter((path) => {
     const names = path.split('/');
     return names.length === parts.length && names.every((name, index) => parts[index]?.(name));

@@ -5,14 +5,14 @@
  * Lanes (sub-queues) that compete for the same machine form one pool with one set of shares, so an account's batch jobs
  * do not reduce its local share. See docs/design/decisions/013-queue-turns.md.
  */
-import type { JobLimit, SchedulingPolicy } from '../destination.js';
+import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js';
 import { QueuePositionForecast } from './forecast.js';
 import { RunnableJobIndex } from './lane.js';
 import {
-  type AccountJobLine,
-  type AccountShare,
+  type AccountFairShare,
+  type AccountJobSubqueue,
   compareJobPriority,
-  type GroupShare,
+  type GroupFairShare,
   isConcurrencyLimitReached,
   type JobQueueEntry,
   mergeJobsByPriority,
@@ -26,7 +26,7 @@ export interface QueuedJob {
   account: string;
   job: string;
   order: number;
-  claim?: SchedulingPolicy | undefined;
+  claim?: JobSchedulingPolicy | undefined;
   /** The sub-queue, 'local' by default. 'local' and 'upload' compete for slots; any other lane is independent. */
   lane?: string | undefined;
   /** Number of cores that the job needs. Defaults to 1. */
@@ -34,7 +34,7 @@ export interface QueuedJob {
 }
 
 interface Pool {
-  groups: FairShareLevel<GroupShare>;
+  groups: FairShareLevel<GroupFairShare>;
   lanes: Map<string, RunnableJobIndex>;
   forecast?: QueuePositionForecast | undefined;
 }
@@ -116,12 +116,12 @@ export class FairShareQueue<T extends QueuedJob> {
    */
   last(lanes: readonly string[], fits: (item: T) => boolean, lookMax: number): T | undefined {
     const members = this.membersIn(lanes).flat();
-    const costs = new Map<AccountShare | GroupShare, number>();
+    const costs = new Map<AccountFairShare | GroupFairShare, number>();
     for (const member of members) {
       const cost = freeLines(member, lanes).reduce((sum, line) => sum + line.entries.cost, 0);
       for (const share of [member, member.group]) costs.set(share, (costs.get(share) ?? 0) + cost);
     }
-    const end = (share: AccountShare | GroupShare) => share.tag + (costs.get(share) ?? 0) / share.weight;
+    const end = (share: AccountFairShare | GroupFairShare) => share.tag + (costs.get(share) ?? 0) / share.weight;
     members.sort(
       (a, b) => end(b.group) - end(a.group) || b.group.stamp - a.group.stamp || end(b) - end(a) || b.stamp - a.stamp,
     );
@@ -173,7 +173,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Returns the first concurrency limit that blocks a queued job, if any. */
-  heldBy(job: string): JobLimit | undefined {
+  heldBy(job: string): JobConcurrencyLimit | undefined {
     const limits = this.byJob.get(job)?.item.claim?.limits;
     return limits?.find((limit) => (this.counts.get(limit.key)?.running ?? 0) >= limit.max);
   }
@@ -192,7 +192,7 @@ export class FairShareQueue<T extends QueuedJob> {
     return ahead && ahead.jobs + 1;
   }
 
-  private memberOf(contest: Pool, item: T): AccountShare {
+  private memberOf(contest: Pool, item: T): AccountFairShare {
     const weights = weightsOf(item);
     const name = item.claim?.group ? `group ${item.claim.group.name}` : `account ${item.account}`;
     const stamp = ++this.stamps;
@@ -205,7 +205,7 @@ export class FairShareQueue<T extends QueuedJob> {
     return member;
   }
 
-  private lineOf(member: AccountShare, lane: string, limits: readonly JobLimit[]): AccountJobLine {
+  private lineOf(member: AccountFairShare, lane: string, limits: readonly JobConcurrencyLimit[]): AccountJobSubqueue {
     const named = limits.map(({ key, max }) => ({ key, max, name: JSON.stringify([key, max]) }));
     named.sort((a, b) => (a.name < b.name ? -1 : 1));
     const name = [JSON.stringify(lane), ...named.map((limit) => limit.name)].join();
@@ -231,7 +231,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   /** Returns the accounts that have queued jobs, for each pool of slots that these sub-queues use. */
-  private membersIn(lanes: readonly string[]): AccountShare[][] {
+  private membersIn(lanes: readonly string[]): AccountFairShare[][] {
     return [...new Set(lanes.map(poolName))].map((name) => {
       const groups = [...(this.pools.get(name)?.groups.waiting.values() ?? [])];
       return groups.flatMap((group) => [...group.members.waiting.values()]);
@@ -239,7 +239,7 @@ export class FairShareQueue<T extends QueuedJob> {
   }
 
   private search(
-    members: readonly AccountShare[],
+    members: readonly AccountFairShare[],
     lanes: readonly string[],
     end: 'low' | 'high',
     fits: (item: T) => boolean,
@@ -265,7 +265,7 @@ function poolName(lane: string): string {
   return lane === 'upload' ? 'local' : lane;
 }
 
-function changed(contest: Pool, line: AccountJobLine): void {
+function changed(contest: Pool, line: AccountJobSubqueue): void {
   contest.lanes.get(line.lane)?.update(line);
   contest.forecast = undefined;
 }
@@ -274,11 +274,11 @@ function costOf(entry: JobQueueEntry): number {
   return entry.cost;
 }
 
-function byShare(a: AccountShare, b: AccountShare): number {
+function byShare(a: AccountFairShare, b: AccountFairShare): number {
   return compareVirtualTime(a.group, b.group) || compareVirtualTime(a, b);
 }
 
-function freeLines(member: AccountShare, lanes: readonly string[]): AccountJobLine[] {
+function freeLines(member: AccountFairShare, lanes: readonly string[]): AccountJobSubqueue[] {
   return [...member.lines.values()].filter(
     (line) => lanes.includes(line.lane) && !line.gates.some(isConcurrencyLimitReached),
   );

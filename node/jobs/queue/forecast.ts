@@ -10,14 +10,14 @@
  * Jobs blocked by a limit are not counted, unless the given job has the same limit.
  */
 import {
-  type AccountJobLine,
-  type AccountShare,
+  type AccountFairShare,
+  type AccountJobSubqueue,
   type ConcurrencyGate,
-  type GroupShare,
+  type GroupFairShare,
   isConcurrencyLimitReached,
   type JobQueueEntry,
 } from './lines.js';
-import { compareVirtualTime, type FairShareLevel, type WeightedShare } from './shares.js';
+import { compareVirtualTime, type FairShareLevel, type FairShareParticipant } from './shares.js';
 import type { JobCountAndCost } from './sorted-set.js';
 
 const BLOCK_TURNS = 128;
@@ -29,20 +29,20 @@ const ROUNDING = 1e-6;
 export class QueuePositionForecast {
   private readonly blocks = new Map<string, JobCountAndCost[]>();
 
-  ahead(entry: JobQueueEntry, groups: FairShareLevel<GroupShare>): JobCountAndCost {
+  ahead(entry: JobQueueEntry, groups: FairShareLevel<GroupFairShare>): JobCountAndCost {
     const { line } = entry;
     const { member } = line;
     const passes = (gate: ConcurrencyGate) =>
       isConcurrencyLimitReached(gate) && !line.gates.some((own) => own.name === gate.name);
-    const counts = (other: AccountJobLine) => !other.gates.some(passes);
-    const addMember = (other: AccountShare, sum: JobCountAndCost) => {
+    const counts = (other: AccountJobSubqueue) => !other.gates.some(passes);
+    const addMember = (other: AccountFairShare, sum: JobCountAndCost) => {
       for (const one of other.lines.values()) {
         if (!counts(one)) continue;
         sum.jobs += one.entries.size;
         sum.cost += one.entries.cost;
       }
     };
-    const addGroup = (other: GroupShare, sum: JobCountAndCost) => {
+    const addGroup = (other: GroupFairShare, sum: JobCountAndCost) => {
       for (const one of other.members.waiting.values()) addMember(one, sum);
     };
 
@@ -60,7 +60,7 @@ export class QueuePositionForecast {
   }
 
   /** Returns the jobs and cores that competing accounts or groups start before `own` starts its job number `turn`. */
-  private others<S extends WeightedShare>(
+  private others<S extends FairShareParticipant>(
     name: string,
     level: FairShareLevel<S>,
     own: S,
@@ -81,7 +81,7 @@ export class QueuePositionForecast {
 
 type Accumulator<S> = (share: S, sum: JobCountAndCost) => void;
 
-function computeBlock<S extends WeightedShare>(
+function computeBlock<S extends FairShareParticipant>(
   level: FairShareLevel<S>,
   own: S,
   from: number,

@@ -8,18 +8,18 @@
  * so that it does not bounce between them. Every inspection of a bucket removes a line, which amortises its cost.
  */
 import {
-  type AccountJobLine,
-  type AccountShare,
+  type AccountFairShare,
+  type AccountJobSubqueue,
   type ConcurrencyGate,
   compareJobPriority,
-  type GroupShare,
+  type GroupFairShare,
   isConcurrencyLimitReached,
   type JobQueueEntry,
 } from './lines.js';
-import { compareVirtualTime, type VirtualTimeTag, type WeightedShare } from './shares.js';
+import { compareVirtualTime, type FairShareParticipant, type FairShareVirtualTime } from './shares.js';
 import { SortedSet } from './sorted-set.js';
 
-interface ShareEntry<S, C> extends VirtualTimeTag {
+interface ShareEntry<S, C> extends FairShareVirtualTime {
   share: S;
   content: C;
 }
@@ -28,7 +28,7 @@ interface ShareEntry<S, C> extends VirtualTimeTag {
  * Accounts or groups in fair-share order. Their virtual times only grow, so an entry is refreshed lazily when it
  * reaches the front.
  */
-class ShareOrder<S extends WeightedShare, C> {
+class ShareOrder<S extends FairShareParticipant, C> {
   private readonly order = new SortedSet<ShareEntry<S, C>>(compareVirtualTime);
   private readonly entries = new Map<S, ShareEntry<S, C>>();
 
@@ -70,8 +70,8 @@ interface Bucket {
   name: string;
   /** The concurrency limits that all jobs in this bucket have in common. */
   gates: readonly ConcurrencyGate[];
-  /** The first job of each `AccountJobLine` in this bucket, in fair-share order by group and account. */
-  groups: ShareOrder<GroupShare, ShareOrder<AccountShare, SortedSet<JobQueueEntry>>>;
+  /** The first job of each `AccountJobSubqueue` in this bucket, in fair-share order by group and account. */
+  groups: ShareOrder<GroupFairShare, ShareOrder<AccountFairShare, SortedSet<JobQueueEntry>>>;
   wake: () => void;
 }
 
@@ -79,10 +79,10 @@ export class RunnableJobIndex {
   private readonly ready = this.newBucket('', []);
   private readonly buckets = new Map<string, Bucket>();
   private readonly awake = new Set<Bucket>();
-  private readonly places = new Map<AccountJobLine, { room: Bucket; head: JobQueueEntry }>();
+  private readonly places = new Map<AccountJobSubqueue, { room: Bucket; head: JobQueueEntry }>();
 
   /** Updates the index after a job was added to or removed from `line`, one account's jobs with the same limits. */
-  update(line: AccountJobLine): void {
+  update(line: AccountJobSubqueue): void {
     const place = this.places.get(line);
     if (place?.head !== line.entries.first()) this.move(line, place?.room ?? this.ready);
   }
@@ -123,7 +123,7 @@ export class RunnableJobIndex {
     for (const gate of bucket.gates) gate.count.onRoom.delete(bucket.wake);
   }
 
-  private move(line: AccountJobLine, bucket: Bucket): void {
+  private move(line: AccountJobSubqueue, bucket: Bucket): void {
     const { member } = line;
     const old = this.places.get(line);
     const head = line.entries.first();

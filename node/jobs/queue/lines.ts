@@ -2,7 +2,7 @@
  * Data structures of the fair-share queue. Groups contain accounts, and each account has lines: sets of jobs with the
  * same lane and limits.
  */
-import type { FairShareLevel, WeightedShare } from './shares.js';
+import type { FairShareLevel, FairShareParticipant } from './shares.js';
 import type { SortedSet } from './sorted-set.js';
 
 export interface JobQueueEntry {
@@ -10,23 +10,23 @@ export interface JobQueueEntry {
   order: number;
   priority: number;
   cost: number;
-  line: AccountJobLine;
+  line: AccountJobSubqueue;
 }
 
-export interface GroupShare extends WeightedShare {
-  members: FairShareLevel<AccountShare>;
+export interface GroupFairShare extends FairShareParticipant {
+  members: FairShareLevel<AccountFairShare>;
 }
 
 /** An account's share within a group, covering the jobs that it queued under that group. */
-export interface AccountShare extends WeightedShare {
-  group: GroupShare;
-  lines: Map<string, AccountJobLine>;
+export interface AccountFairShare extends FairShareParticipant {
+  group: GroupFairShare;
+  lines: Map<string, AccountJobSubqueue>;
 }
 
 /** One account's queued jobs with the same sub-queue and concurrency limits, so a limit blocks all of them or none. */
-export interface AccountJobLine {
+export interface AccountJobSubqueue {
   name: string;
-  member: AccountShare;
+  member: AccountFairShare;
   lane: string;
   gates: readonly ConcurrencyGate[];
   entries: SortedSet<JobQueueEntry>;
@@ -42,7 +42,7 @@ export interface ConcurrencyGate {
 export interface RunningJobCounter {
   key: string;
   running: number;
-  /** Number of `AccountJobLine`s and running jobs that use this counter. The counter is removed at zero. */
+  /** Number of `AccountJobSubqueue`s and running jobs that use this counter. The counter is removed at zero. */
   users: number;
   /** One-shot callbacks to run when the next job under this limit finishes. */
   onRoom: Set<() => void>;
@@ -58,7 +58,7 @@ export function compareJobPriority(a: JobQueueEntry, b: JobQueueEntry): number {
 
 /** Merges an account's lists of queued jobs into one sequence, in priority order (`low`) or its reverse (`high`). */
 export function* mergeJobsByPriority(
-  lines: readonly AccountJobLine[],
+  lines: readonly AccountJobSubqueue[],
   end: 'low' | 'high',
 ): Generator<JobQueueEntry, undefined> {
   const sign = end === 'low' ? 1 : -1;

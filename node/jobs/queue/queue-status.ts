@@ -1,7 +1,7 @@
 /** Describes an unfinished job to its owner: queue position, reason for waiting and estimated start. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LocalJobState } from '../../data/datasets/job-state.js';
-import type { QueueEstimate } from '../job.js';
+import type { JobQueueEstimate } from '../job.js';
 import { describeTrackedJob, type TrackedJob } from '../tracked.js';
 import { describeWait, expectedWaitMs, type RunDurationStats } from './estimate.js';
 import type { JobQueue } from './queue.js';
@@ -35,7 +35,7 @@ export class QueueStatusReporter {
   }
 
   /** Returns the job's queue position and estimated wait, or undefined if it is not queued. */
-  of(item: TrackedJob): QueueEstimate | undefined {
+  of(item: TrackedJob): JobQueueEstimate | undefined {
     const { queue, hindrance } = this.deps;
     const [position, ahead] = [queue.position(item.job), queue.ahead(item.job)];
     if (position === undefined || ahead === undefined) return undefined;

@@ -7,13 +7,13 @@
  * round-robin.
  */
 
-export interface VirtualTimeTag {
+export interface FairShareVirtualTime {
   tag: number;
   /** Sequence number of the last update of the virtual time. Among equal virtual times, the lower number goes first. */
   stamp: number;
 }
 
-export interface WeightedShare extends VirtualTimeTag {
+export interface FairShareParticipant extends FairShareVirtualTime {
   name: string;
   /**
    * Fair-share weight of the account's or group's newest job. Used only for forecasts; a job start is charged at that
@@ -22,11 +22,11 @@ export interface WeightedShare extends VirtualTimeTag {
   weight: number;
 }
 
-export function compareVirtualTime(a: VirtualTimeTag, b: VirtualTimeTag): number {
+export function compareVirtualTime(a: FairShareVirtualTime, b: FairShareVirtualTime): number {
   return a.tag - b.tag || a.stamp - b.stamp;
 }
 
-export class FairShareLevel<S extends WeightedShare> {
+export class FairShareLevel<S extends FairShareParticipant> {
   /** The accounts or groups that have queued jobs, by name. */
   readonly waiting = new Map<string, S>();
   /** The fair queue's current virtual time, set when a job was last started. */

@@ -3,12 +3,12 @@
  * Python's numbers and formats, a step limit, and access to the given names only. Unsupported code blocks a job only if
  * routing that job reaches it.
  */
-import { ParseContext } from '../../toolbox/cheetah/context.js';
+import { TemplateParseContext } from '../../toolbox/cheetah/context.js';
 import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
-import { ExpressionParser } from '../../toolbox/cheetah/expression.js';
-import { Lexer } from '../../toolbox/cheetah/lexer.js';
-import { compileExpression, isBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
-import { Dict, Float, PyObject, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
+import { PythonExpressionParser } from '../../toolbox/cheetah/expression.js';
+import { PythonLexer } from '../../toolbox/cheetah/lexer.js';
+import { compileExpression, isPythonBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
+import { PyDict, PyFloat, PyObject, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import { type RoutingFileLocation, type RoutingProblemCollector, routingBlockedError } from './problems.js';
 import { isMapping } from './source.js';
 
@@ -34,7 +34,7 @@ class LazyNames extends Map<string, PyValue> {
 
   override get(name: string): PyValue | undefined {
     const found = this.lookup(name);
-    if (found === undefined && !isBuiltin(name))
+    if (found === undefined && !isPythonBuiltin(name))
       throw unsupportedConstructError(`it uses ${name}, which is not available`);
     return found;
   }
@@ -43,7 +43,7 @@ class LazyNames extends Map<string, PyValue> {
 /**
  * A partial emulation of a Galaxy object. Missing attributes throw, so that `getattr` cannot silently use its default.
  */
-export class PartialGalaxyObject extends PyObject {
+export class GalaxyPythonObjectStub extends PyObject {
   constructor(
     readonly typeName: string,
     private readonly lookup: ExpressionNameLookup,
@@ -65,10 +65,10 @@ export class PartialGalaxyObject extends PyObject {
 export function toInterpreterValue(value: unknown, whole = false): PyValue {
   if (typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
-  if (typeof value === 'number') return whole && Number.isSafeInteger(value) ? value : new Float(value);
+  if (typeof value === 'number') return whole && Number.isSafeInteger(value) ? value : new PyFloat(value);
   if (Array.isArray(value)) return value.map((item) => toInterpreterValue(item, whole));
   if (!isMapping(value)) return null;
-  return new Dict(Object.entries(value).map(([key, item]) => [key, toInterpreterValue(item, whole)]));
+  return new PyDict(Object.entries(value).map(([key, item]) => [key, toInterpreterValue(item, whole)]));
 }
 
 export class RoutingExpression {
@@ -133,7 +133,7 @@ export class RoutingExpression {
 
   /**
    * Evaluates the expression.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
   value(lookup: ExpressionNameLookup): PyValue {
     const { body } = this;
@@ -149,7 +149,7 @@ export class RoutingExpression {
 
   /**
    * Evaluates the expression to a non-negative number or None.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
   figure(lookup: ExpressionNameLookup): PyValue {
     const value = this.value(lookup);
@@ -206,7 +206,7 @@ function oneStatement(source: string): string | undefined {
 }
 
 function namesIn(python: string): NameRead[] {
-  const lexer = new Lexer(python, 0, python.length, 3);
+  const lexer = new PythonLexer(python, 0, python.length, 3);
   lexer.enter();
   const own = new Set<unknown>();
   const read: NameRead[] = [];
@@ -220,13 +220,13 @@ function namesIn(python: string): NameRead[] {
     else if (node.kind === 'name' || 'initial' in node) own.add(node.name);
     else Object.values(node).forEach(visit);
   };
-  visit(new ExpressionParser(lexer, new ParseContext(3)).parse());
+  visit(new PythonExpressionParser(lexer, new TemplateParseContext(3)).parse());
   return read.filter(({ name }) => !own.has(name));
 }
 
 function unknownNames(read: readonly NameRead[], vocabulary: AllowedExpressionNames): string[] {
   const unknown = read.filter(({ name, attribute }) => {
-    if (!vocabulary.has(name)) return !isBuiltin(name);
+    if (!vocabulary.has(name)) return !isPythonBuiltin(name);
     return attribute !== undefined && vocabulary.get(name)?.includes(attribute) === false;
   });
   return [...new Set(unknown.map(({ name, attribute }) => (attribute ? `${name}.${attribute}` : name)))];

@@ -3,7 +3,7 @@
  * full Tool Shed ids, but a local tool may have only its short id and version (tool-address.ts). The missing part is
  * taken from keys that contain the tool's literal full id; if there are none, the repository is guessed.
  */
-import { InvalidPatternError, StepBudget, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
+import { InterpreterStepBudget, InvalidPatternError, StepLimitedRegex } from '../../toolbox/cheetah/pattern.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 
 const STEPS_MAX = 100_000;
@@ -21,7 +21,7 @@ export class TpvIdPattern {
 
   /** @throws `PatternStepLimitError` if matching exceeds the step limit */
   matches(text: string): boolean {
-    return text.startsWith(this.start) && this.pattern.match(text, new StepBudget(STEPS_MAX)) !== undefined;
+    return text.startsWith(this.start) && this.pattern.match(text, new InterpreterStepBudget(STEPS_MAX)) !== undefined;
   }
 }
 

@@ -2,8 +2,13 @@
 import { z } from 'zod';
 import { findMisspeltKey } from './keys.js';
 import { toJobConfToolKey } from './limits-and-fairness.js';
-import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
-import { environmentParamsSchema, envListSchema, ignoredKeysMessage, resubmitItemSchema } from './settings.js';
+import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
+import {
+  ignoredKeysMessage,
+  jobConfEnvListSchema,
+  jobDestinationParamsSchema,
+  jobResubmitRuleSchema,
+} from './settings.js';
 import {
   formatRoutingSchemaError,
   getYamlSection,
@@ -14,17 +19,17 @@ import {
   yamlNameListSchema,
   yamlScalarSchema,
 } from './source.js';
-import type { RoutingTarget, RunnerKindsByName } from './target.js';
+import type { JobRoutingTarget, RunnerKindsByName } from './target.js';
 
 export type JobConfEnvironment = { id: string; place: RoutingFileLocation; tags: readonly string[] } & (
-  | { is: 'plain'; target: RoutingTarget }
+  | { is: 'plain'; target: JobRoutingTarget }
   /** A TPV dispatcher. `files` holds paths and URLs as written, or rules that are inline in job_conf. */
   | { is: 'tpv'; files: (string | RoutingYamlSource)[] }
-  | { is: 'held'; problem: RoutingProblem }
+  | { is: 'held'; problem: RoutingConfigProblem }
 );
 
 /** A reference to an environment by id or tag, with its source location. */
-export interface EnvironmentReference {
+export interface JobConfEnvironmentReference {
   environment: string;
   place: RoutingFileLocation;
 }
@@ -33,13 +38,14 @@ export interface JobConf {
   runners: RunnerKindsByName;
   environments: JobConfEnvironment[];
   /** The default environment, if the file sets one. */
-  fallback: EnvironmentReference | undefined;
+  fallback: JobConfEnvironmentReference | undefined;
   /**
-   * Tool mappings, keyed by `toJobConfToolKey` or by `class NAME`. A problem in place of a mapping makes the tool's jobs wait.
+   * Tool mappings, keyed by `toJobConfToolKey` or by `class NAME`. A problem in place of a mapping makes the tool's
+   * jobs wait.
    */
-  tools: ReadonlyMap<string, EnvironmentReference | RoutingProblem>;
+  tools: ReadonlyMap<string, JobConfEnvironmentReference | RoutingConfigProblem>;
   /** A configuration error that could affect any tool. */
-  broken: RoutingProblem | undefined;
+  broken: RoutingConfigProblem | undefined;
 }
 
 const SECTIONS = new Set(['runners', 'execution', 'tools', 'limits', 'fairness', 'handling', 'dynamic', 'resources']);
@@ -48,8 +54,8 @@ const environmentShape = z.object({
   id: yamlScalarSchema,
   runner: yamlScalarSchema.nullish(),
   tags: yamlNameListSchema,
-  env: envListSchema.optional(),
-  resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(resubmitItemSchema).nullish()),
+  env: jobConfEnvListSchema.optional(),
+  resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(jobResubmitRuleSchema).nullish()),
   params: z.record(z.string(), z.unknown()).nullish(),
 });
 const tpvFiles = z.preprocess(
@@ -146,7 +152,7 @@ function readEnvironment(
     );
     return { ...about, is: 'tpv', files: parts };
   }
-  const read = environmentParamsSchema.safeParse(all);
+  const read = jobDestinationParamsSchema.safeParse(all);
   if (!read.success) return blocked('error', formatRoutingSchemaError(read.error));
   if (read.data.unused.length > 0) problems.add('note', place, ignoredKeysMessage(read.data.unused));
   const items = (resubmit ?? []).map((item, index) => ({
@@ -164,8 +170,8 @@ function readEnvironment(
 }
 
 function readTools(source: RoutingYamlSource, problems: RoutingProblemCollector): Pick<JobConf, 'tools' | 'broken'> {
-  const tools = new Map<string, EnvironmentReference | RoutingProblem>();
-  let broken: RoutingProblem | undefined;
+  const tools = new Map<string, JobConfEnvironmentReference | RoutingConfigProblem>();
+  let broken: RoutingConfigProblem | undefined;
   for (const { key, value } of getYamlSectionEntries(source, 'tools')) {
     const { id, class: kind } = toolShape.pick({ id: true, class: true }).safeParse(value).data ?? {};
     const name = id ? toJobConfToolKey(id) : kind && `class ${kind}`;

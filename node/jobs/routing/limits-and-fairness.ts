@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
-import type { JobLimit, SchedulingPolicy } from '../destination.js';
+import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../destination.js';
 import { parseWalltimeMs } from './native-specification.js';
-import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
 import { formatRoutingSchemaError, getYamlSectionEntries, type RoutingYamlSource, yamlScalarSchema } from './source.js';
 import type { JobRoutingInput } from './types.js';
 
@@ -52,13 +52,13 @@ export function listJobConfToolKeys({ id, version }: JobRoutingInput['tool']): s
 
 export class LimitAndFairnessRules {
   /** Set if a limit or weight is invalid. All jobs then wait, because it could apply to any of them. */
-  broken: RoutingProblem | undefined;
+  broken: RoutingConfigProblem | undefined;
   walltimeMs: number | null = null;
   outputBytesMax: number | null = null;
   /** The environments and tags that limits refer to, with their source locations. */
   readonly environments = new Map<string, RoutingFileLocation>();
   /** Concurrency limits by subject, then by whether they apply per user. */
-  private readonly counts = new Map<string, Map<boolean, Omit<JobLimit, 'key'>>>();
+  private readonly counts = new Map<string, Map<boolean, Omit<JobConcurrencyLimit, 'key'>>>();
   private readonly users = new Map<string, { weight?: number | undefined; priority?: number | undefined }>();
   private readonly groups = new Map<string, { order: number; weight: number }>();
   private readonly priorities = new Map<string, number | undefined>();
@@ -87,7 +87,7 @@ export class LimitAndFairnessRules {
   }
 
   /** Returns a job's priority, weight and limits. `environment` lists the id and tags of the job's environment. */
-  claimOf({ tool, user }: JobRoutingInput, environment: readonly string[]): SchedulingPolicy {
+  claimOf({ tool, user }: JobRoutingInput, environment: readonly string[]): JobSchedulingPolicy {
     const tools = listJobConfToolKeys(tool);
     const subjects = new Set([
       user.email === '' ? 'anonymous:' : 'registered:',

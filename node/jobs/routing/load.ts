@@ -5,18 +5,18 @@ import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { decodeText } from '../../../protocol/runtime/text/text-file.js';
 import { type JobConfEnvironment, readJobConf } from './job-conf.js';
-import { buildRoutingPlan, isUrlString } from './plan.js';
-import { RoutingProblemCollector, routingErrors } from './problems.js';
+import { compileJobRouting, isUrlString } from './plan.js';
+import { jobRoutingErrors, RoutingProblemCollector } from './problems.js';
 import { JobRoutingRules } from './routing.js';
 import { getYamlSection, isMapping, parseRoutingYaml, type RoutingYamlSource } from './source.js';
-import type { RoutingDefaults } from './types.js';
+import type { JobRoutingDefaults } from './types.js';
 
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 
 /** Loads job_conf and the TPV files. Throws if a file is unusable, and reports all other errors in `problems`. */
 export async function loadRouting(
   options: { jobConf: string | null; tpv: readonly string[] },
-  defaults: RoutingDefaults,
+  defaults: JobRoutingDefaults,
 ): Promise<JobRoutingRules> {
   if (options.jobConf === null && options.tpv.length === 0) return JobRoutingRules.none(defaults);
   const problems = new RoutingProblemCollector();
@@ -32,14 +32,14 @@ export async function loadRouting(
   }
   const tpv: RoutingYamlSource[] = [];
   for (const file of options.tpv) tpv.push(await read(file));
-  return new JobRoutingRules(buildRoutingPlan({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
+  return new JobRoutingRules(compileJobRouting({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
 }
 
 /** Returns the job configuration, which may be embedded in a galaxy.yml. */
 function jobConfIn(source: RoutingYamlSource): RoutingYamlSource {
   if (!isMapping(source.data.galaxy)) return source;
   if (isMapping(source.data.galaxy.job_config)) return getYamlSection(getYamlSection(source, 'galaxy'), 'job_config');
-  throw routingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
+  throw jobRoutingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
 }
 
 /** Resolves a path relative to job_conf's folder or else its parent, which is usually Galaxy's root folder. */
@@ -49,7 +49,7 @@ function resolveConfigPath(jobConf: string, file: string): string {
 }
 
 async function read(file: string): Promise<RoutingYamlSource> {
-  const refuse = (reason: string, cause?: unknown) => routingErrors('unreadable', { file, reason }, { cause });
+  const refuse = (reason: string, cause?: unknown) => jobRoutingErrors('unreadable', { file, reason }, { cause });
   const failed = (cause: NodeJS.ErrnoException) => {
     throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
   };

@@ -3,7 +3,7 @@
  * destination's resources, so that Slurm receives each once and the tool sees its real allocation.
  */
 
-export interface NativeSpecification {
+export interface SlurmNativeSpecification {
   cores: number | undefined;
   /** Requested memory. Null stands for Slurm's 0, which means no limit. */
   memoryMb: number | null | undefined;
@@ -32,7 +32,7 @@ export function splitShellWords(text: string): string[] | undefined {
 }
 
 /** Parses a `native_specification`. Returns a string that describes the problem if it is invalid. */
-export function parseNativeSpecification(text: string): NativeSpecification | string {
+export function parseNativeSpecification(text: string): SlurmNativeSpecification | string {
   const words = splitShellWords(text);
   if (!words) return 'has a quote that is not closed';
   const options = new Map<string, string>();

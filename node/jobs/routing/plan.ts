@@ -1,28 +1,28 @@
 /** Combines all routing files into one plan, and validates it as far as possible without a job. */
 
-import type { EnvironmentReference, JobConf, JobConfEnvironment } from './job-conf.js';
+import type { JobConf, JobConfEnvironment, JobConfEnvironmentReference } from './job-conf.js';
 import { LimitAndFairnessRules } from './limits-and-fairness.js';
-import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
 import { validateResubmitRule } from './resubmit.js';
 import type { RoutingYamlSource } from './source.js';
 import { resolveRunnerKind, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
 import { TpvRules } from './tpv-rules.js';
-import type { RoutingDefaults } from './types.js';
+import type { JobRoutingDefaults } from './types.js';
 
 /** A job_conf environment with its TPV files loaded. */
-export type LoadedEnvironment =
+export type LoadedJobConfEnvironment =
   | Exclude<JobConfEnvironment, { is: 'tpv' }>
   | (Pick<JobConfEnvironment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
 
-export interface RoutingPlan extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
+export interface CompiledJobRouting extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
   /** Environments, by id and by tag. */
-  stops: ReadonlyMap<string, readonly LoadedEnvironment[]>;
-  fallback: EnvironmentReference | RoutingProblem;
+  stops: ReadonlyMap<string, readonly LoadedJobConfEnvironment[]>;
+  fallback: JobConfEnvironmentReference | RoutingConfigProblem;
   claims: LimitAndFairnessRules;
-  problems: readonly RoutingProblem[];
+  problems: readonly RoutingConfigProblem[];
 }
 
-export interface RoutingFiles {
+export interface JobRoutingConfigFiles {
   source: RoutingYamlSource;
   conf: JobConf;
   /** The files of each TPV dispatcher. */
@@ -34,18 +34,18 @@ export interface RoutingFiles {
 /** Id of the environment that is created for `jobs.tpv` if job_conf has no TPV dispatcher. */
 const OWN_DISPATCHER = 'tpv_dispatcher';
 
-export function buildRoutingPlan(
-  { source, conf, dispatchers, tpv }: RoutingFiles,
-  defaults: RoutingDefaults,
+export function compileJobRouting(
+  { source, conf, dispatchers, tpv }: JobRoutingConfigFiles,
+  defaults: JobRoutingDefaults,
   problems: RoutingProblemCollector,
-): RoutingPlan {
-  const all = conf.environments.map((one): LoadedEnvironment => {
+): CompiledJobRouting {
+  const all = conf.environments.map((one): LoadedJobConfEnvironment => {
     if (one.is !== 'tpv') return one;
     const address = one.files.find(isUrlString);
     if (address) return { ...one, is: 'held', problem: notFetched(address, one.place, problems) };
     return { ...one, rules: new TpvRules(one.place, [...(dispatchers.get(one) ?? []), ...tpv], problems) };
   });
-  let fallback: RoutingPlan['fallback'] | undefined = conf.fallback;
+  let fallback: CompiledJobRouting['fallback'] | undefined = conf.fallback;
   const [first] = tpv;
   if (first && !conf.environments.some(({ is }) => is === 'tpv')) {
     const place = first.place('the option jobs.tpv');
@@ -68,7 +68,7 @@ export function buildRoutingPlan(
       ? { environment: all[0].id, place }
       : problems.add('error', place, 'There are several environments but no default. Add `default`.');
 
-  const stops = new Map<string, LoadedEnvironment[]>();
+  const stops = new Map<string, LoadedJobConfEnvironment[]>();
   for (const loaded of all) {
     for (const tag of loaded.tags) stops.set(tag, [...(stops.get(tag) ?? []), loaded]);
   }
@@ -83,7 +83,11 @@ export function isUrlString(file: string | RoutingYamlSource): file is string {
   return typeof file === 'string' && /^[a-z][a-z0-9+.-]*:\/\//i.test(file);
 }
 
-function notFetched(address: string, place: RoutingFileLocation, problems: RoutingProblemCollector): RoutingProblem {
+function notFetched(
+  address: string,
+  place: RoutingFileLocation,
+  problems: RoutingProblemCollector,
+): RoutingConfigProblem {
   // Strip credentials and the query from the URL, because the message is shown to users.
   const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
   return problems.add(
@@ -94,9 +98,9 @@ function notFetched(address: string, place: RoutingFileLocation, problems: Routi
 }
 
 function check(
-  plan: Omit<RoutingPlan, 'problems'>,
-  all: readonly LoadedEnvironment[],
-  defaults: RoutingDefaults,
+  plan: Omit<CompiledJobRouting, 'problems'>,
+  all: readonly LoadedJobConfEnvironment[],
+  defaults: JobRoutingDefaults,
   problems: RoutingProblemCollector,
 ): void {
   const expect = (name: string | undefined, place: RoutingFileLocation, among?: TpvRules) => {

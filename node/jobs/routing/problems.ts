@@ -1,7 +1,7 @@
 /** Errors in the routing files, and the exception that aborts routing for one job. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 
-export const routingErrors = defineErrors('routing', {
+export const jobRoutingErrors = defineErrors('routing', {
   unreadable: {
     kind: 'bad-request',
     say: 'The job routing file {file} cannot be read: {reason}.',
@@ -20,7 +20,7 @@ export interface RoutingFileLocation {
   entity: string;
 }
 
-export interface RoutingProblem extends RoutingFileLocation {
+export interface RoutingConfigProblem extends RoutingFileLocation {
   message: string;
   /**
    * `error`: invalid. `waits`: valid in Galaxy but unsupported. Both make the affected jobs wait; a `note` does not.
@@ -40,28 +40,28 @@ export function formatRoutingProblem(problem: RoutingFileLocation & { message: s
  * Aborts routing for a job; caught in routing.ts. Not an `Error`, because capturing a stack trace for each of 100,000
  * waiting jobs would cost more than routing them.
  */
-export class RoutingAbort {
+export class JobRoutingAbort {
   constructor(
     readonly is: 'waits' | 'fails',
     readonly reason: string,
   ) {}
 }
 
-export function routingBlockedError(place: RoutingFileLocation, message: string): RoutingAbort {
-  return new RoutingAbort('waits', formatRoutingProblem({ ...place, message }));
+export function routingBlockedError(place: RoutingFileLocation, message: string): JobRoutingAbort {
+  return new JobRoutingAbort('waits', formatRoutingProblem({ ...place, message }));
 }
 
 export class RoutingProblemCollector {
-  private readonly found = new Map<string, RoutingProblem>();
+  private readonly found = new Map<string, RoutingConfigProblem>();
 
   /** Records a problem. Duplicates, such as one inherited by many entities, are reported once. */
-  add(level: RoutingProblem['level'], place: RoutingFileLocation, message: string): RoutingProblem {
+  add(level: RoutingConfigProblem['level'], place: RoutingFileLocation, message: string): RoutingConfigProblem {
     const problem = { ...place, message, level };
     this.found.set(formatRoutingProblem(problem), problem);
     return problem;
   }
 
-  list(): RoutingProblem[] {
+  list(): RoutingConfigProblem[] {
     return [...this.found.values()];
   }
 }

@@ -1,10 +1,10 @@
 /** Decides whether to resubmit a failed job. The first matching entry in its environment's `resubmit` list applies. */
-import { Float, isTruthy, type PyValue } from '../../toolbox/cheetah/values.js';
+import { isTruthy, PyFloat, type PyValue } from '../../toolbox/cheetah/values.js';
 import type { RunFailureReason } from '../destination.js';
 import { type AllowedExpressionNames, RoutingExpression } from './code.js';
 import { formatRoutingLocation, type RoutingFileLocation, type RoutingProblemCollector } from './problems.js';
-import type { ResubmitItem } from './settings.js';
-import type { RoutingTarget } from './target.js';
+import type { JobResubmitRule } from './settings.js';
+import type { JobRoutingTarget } from './target.js';
 import { interpreterValueToNumber } from './tpv-names.js';
 import type { FailedRunInfo } from './types.js';
 
@@ -28,8 +28,8 @@ function namesOf(
     ['any_failure', true],
     ['any_potential_job_failure', true],
     ['attempt', attempt],
-    ['seconds_running', new Float(secondsRunning)],
-    ['seconds_since_queued', new Float(secondsSinceQueued)],
+    ['seconds_running', new PyFloat(secondsRunning)],
+    ['seconds_since_queued', new PyFloat(secondsSinceQueued)],
   ]);
 }
 
@@ -41,7 +41,7 @@ const VOCABULARY: AllowedExpressionNames = new Map(
 );
 
 export function validateResubmitRule(
-  item: ResubmitItem,
+  item: JobResubmitRule,
   place: RoutingFileLocation,
   problems: RoutingProblemCollector,
 ): void {
@@ -59,10 +59,10 @@ export interface ResubmitDecision {
 
 /**
  * Returns the resubmission for a failed run, if a rule matches. `attempt` is that run's 1-based number.
- * @throws `RoutingAbort`
+ * @throws `JobRoutingAbort`
  */
 export function evaluateResubmitRules(
-  target: RoutingTarget,
+  target: JobRoutingTarget,
   ended: FailedRunInfo,
   attempt: number,
 ): ResubmitDecision | undefined {

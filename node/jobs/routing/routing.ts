@@ -2,21 +2,33 @@
  * This folder decides where a job runs and with which resources, from the administrator's job_conf.yml and TPV files
  * (docs/tools/routing.md).
  *
- * `JobRoutingRules` is deterministic and explains its steps, so only the resubmission state is stored with a job. Python code
- * blocks in the files are neither run nor ignored: a job that depends on one waits.
+ * `JobRoutingRules` is deterministic and explains its steps, so only the resubmission state is stored with a job.
+ * Python code blocks in the files are neither run nor ignored: a job that depends on one waits.
  */
 import { formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import type { JobDestination } from '../destination.js';
 import { listJobConfToolKeys } from './limits-and-fairness.js';
-import type { LoadedEnvironment, RoutingPlan } from './plan.js';
-import { formatRoutingLocation, RoutingAbort, type RoutingProblem, routingBlockedError } from './problems.js';
+import type { CompiledJobRouting, LoadedJobConfEnvironment } from './plan.js';
+import { formatRoutingLocation, JobRoutingAbort, type RoutingConfigProblem, routingBlockedError } from './problems.js';
 import { evaluateResubmitRules, RESUBMITS_MAX } from './resubmit.js';
-import { type RoutingTarget, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
+import { type JobRoutingTarget, resolveTargetResources, unknownEnvironmentMessage } from './target.js';
 import { chooseTpvDestination } from './tpv-choice.js';
-import type { FailedRunInfo, JobRoutingInput, JobRoutingResult, ResubmissionState, RoutingDefaults } from './types.js';
+import type {
+  FailedRunInfo,
+  JobRoutingDefaults,
+  JobRoutingInput,
+  JobRoutingResult,
+  ResubmissionState,
+} from './types.js';
 
-export type { RoutingProblem } from './problems.js';
-export type { FailedRunInfo, JobRoutingInput, JobRoutingResult, ResubmissionState, RoutingDefaults } from './types.js';
+export type { RoutingConfigProblem } from './problems.js';
+export type {
+  FailedRunInfo,
+  JobRoutingDefaults,
+  JobRoutingInput,
+  JobRoutingResult,
+  ResubmissionState,
+} from './types.js';
 
 export interface Resubmission {
   resubmitted: ResubmissionState;
@@ -28,14 +40,14 @@ export interface Resubmission {
 export class JobRoutingRules {
   /** Whether there are no routing files, so that every job gets the same destination. */
   readonly isEmpty: boolean;
-  readonly problems: readonly RoutingProblem[];
+  readonly problems: readonly RoutingConfigProblem[];
   /** The destination that all jobs share when there are no routing files. */
   readonly withoutRules: JobDestination;
 
   /** Use `loadRouting` or `none` to create an instance. */
   constructor(
-    private readonly plan: RoutingPlan | undefined,
-    private readonly defaults: RoutingDefaults,
+    private readonly plan: CompiledJobRouting | undefined,
+    private readonly defaults: JobRoutingDefaults,
   ) {
     this.isEmpty = plan === undefined;
     this.problems = plan?.problems ?? [];
@@ -53,7 +65,7 @@ export class JobRoutingRules {
     };
   }
 
-  static none(defaults: RoutingDefaults): JobRoutingRules {
+  static none(defaults: JobRoutingDefaults): JobRoutingRules {
     return new JobRoutingRules(undefined, defaults);
   }
 
@@ -70,7 +82,7 @@ export class JobRoutingRules {
       const target = this.targetOf(plan, this.resolveUndecided(plan, input), steps);
       return { is: 'placed', destination: this.destinationOf(plan, input, target, steps), steps };
     } catch (error) {
-      if (!(error instanceof RoutingAbort)) throw error;
+      if (!(error instanceof JobRoutingAbort)) throw error;
       steps.push(`The job ${error.is}: ${error.reason}`);
       return { is: error.is, reason: error.reason, steps };
     }
@@ -89,7 +101,7 @@ export class JobRoutingRules {
       ran = this.resolveUndecided(plan, input);
       return nextResubmission(ran, this.targetOf(plan, ran, []), ended);
     } catch (error) {
-      if (!(error instanceof RoutingAbort)) throw error;
+      if (!(error instanceof JobRoutingAbort)) throw error;
       if (error.is === 'fails') return undefined;
       const resubmitted = { ...ran.resubmitted, count: count + 1, undecided: ended };
       return { resubmitted, reason: `Cannot decide whether to resubmit the job. ${error.reason}`, delayMs: 0 };
@@ -98,22 +110,23 @@ export class JobRoutingRules {
 
   /**
    * Retries a resubmission decision that could not be made when the run failed.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
-  private resolveUndecided(plan: RoutingPlan, input: JobRoutingInput): JobRoutingInput {
+  private resolveUndecided(plan: CompiledJobRouting, input: JobRoutingInput): JobRoutingInput {
     if (!input.resubmitted?.undecided) return input;
     const { undecided, count, ...rest } = input.resubmitted;
     const before = { ...input, resubmitted: { ...rest, count: count - 1 } };
     const found = nextResubmission(before, this.targetOf(plan, before, []), undecided);
-    if (!found) throw new RoutingAbort('fails', `The job failed with ${undecided.failure}, and no rule resubmits it.`);
+    if (!found)
+      throw new JobRoutingAbort('fails', `The job failed with ${undecided.failure}, and no rule resubmits it.`);
     return { ...input, resubmitted: found.resubmitted };
   }
 
   /**
    * Selects the job's environment or TPV destination, and explains the choice in `steps`.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
-  private targetOf(plan: RoutingPlan, input: JobRoutingInput, steps: string[]): RoutingTarget {
+  private targetOf(plan: CompiledJobRouting, input: JobRoutingInput, steps: string[]): JobRoutingTarget {
     if (plan.broken) throw routingBlockedError(plan.broken, plan.broken.message);
     const { count = 0, environment } = input.resubmitted ?? {};
     if (count > 0) steps.push(`This is attempt ${count + 1}${environment ? `, resubmitted to ${environment}` : ''}.`);
@@ -123,7 +136,7 @@ export class JobRoutingRules {
     // A resubmission may also name a destination of the dispatcher that the job came through.
     const only = environment && !plan.stops.has(environment) ? environment : undefined;
     if (only && !(selected.is === 'tpv' && selected.rules.destinations.some(({ id }) => id === only))) {
-      throw new RoutingAbort('waits', `The job was resubmitted to ${only}. ${unknownEnvironmentMessage(only)}`);
+      throw new JobRoutingAbort('waits', `The job was resubmitted to ${only}. ${unknownEnvironmentMessage(only)}`);
     }
     if (selected.is === 'tpv') return chooseTpvDestination(selected.rules, input, this.defaults.cores, steps, only);
     steps.push(`The job is routed to ${formatRoutingLocation(selected.place)}.`);
@@ -131,9 +144,9 @@ export class JobRoutingRules {
   }
 
   private destinationOf(
-    plan: RoutingPlan,
+    plan: CompiledJobRouting,
     input: JobRoutingInput,
-    target: RoutingTarget,
+    target: JobRoutingTarget,
     steps: string[],
   ): JobDestination {
     const provision = resolveTargetResources(target, plan.runners, this.defaults);
@@ -156,11 +169,11 @@ export class JobRoutingRules {
 
 /**
  * Computes the next resubmission. An entry without an environment reuses the job's previous one.
- * @throws `RoutingAbort`
+ * @throws `JobRoutingAbort`
  */
 function nextResubmission(
   input: JobRoutingInput,
-  target: RoutingTarget,
+  target: JobRoutingTarget,
   ended: FailedRunInfo,
 ): Resubmission | undefined {
   const count = (input.resubmitted?.count ?? 0) + 1;
@@ -172,9 +185,13 @@ function nextResubmission(
 
 /**
  * Returns the environment that job_conf maps the tool to, or the default.
- * @throws `RoutingAbort`
+ * @throws `JobRoutingAbort`
  */
-function mappedEnvironment(plan: RoutingPlan, input: JobRoutingInput, steps: string[]): LoadedEnvironment {
+function mappedEnvironment(
+  plan: CompiledJobRouting,
+  input: JobRoutingInput,
+  steps: string[],
+): LoadedJobConfEnvironment {
   const keys = [...listJobConfToolKeys(input.tool), ...classesOf(input.tool).map((name) => `class ${name}`)];
   const mapping = keys.map((key) => plan.tools.get(key)).find((one) => one !== undefined) ?? plan.fallback;
   if ('level' in mapping) throw routingBlockedError(mapping, mapping.message);
@@ -187,7 +204,11 @@ function mappedEnvironment(plan: RoutingPlan, input: JobRoutingInput, steps: str
 /**
  * Picks an environment by id or tag. Galaxy picks at random within a tag; hashing the job id keeps the choice stable.
  */
-function pickEnvironment(plan: RoutingPlan, name: string, { job }: JobRoutingInput): LoadedEnvironment | undefined {
+function pickEnvironment(
+  plan: CompiledJobRouting,
+  name: string,
+  { job }: JobRoutingInput,
+): LoadedJobConfEnvironment | undefined {
   const stops = plan.stops.get(name) ?? [];
   if (stops.length < 2) return stops[0];
   let hash = 0x811c9dc5;

@@ -3,18 +3,18 @@ import { z } from 'zod';
 import { findMisspeltKey, isIgnorableYamlKey } from './keys.js';
 import { isMapping, yamlBooleanSchema, yamlScalarSchema } from './source.js';
 
-export type EnvItem<T = string> =
+export type JobConfEnvItem<T = string> =
   | { kind: 'variable'; name: string; text: T; raw: boolean }
   | { kind: 'file' | 'execute'; text: T };
 
-export interface ResubmitItem<T = string> {
+export interface JobResubmitRule<T = string> {
   condition: T | undefined;
   environment: T | undefined;
   delay: T | undefined;
 }
 
 /** The environment parameters that are supported. */
-export const SUPPORTED_ENVIRONMENT_PARAMS: ReadonlySet<string> = new Set([
+export const SUPPORTED_DESTINATION_PARAMS: ReadonlySet<string> = new Set([
   'native_specification',
   'nativeSpecification',
   'local_slots',
@@ -42,26 +42,26 @@ const envItem = withOnly({
   execute: yamlScalarSchema.nullish(),
 })
   .refine((item) => item.name || item.file || item.execute, 'needs name, file or execute')
-  .transform(({ name, value, raw, file, execute }): EnvItem => {
+  .transform(({ name, value, raw, file, execute }): JobConfEnvItem => {
     if (file) return { kind: 'file', text: file };
     if (execute) return { kind: 'execute', text: execute };
     return { kind: 'variable', name: name ?? '', text: value ?? '', raw: raw ?? false };
   });
 
 /** Schema of `env`: a list of items, or a mapping of names to values. */
-export const envListSchema = z.preprocess(
+export const jobConfEnvListSchema = z.preprocess(
   (env) => (isMapping(env) ? Object.entries(env).map(([name, value]) => ({ name, value })) : (env ?? [])),
   z.array(envItem),
 );
 
-export const resubmitItemSchema = withOnly({
+export const jobResubmitRuleSchema = withOnly({
   handler: z.unknown().optional(),
   condition: yamlScalarSchema.nullish(),
   environment: yamlScalarSchema.nullish(),
   destination: yamlScalarSchema.nullish(),
   delay: yamlScalarSchema.nullish(),
 }).transform(
-  (item): ResubmitItem => ({
+  (item): JobResubmitRule => ({
     condition: item.condition ?? undefined,
     environment: item.environment ?? item.destination ?? undefined,
     delay: item.delay ?? undefined,
@@ -69,24 +69,24 @@ export const resubmitItemSchema = withOnly({
 );
 
 /** Schema of `params`. Produces the supported parameters and the names of the ignored ones. */
-export const environmentParamsSchema = z
+export const jobDestinationParamsSchema = z
   .preprocess(
     (params) =>
       isMapping(params)
         ? Object.fromEntries(
-            Object.entries(params).map(([key, value]) => [key, SUPPORTED_ENVIRONMENT_PARAMS.has(key) ? value : null]),
+            Object.entries(params).map(([key, value]) => [key, SUPPORTED_DESTINATION_PARAMS.has(key) ? value : null]),
           )
         : (params ?? {}),
     z.record(z.string(), yamlScalarSchema.nullable()),
   )
   .transform((params, context) => {
-    const message = findMisspeltKey(Object.keys(params), SUPPORTED_ENVIRONMENT_PARAMS);
+    const message = findMisspeltKey(Object.keys(params), SUPPORTED_DESTINATION_PARAMS);
     if (message) context.addIssue({ code: 'custom', message });
     const used = new Map<string, string>();
     for (const [key, value] of Object.entries(params)) {
       if (value !== null) used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);
     }
-    return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_ENVIRONMENT_PARAMS.has(key)) };
+    return { used, unused: Object.keys(params).filter((key) => !SUPPORTED_DESTINATION_PARAMS.has(key)) };
   });
 
 export function ignoredKeysMessage(names: readonly string[]): string {

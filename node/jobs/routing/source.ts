@@ -3,7 +3,7 @@
 import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
-import { type RoutingFileLocation, routingErrors } from './problems.js';
+import { jobRoutingErrors, type RoutingFileLocation } from './problems.js';
 
 type Path = readonly (string | number)[];
 
@@ -22,7 +22,7 @@ export function isMapping(value: unknown): value is Record<string, unknown> {
 }
 
 export function parseRoutingYaml(file: string, text: string): RoutingYamlSource {
-  const refuse = (reason: string) => routingErrors('malformed', { file, reason });
+  const refuse = (reason: string) => jobRoutingErrors('malformed', { file, reason });
   if (text.trimStart().startsWith('<')) throw refuse('it is XML, and only YAML is supported');
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { lineCounter, merge: true, uniqueKeys: false, intAsBigInt: true });
@@ -72,7 +72,7 @@ export function nestedYamlSource(
 export function getYamlSection(source: RoutingYamlSource, name: string): RoutingYamlSource {
   const data = source.data[name] ?? {};
   if (isMapping(data)) return nestedYamlSource(source, data, name);
-  throw routingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
+  throw jobRoutingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
 }
 
 /** Returns the entries of a section, which is either a list or a mapping keyed by id. */

@@ -3,11 +3,11 @@
  */
 import type { JobDestination } from '../destination.js';
 import { parseCoreCount, parseNativeSpecification, parseWalltimeMs } from './native-specification.js';
-import type { RoutingFileLocation, RoutingProblem } from './problems.js';
-import type { EnvItem, ResubmitItem } from './settings.js';
-import type { RoutingDefaults } from './types.js';
+import type { RoutingConfigProblem, RoutingFileLocation } from './problems.js';
+import type { JobConfEnvItem, JobResubmitRule } from './settings.js';
+import type { JobRoutingDefaults } from './types.js';
 
-export interface RoutingTarget {
+export interface JobRoutingTarget {
   id: string;
   place: RoutingFileLocation;
   runner: string | undefined;
@@ -16,12 +16,12 @@ export interface RoutingTarget {
   memoryGb?: number | undefined;
   gpus?: number | undefined;
   params: ReadonlyMap<string, string>;
-  env: readonly EnvItem[];
+  env: readonly JobConfEnvItem[];
   /**
    * Evaluates the target's resubmit rules.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
-  resubmit(): (ResubmitItem & { place: RoutingFileLocation })[];
+  resubmit(): (JobResubmitRule & { place: RoutingFileLocation })[];
 }
 
 /**
@@ -29,8 +29,8 @@ export interface RoutingTarget {
  */
 export type RunnerKindsByName = ReadonlyMap<string, 'local' | 'slurm' | 'drmaa' | { other: string }>;
 
-export type TargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
-export type RoutingTargetProblem = Pick<RoutingProblem, 'level' | 'message'>;
+export type RoutingTargetResources = Omit<JobDestination, 'claim' | 'outputBytesMax'>;
+export type RoutingTargetProblem = Pick<RoutingConfigProblem, 'level' | 'message'>;
 
 const invalid = (message: string): RoutingTargetProblem => ({ level: 'error', message });
 
@@ -57,14 +57,14 @@ export function resolveRunnerKind(
 }
 
 export function resolveTargetResources(
-  target: RoutingTarget,
+  target: JobRoutingTarget,
   runners: RunnerKindsByName,
-  defaults: RoutingDefaults,
-): TargetResources | RoutingTargetProblem {
+  defaults: JobRoutingDefaults,
+): RoutingTargetResources | RoutingTargetProblem {
   const specification = target.params.get('native_specification') ?? '';
   const runner = resolveRunnerKind(target.runner, specification, runners);
   if (typeof runner !== 'string') return runner;
-  const provision: TargetResources = {
+  const provision: RoutingTargetResources = {
     environment: target.id,
     runner,
     cores: target.cores === undefined ? defaults.cores : Math.max(1, Math.ceil(target.cores)),
@@ -77,7 +77,10 @@ export function resolveTargetResources(
   return runner === 'local' ? locally(provision, target.params) : bySlurm(provision, specification);
 }
 
-function locally(provision: TargetResources, params: RoutingTarget['params']): TargetResources | RoutingTargetProblem {
+function locally(
+  provision: RoutingTargetResources,
+  params: JobRoutingTarget['params'],
+): RoutingTargetResources | RoutingTargetProblem {
   const [slots, mem, walltime] = [params.get('local_slots'), params.get('mem'), params.get('walltime')];
   const cores = slots === undefined ? provision.cores : parseCoreCount(slots);
   if (cores === undefined) return invalid(`Invalid local_slots "${slots}". Use a whole number of at least 1.`);
@@ -90,7 +93,10 @@ function locally(provision: TargetResources, params: RoutingTarget['params']): T
   return { ...provision, cores, memoryMb, walltimeMs: walltimeMs || null };
 }
 
-function bySlurm(provision: TargetResources, specification: string): TargetResources | RoutingTargetProblem {
+function bySlurm(
+  provision: RoutingTargetResources,
+  specification: string,
+): RoutingTargetResources | RoutingTargetProblem {
   if (specification.trim() === '') {
     return { ...provision, submitArguments: provision.gpus > 0 ? [`--gres=gpu:${provision.gpus}`] : [] };
   }
@@ -112,7 +118,7 @@ function bySlurm(provision: TargetResources, specification: string): TargetResou
  * Splits `env` items into plain variables and shell code. Galaxy writes each item as a script line in double quotes, so
  * a value that needs expansion becomes shell code, and so do all later items, to preserve their order.
  */
-function variablesOf(items: readonly EnvItem[]): Pick<JobDestination, 'env' | 'setUp'> {
+function variablesOf(items: readonly JobConfEnvItem[]): Pick<JobDestination, 'env' | 'setUp'> {
   const plain = new Map<string, string>();
   const lines: string[] = [];
   for (const item of items) {

@@ -4,10 +4,10 @@
  */
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
-import { Callable, isSequence, isTruthy, type PyValue, sequenceItems } from '../../toolbox/cheetah/values.js';
-import { PartialGalaxyObject, type RoutingExpression } from './code.js';
-import { formatRoutingLocation, RoutingAbort, routingBlockedError } from './problems.js';
-import type { RoutingTarget } from './target.js';
+import { isSequence, isTruthy, PyCallable, type PyValue, sequenceItems } from '../../toolbox/cheetah/values.js';
+import { GalaxyPythonObjectStub, type RoutingExpression } from './code.js';
+import { formatRoutingLocation, JobRoutingAbort, routingBlockedError } from './problems.js';
+import type { JobRoutingTarget } from './target.js';
 import {
   createEmptyTpvEntity,
   mergeTpvEntities,
@@ -16,7 +16,7 @@ import {
   type TpvEntity,
 } from './tpv-entity.js';
 import { interpreterValueToNumber, TpvExpressionScope } from './tpv-names.js';
-import { MISSING_CONDITION_MESSAGE, type TpvRules } from './tpv-rules.js';
+import { TPV_RULE_WITHOUT_IF_MESSAGE, type TpvRules } from './tpv-rules.js';
 import { findSchedulingTagMismatch, mergeSchedulingTags, scoreDestinationTags } from './tpv-tags.js';
 import type { JobRoutingInput } from './types.js';
 
@@ -32,7 +32,7 @@ const ADMITTING = [
 
 /**
  * Chooses a job's TPV destination. `cores` is the default core count, and `only` a resubmission's destination.
- * @throws `RoutingAbort`
+ * @throws `JobRoutingAbort`
  */
 export function chooseTpvDestination(
   rules: TpvRules,
@@ -40,7 +40,7 @@ export function chooseTpvDestination(
   cores: number,
   steps: string[],
   only?: string,
-): RoutingTarget {
+): JobRoutingTarget {
   if (rules.broken) throw routingBlockedError(rules.broken, rules.broken.message);
   const about = { facts, cores, context: rules.context };
   const scopeOf: ScopeOf = (entity, before) => new TpvExpressionScope(about, entity, before);
@@ -67,7 +67,7 @@ export function chooseTpvDestination(
       (name) => `${name} ${str(job.figure(name))}`,
     );
     const tags = [...job.entity.tags].map(([tag, kind]) => `${kind} ${tag}`);
-    throw new RoutingAbort('fails', `No destination accepts this job (${[...wants, ...tags].join(', ')}).`);
+    throw new JobRoutingAbort('fails', `No destination accepts this job (${[...wants, ...tags].join(', ')}).`);
   }
   steps.push(`The job is routed to ${formatRoutingLocation(chosen.place)}.`);
   const merged = withRules(mergeTpvEntities(job.entity, requireValid(chosen)), (entity) => scopeOf(entity, job), steps);
@@ -96,10 +96,10 @@ function withRules(entity: TpvEntity, scopeOf: ScopeOf, steps: string[]): TpvEnt
     const { lookupForRule: lookup } = scopeOf(result);
     if (condition && !rule.broken && !isTruthy(condition.value(lookup))) continue;
     requireValid(rule);
-    if (!condition) throw routingBlockedError(rule.place, MISSING_CONDITION_MESSAGE);
+    if (!condition) throw routingBlockedError(rule.place, TPV_RULE_WITHOUT_IF_MESSAGE);
     steps.push(`${formatRoutingLocation(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
-    if (fail) throw new RoutingAbort('fails', str(fail.value(lookup)).trim());
+    if (fail) throw new JobRoutingAbort('fails', str(fail.value(lookup)).trim());
     // `execute` is always an unsupported Python block, so evaluating it makes the job wait.
     rule.code.get('execute')?.value(lookup);
     result = { ...mergeTpvEntities(result, rule), id: entity.id, place: entity.place };
@@ -135,9 +135,9 @@ function ranked(
   const byObject = new Map<PyValue, TpvEntity>();
   for (const one of candidates) {
     const scope = scopeOf(one);
-    const scored = new Callable('score', () => score(one));
+    const scored = new PyCallable('score', () => score(one));
     const attribute = (key: string) => (key === 'weight' ? scope.figure(key) : scope.attribute(key));
-    byObject.set(new PartialGalaxyObject('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
+    byObject.set(new GalaxyPythonObjectStub('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
   }
   const order = rank.value((name) => (name === 'candidate_destinations' ? [...byObject.keys()] : job.lookup(name)));
   if (!isSequence(order) || !sequenceItems(order).every((item) => byObject.has(item))) {
@@ -148,7 +148,7 @@ function ranked(
   return best[0];
 }
 
-function targetOf(scope: TpvExpressionScope, destination: TpvEntity): RoutingTarget {
+function targetOf(scope: TpvExpressionScope, destination: TpvEntity): JobRoutingTarget {
   const { entity } = scope;
   const text = (code: RoutingExpression) => str(code.value(scope.lookupForCommand));
   const optional = (code: RoutingExpression | undefined) => code && text(code);

@@ -3,14 +3,14 @@ import { z } from 'zod';
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { RoutingExpression } from './code.js';
 import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
-import type { RoutingFileLocation, RoutingProblem, RoutingProblemCollector } from './problems.js';
+import type { RoutingConfigProblem, RoutingFileLocation, RoutingProblemCollector } from './problems.js';
 import {
-  type EnvItem,
-  environmentParamsSchema,
-  envListSchema,
   ignoredKeysMessage,
-  type ResubmitItem,
-  resubmitItemSchema,
+  type JobConfEnvItem,
+  type JobResubmitRule,
+  jobConfEnvListSchema,
+  jobDestinationParamsSchema,
+  jobResubmitRuleSchema,
 } from './settings.js';
 import {
   formatRoutingSchemaError,
@@ -37,9 +37,9 @@ export interface TpvEntity {
   abstract: boolean;
   inherits: string | undefined;
   /** Set if the entity is invalid. Jobs that depend on it wait. */
-  broken: RoutingProblem | undefined;
+  broken: RoutingConfigProblem | undefined;
   /** Unknown keys, which make matching jobs wait. A later file can remove one by setting it to null. */
-  strays: ReadonlyMap<string, RoutingProblem | undefined>;
+  strays: ReadonlyMap<string, RoutingConfigProblem | undefined>;
   runner: string | undefined;
   /** A destination's `tags`, by which limits refer to it. */
   limitTags: readonly string[] | undefined;
@@ -48,9 +48,9 @@ export interface TpvEntity {
    * `execute`.
    */
   code: ReadonlyMap<string, RoutingExpression>;
-  env: ReadonlyMap<string, EnvItem<RoutingExpression>>;
+  env: ReadonlyMap<string, JobConfEnvItem<RoutingExpression>>;
   params: ReadonlyMap<string, RoutingExpression>;
-  resubmit: ReadonlyMap<string, ResubmitItem<RoutingExpression> & { place: RoutingFileLocation }>;
+  resubmit: ReadonlyMap<string, JobResubmitRule<RoutingExpression> & { place: RoutingFileLocation }>;
   context: ReadonlyMap<string, unknown>;
   tags: TpvSchedulingTags;
   rules: ReadonlyMap<string, TpvEntity>;
@@ -66,9 +66,9 @@ const shape = z.object({
   inherits: yamlScalarSchema.nullish(),
   runner: yamlScalarSchema.nullish(),
   tags: yamlNameListSchema,
-  env: envListSchema.optional(),
-  params: environmentParamsSchema.optional(),
-  resubmit: z.record(z.string(), resubmitItemSchema).nullish(),
+  env: jobConfEnvListSchema.optional(),
+  params: jobDestinationParamsSchema.optional(),
+  resubmit: z.record(z.string(), jobResubmitRuleSchema).nullish(),
   context: z.record(z.string(), z.unknown()).nullish(),
   scheduling: z
     .strictObject({
@@ -96,7 +96,7 @@ type Kind = keyof typeof KEYS;
 
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
-export function createEmptyTpvEntity(id: string, place: RoutingFileLocation, broken?: RoutingProblem): TpvEntity {
+export function createEmptyTpvEntity(id: string, place: RoutingFileLocation, broken?: RoutingConfigProblem): TpvEntity {
   const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
   const unset = { inherits: undefined, runner: undefined, limitTags: undefined };
   return { id, place, broken, abstract: false, ...unset, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
@@ -154,7 +154,7 @@ function read(
   }
   const text = (section: string, key: string, value: string) =>
     RoutingExpression.text(source.place(name, section, key), `${section} ${key}`, value);
-  const env = (fields.env ?? []).map((item): [string, EnvItem<RoutingExpression>] =>
+  const env = (fields.env ?? []).map((item): [string, JobConfEnvItem<RoutingExpression>] =>
     item.kind === 'variable'
       ? [item.name, { ...item, text: text('env', item.name, item.text) }]
       : [`${item.kind} ${item.text}`, { ...item, text: text('env', item.kind, item.text) }],
@@ -207,7 +207,7 @@ function findUnknownKeys(
   kind: Kind,
   problems: RoutingProblemCollector,
 ): TpvEntity['strays'] {
-  const strays = new Map<string, RoutingProblem | undefined>();
+  const strays = new Map<string, RoutingConfigProblem | undefined>();
   for (const [key, value] of Object.entries(source.data)) {
     if (KEYS[kind].includes(key) || isIgnorableYamlKey(key)) continue;
     const [place, message] = [source.place(name, key), unknownKeyMessage(key, KEYS[kind])];

@@ -4,15 +4,15 @@
 import { equal } from '../../toolbox/cheetah/compare.js';
 import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
 import {
-  Callable,
-  Dict,
   type EvaluationMeter,
   isSequence,
+  PyCallable,
+  PyDict,
   type PyValue,
   sequenceItems,
   toJsNumber,
 } from '../../toolbox/cheetah/values.js';
-import { PartialGalaxyObject, toInterpreterValue } from './code.js';
+import { GalaxyPythonObjectStub, toInterpreterValue } from './code.js';
 import type { JobRoutingInput } from './types.js';
 
 type Helper = (input: JobRoutingInput, given: PyValue[], meter: EvaluationMeter) => PyValue;
@@ -35,11 +35,11 @@ export const TPV_HELPERS: ReadonlyMap<string, Helper> = new Map<string, Helper>(
   ['weighted_random_sampling', ({ job }, [destinations]) => weightedShuffle(job, destinations)],
 ]);
 
-export function createTpvHelpers(input: JobRoutingInput): PartialGalaxyObject {
-  return new PartialGalaxyObject('helpers', (name) => {
+export function createTpvHelpers(input: JobRoutingInput): GalaxyPythonObjectStub {
+  return new GalaxyPythonObjectStub('helpers', (name) => {
     const helper = TPV_HELPERS.get(name);
     if (!helper) return undefined;
-    return new Callable(name, ({ positional, named }, meter) => {
+    return new PyCallable(name, ({ positional, named }, meter) => {
       if (named.size > 0) throw unsupportedConstructError(`helpers.${name} supports only positional arguments`);
       return helper(input, positional, meter);
     });
@@ -74,11 +74,11 @@ function versionOf(text: PyValue | undefined): { release: number[]; local: (stri
 }
 
 function argumentsMatch(params: PyValue, wanted: PyValue | undefined, meter: EvaluationMeter): boolean {
-  if (!(wanted instanceof Dict) || wanted.size === 0) return false;
+  if (!(wanted instanceof PyDict) || wanted.size === 0) return false;
   const has = (within: PyValue | undefined, [key, value]: [PyValue, PyValue]): boolean => {
     meter.step();
-    const found = within instanceof Dict ? within.get(key) : undefined;
-    if (!(value instanceof Dict)) return found !== undefined && equal(found, value, meter);
+    const found = within instanceof PyDict ? within.get(key) : undefined;
+    if (!(value instanceof PyDict)) return found !== undefined && equal(found, value, meter);
     const [inner, ...more] = value.entries.values();
     if (!inner || more.length > 0)
       throw unsupportedConstructError('helpers.job_args_match supports only one key in each nested section');
@@ -92,7 +92,7 @@ function weightedShuffle(job: string, destinations: PyValue | undefined): PyValu
   const refuse = () => unsupportedConstructError('helpers.weighted_random_sampling takes a list of destinations');
   if (destinations === undefined || !isSequence(destinations)) throw refuse();
   const turns = sequenceItems(destinations).map((one) => {
-    if (!(one instanceof PartialGalaxyObject)) throw refuse();
+    if (!(one instanceof GalaxyPythonObjectStub)) throw refuse();
     const weight = Number(toJsNumber(one.attribute('weight')) ?? 1);
     return {
       one,

@@ -1,10 +1,10 @@
 /** Lazily resolves the names that TPV expressions use, for one job and one entity. */
 import { unsupportedConstructError } from '../../toolbox/cheetah/errors.js';
-import { Callable, Float, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
+import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../../toolbox/cheetah/values.js';
 import {
   type AllowedExpressionNames,
   type ExpressionNameLookup,
-  PartialGalaxyObject,
+  GalaxyPythonObjectStub,
   toInterpreterValue,
 } from './code.js';
 import { TPV_RESOURCE_FIELDS, TPV_RESOURCES, type TpvEntity } from './tpv-entity.js';
@@ -56,7 +56,7 @@ export class TpvExpressionScope {
   /**
    * Evaluates a numeric field. `cores`, `mem` and `gpus` are clamped to their `min_` and `max_` fields. An unset field
    * counts as null before clamping, except `cores`, which has a default.
-   * @throws `RoutingAbort`
+   * @throws `JobRoutingAbort`
    */
   figure(name: string): PyValue {
     const known = this.resourceCache.get(name);
@@ -94,25 +94,25 @@ export class TpvExpressionScope {
     if (RESOURCE_FIELDS.has(name)) return this.figure(name);
     switch (name) {
       case 'input_size':
-        return new Float(facts.inputBytes / 2 ** 30);
+        return new PyFloat(facts.inputBytes / 2 ** 30);
       case 'attempt':
         return (facts.resubmitted?.count ?? 0) + 1;
       case 'tool':
-        return new PartialGalaxyObject(name, (key) =>
+        return new GalaxyPythonObjectStub(name, (key) =>
           key === 'id' || key === 'version' ? safeText(facts.tool[key], forCommand) : undefined,
         );
       case 'user':
         return facts.user.email === '' ? null : userObject(facts.user, forCommand);
       case 'entity':
       case 'self':
-        return new PartialGalaxyObject(name, (key) => this.attribute(key));
+        return new GalaxyPythonObjectStub(name, (key) => this.attribute(key));
       case 'helpers':
         return createTpvHelpers(facts);
       // `job` and `app` are placeholders that can only be passed to helpers.
       case 'job':
       case 'app':
         if (forCommand) throw unsupportedConstructError(`it uses ${name}, which is not available`);
-        return new PartialGalaxyObject(name, () => undefined);
+        return new GalaxyPythonObjectStub(name, () => undefined);
       case 'tool_params':
         if (forCommand)
           throw unsupportedConstructError('tool_params contains user input, so it cannot be used in commands');
@@ -130,13 +130,13 @@ function safeText(text: string, forCommand: boolean): string {
   return text;
 }
 
-function userObject(user: JobRoutingInput['user'], forCommand: boolean): PartialGalaxyObject {
+function userObject(user: JobRoutingInput['user'], forCommand: boolean): GalaxyPythonObjectStub {
   const role = (name: string) =>
-    new PartialGalaxyObject('role', (key) =>
+    new GalaxyPythonObjectStub('role', (key) =>
       key === 'name' ? safeText(name, forCommand) : key === 'deleted' ? false : undefined,
     );
-  return new PartialGalaxyObject('user', (key) => {
-    if (key === 'all_roles') return new Callable(key, () => user.roles.map(role));
+  return new GalaxyPythonObjectStub('user', (key) => {
+    if (key === 'all_roles') return new PyCallable(key, () => user.roles.map(role));
     if (key === 'username') return safeText(user.name, forCommand);
     return key === 'id' || key === 'email' ? safeText(user[key], forCommand) : undefined;
   });

@@ -8,8 +8,8 @@ import { isIgnorableYamlKey, unknownKeyMessage } from './keys.js';
 import { BoundedMemoCache } from './memo.js';
 import {
   formatRoutingLocation,
+  type RoutingConfigProblem,
   type RoutingFileLocation,
-  type RoutingProblem,
   type RoutingProblemCollector,
 } from './problems.js';
 import { getYamlSection, type RoutingYamlSource, yamlScalarSchema } from './source.js';
@@ -101,7 +101,7 @@ export class TpvRules {
   /** All entities that can apply to a job, and their rules. */
   readonly reachable: readonly TpvEntity[];
   /** Set if a file has an unknown or unsupported top-level key, which could affect any job. */
-  readonly broken: RoutingProblem | undefined;
+  readonly broken: RoutingConfigProblem | undefined;
   private readonly tools: Matcher<JobRoutingInput['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
@@ -204,12 +204,12 @@ export class TpvRules {
       }
     }
     for (const rule of this.reachable.flatMap((entity) => [...entity.rules.values()])) {
-      if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, MISSING_CONDITION_MESSAGE);
+      if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, TPV_RULE_WITHOUT_IF_MESSAGE);
     }
   }
 }
 
-export const MISSING_CONDITION_MESSAGE =
+export const TPV_RULE_WITHOUT_IF_MESSAGE =
   'The rule has no `if`. Add one, or use the id of an earlier rule that has one.';
 
 /** Returns an entity's rules, except those that a later file disabled with `if: False`. */
@@ -217,7 +217,7 @@ function rulesInForce({ rules }: TpvEntity): TpvEntity[] {
   return [...rules.values()].filter(({ code }) => code.get('if')?.source.trim() !== 'False');
 }
 
-function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector): RoutingProblem | undefined {
+function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector): RoutingConfigProblem | undefined {
   const levels = [
     { part: source, name: 'the file', known: ['global', ...Object.keys(SECTIONS)] },
     {
@@ -226,7 +226,7 @@ function checkTop(source: RoutingYamlSource, problems: RoutingProblemCollector):
       known: ['default_inherits', 'context', 'resource_pool_store'],
     },
   ];
-  let broken: RoutingProblem | undefined;
+  let broken: RoutingConfigProblem | undefined;
   for (const { part, name, known } of levels) {
     for (const [key, value] of Object.entries(part.data)) {
       if (value === null || known.includes(key) || isIgnorableYamlKey(key)) continue;

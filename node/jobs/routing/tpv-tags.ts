@@ -1,19 +1,22 @@
 /** Compatibility and scoring of TPV's scheduling tags. */
-import { RoutingAbort } from './problems.js';
+import { JobRoutingAbort } from './problems.js';
 import { TPV_TAG_KINDS, type TpvSchedulingTags } from './tpv-entity.js';
 
 const WEIGHT = { require: 2, prefer: 1, accept: 0, reject: -1 };
 
 /**
  * Merges two sets of tags; the stronger kind wins.
- * @throws `RoutingAbort` if a tag is both required and rejected
+ * @throws `JobRoutingAbort` if a tag is both required and rejected
  */
 export function mergeSchedulingTags(one: TpvSchedulingTags, other: TpvSchedulingTags): TpvSchedulingTags {
   const all = new Map(one);
   for (const [tag, kind] of other) {
     const held = all.get(tag) ?? 'accept';
     if ((held === 'require' && kind === 'reject') || (held === 'reject' && kind === 'require')) {
-      throw new RoutingAbort('fails', `The rules for this tool and this user both require and reject the tag ${tag}.`);
+      throw new JobRoutingAbort(
+        'fails',
+        `The rules for this tool and this user both require and reject the tag ${tag}.`,
+      );
     }
     all.set(tag, TPV_TAG_KINDS.indexOf(kind) > TPV_TAG_KINDS.indexOf(held) ? kind : held);
   }

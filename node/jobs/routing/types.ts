@@ -34,7 +34,7 @@ export type JobRoutingResult = (
   | { is: 'fails'; reason: string }
 ) & { steps: string[] };
 
-export interface RoutingDefaults {
+export interface JobRoutingDefaults {
   cores: number;
   memoryMb: number | null;
   walltimeMs: number | null;

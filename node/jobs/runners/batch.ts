@@ -51,7 +51,7 @@ export interface BatchSystem {
   cancel(id: string): Promise<void>;
 }
 
-export const BATCH_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
+export const BATCH_RUNNER_DEFAULTS = { lookMs: 500, listMs: 5000, retryMs: 1000, retryMaxMs: 30_000 };
 
 interface Listing {
   /** Monotonic time at which the listing was requested. */
@@ -70,7 +70,7 @@ export class BatchRunner implements JobRunner {
 
   constructor(
     private readonly deps: { clock: Clock; system: BatchSystem },
-    private readonly options = BATCH_DEFAULTS,
+    private readonly options = BATCH_RUNNER_DEFAULTS,
   ) {}
 
   async start(spec: RunSpec, start: LaunchCommand, starting: RunStartContext): Promise<string> {

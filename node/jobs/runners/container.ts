@@ -8,7 +8,7 @@
 import { toolErrors } from '../../toolbox/errors.js';
 import { hasImageStore } from '../../toolbox/requirements/requirement-engine.js';
 import type { ContainerSpec } from '../run-spec.js';
-import { listSandboxMounts, runMarkerVariable, type SandboxedRun } from './enclosed.js';
+import { getRunMarkerEnvVariable, listSandboxMounts, type SandboxedRun } from './enclosed.js';
 import { uniqueRunName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
@@ -38,7 +38,7 @@ function ociCommand(run: SandboxedRun, place: ContainerSpec, { uid, gid }: { uid
   const { engine, image, pull, network, limits, confined, engineEnvironment } = place;
   if (!/^[a-z0-9][a-z0-9._:/@-]*$/i.test(image)) throw toolErrors('image', { image });
   const name = containerName(run);
-  const [variable, value] = runMarkerVariable(run);
+  const [variable, value] = getRunMarkerEnvVariable(run);
   const argv = [
     ...[engine, 'run', '--rm', `--name=${name}`, `--pull=${pull ? 'missing' : 'never'}`],
     ...(network ? [] : ['--network=none']),
@@ -63,7 +63,7 @@ function ociCommand(run: SandboxedRun, place: ContainerSpec, { uid, gid }: { uid
 function apptainerCommand(run: SandboxedRun, place: ContainerSpec): ContainerCommand {
   const { engine, image, network, engineEnvironment } = place;
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
-  const [variable, value] = runMarkerVariable(run);
+  const [variable, value] = getRunMarkerEnvVariable(run);
   const argv = [
     // Silence the engine's warnings, because wrappers with an old profile treat any stderr output as a failure.
     ...[engine, '--silent', 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],

@@ -7,7 +7,7 @@
 import {
   getRunFolderPaths,
   isConfinedAsUntrusted,
-  RUN_MARKER_VARIABLE,
+  RUN_MARKER_ENV_VARIABLE,
   type RunSpec,
   type SandboxOrContainer,
 } from '../run-spec.js';
@@ -29,7 +29,7 @@ export interface SandboxedRun {
  * Builds the entry script. A shell that is PID 1 ignores SIGTERM, so the script forwards it to all other processes. It
  * does so only as PID 1, because otherwise those processes would not all belong to the tool.
  */
-export function buildEntryScript(options: { entered: string; environment: string; script: string }): string {
+export function buildSandboxEntryScript(options: { entered: string; environment: string; script: string }): string {
   const { entered, environment, script } = options;
   return [
     `: >${quoteForShell(entered)} || exit 125`,
@@ -89,8 +89,8 @@ export function listSandboxMounts(
 }
 
 /** Returns the environment variable by which the node finds the run's processes, even after a restart. */
-export function runMarkerVariable({ spec }: SandboxedRun): readonly [string, string] {
-  return [RUN_MARKER_VARIABLE, spec.folder];
+export function getRunMarkerEnvVariable({ spec }: SandboxedRun): readonly [string, string] {
+  return [RUN_MARKER_ENV_VARIABLE, spec.folder];
 }
 
 function depth(path: string): number {

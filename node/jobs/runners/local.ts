@@ -1,7 +1,7 @@
 /**
- * Starts a handler's child processes; the only module in a handler that imports child_process. `runLocalProcess` runs short
- * tasks (indexing, version commands) in their own process group, with log and time limits. The other functions start
- * supervisor shells (local-runner.ts) and batch system commands.
+ * Starts a handler's child processes; the only module in a handler that imports child_process. `runLocalProcess` runs
+ * short tasks (indexing, version commands) in their own process group, with log and time limits. The other functions
+ * start supervisor shells (local-runner.ts) and batch system commands.
  *
  * Scripts are always read from files, never from the command line, and contain file names only as the toolbox quoted
  * them.
@@ -180,7 +180,7 @@ export function formatTimeLimit(ms: number): string {
 }
 
 /** A pre-started shell, in its own session, that waits for a run to supervise. It exits when its stdin closes. */
-export interface WaitingShell {
+export interface PrestartedShell {
   /** The shell's process id, or undefined if it could not be started. */
   readonly pid: number | undefined;
   readonly isAlive: boolean;
@@ -193,10 +193,10 @@ export interface WaitingShell {
   dismiss(): void;
 }
 
-export function spawnWaitingShell(
+export function spawnPrestartedShell(
   [program = '', ...args]: readonly string[],
   env: Record<string, string>,
-): WaitingShell {
+): PrestartedShell {
   const child = spawn(program, args, { cwd: '/', env, detached: true, stdio: ['pipe', 'pipe', 'ignore'] });
   let wake = () => {};
   const nextChange = () =>

@@ -20,8 +20,8 @@ import {
   buildLimitCheckScript,
   buildShellExports,
   ENV_PROGRAM,
-  FILES_OPEN_MAX,
   getSupervisorTickMs,
+  JOB_OPEN_FILES_MAX,
   LOG_FLUSH_TIMEOUT_MS,
   ORPHANED_RUN_TIMEOUT_MS,
   quoteShellArguments,
@@ -146,7 +146,7 @@ export function buildReusableSupervisorInput(spec: RunSpec, start: LaunchCommand
 blocks=${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}
 begin() {
   ${hooks.enter}
-  ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
+  ulimit -n ${JOB_OPEN_FILES_MAX} 2>/dev/null
   cd ${quoteForShell(getRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports({ environment })} 2>/dev/null

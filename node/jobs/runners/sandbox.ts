@@ -5,10 +5,10 @@
  * /tmp is a folder of the run on disk, because a tmpfs would let a tool use unlimited memory.
  */
 import type { SandboxSpec } from '../run-spec.js';
-import { listSandboxMounts, runMarkerVariable, type SandboxedRun } from './enclosed.js';
+import { getRunMarkerEnvVariable, listSandboxMounts, type SandboxedRun } from './enclosed.js';
 
 /** A system folder that programs need. `link` is its target if it is a symbolic link. */
-export interface SystemFolder {
+export interface SandboxSystemFolder {
   path: string;
   link?: string;
 }
@@ -17,7 +17,7 @@ export interface SystemFolder {
 export function sandboxCommand(
   run: SandboxedRun,
   place: SandboxSpec,
-  system: readonly SystemFolder[],
+  system: readonly SandboxSystemFolder[],
   path: string,
   sealed: boolean,
 ): string[] {
@@ -29,7 +29,7 @@ export function sandboxCommand(
       );
     }
   }
-  const [variable, value] = runMarkerVariable(run);
+  const [variable, value] = getRunMarkerEnvVariable(run);
   return [
     'bwrap',
     ...system.flatMap(({ path: one, link }) =>

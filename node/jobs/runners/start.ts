@@ -10,8 +10,8 @@ import { replaceFile } from '../outputs/work-files.js';
 import type { RunSpec, RunWorkload, SandboxOrContainer } from '../run-spec.js';
 import { getRunFolderPaths, isConfinedAsUntrusted } from '../run-spec.js';
 import { containerCommand } from './container.js';
-import { buildEntryScript, buildEnvironmentScript, quoteForShell, type SandboxedRun } from './enclosed.js';
-import { type SystemFolder, sandboxCommand } from './sandbox.js';
+import { buildEnvironmentScript, buildSandboxEntryScript, quoteForShell, type SandboxedRun } from './enclosed.js';
+import { type SandboxSystemFolder, sandboxCommand } from './sandbox.js';
 import { canDisableUserNamespaces } from './sandbox-program.js';
 
 export type ToolCommandWorkload = Extract<RunWorkload, { kind: 'command' }>;
@@ -46,7 +46,7 @@ export function prepareLaunchCommand(
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
   replaceFile(paths.environment, buildEnvironmentScript(environment));
-  replaceFile(paths.entry, buildEntryScript({ entered: paths.entered, environment: paths.environment, script }));
+  replaceFile(paths.entry, buildSandboxEntryScript({ entered: paths.entered, environment: paths.environment, script }));
   const { sharedHome } = work;
   const writes = isConfinedAsUntrusted(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -55,7 +55,7 @@ export function prepareLaunchCommand(
   const { PATH = '' } = environment;
   if (existing.kind === 'sandbox') {
     return {
-      argv: sandboxCommand(run, existing, systemFolders(), PATH, canDisableUserNamespaces(PATH)),
+      argv: sandboxCommand(run, existing, listSandboxSystemFolders(), PATH, canDisableUserNamespaces(PATH)),
       environment: { PATH },
     };
   }
@@ -92,7 +92,10 @@ export function describeLaunchFailure(
   return undefined;
 }
 
-/** Whether the reason from `describeLaunchFailure` is a path that was removed between the planning of the mounts and the start. */
+/**
+ * Whether the reason from `describeLaunchFailure` is a path that was removed between the planning of the mounts and the
+ * start.
+ */
 export function isVanishedMountError(reason: string): boolean {
   return /bwrap: Can't .*: (No such file or directory|Read-only file system)/.test(reason);
 }
@@ -128,8 +131,8 @@ function lastLine(text: string): string {
 const SETTINGS = /^(alternatives|fonts|java.*|ld\.so\.cache|localtime|perl|R)$/;
 
 /** Lists the system folders to mount. /bin and similar are folders on some systems, and links into /usr on others. */
-export function systemFolders(): SystemFolder[] {
-  const folders: SystemFolder[] = [{ path: '/usr' }];
+export function listSandboxSystemFolders(): SandboxSystemFolder[] {
+  const folders: SandboxSystemFolder[] = [{ path: '/usr' }];
   for (const path of ['/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32']) {
     const stat = lstatSync(path, { throwIfNoEntry: false });
     if (stat?.isSymbolicLink()) folders.push({ path, link: readlinkSync(path) });

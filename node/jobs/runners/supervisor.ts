@@ -23,7 +23,7 @@ export const ORPHANED_RUN_TIMEOUT_MS = { here: 2000, remote: 600_000 };
 /** How long to keep reading logs after the tool exits, in case a child still holds the pipe open. */
 export const LOG_FLUSH_TIMEOUT_MS = 2000;
 const BLOCK_BYTES = 512;
-export const FILES_OPEN_MAX = 65_536;
+export const JOB_OPEN_FILES_MAX = 65_536;
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 export const SYNC_OUTPUTS_COMMAND = 'sync -f . && true >synced';
@@ -93,7 +93,7 @@ for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
 if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart"; fi
 (
   ${fence.enter}
-  ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
+  ulimit -n ${JOB_OPEN_FILES_MAX} 2>/dev/null
   cd ${quoteForShell(getRunFolderPaths(spec.folder).working)} || exit 125
   unset OLDPWD
   ${buildShellExports(start)}

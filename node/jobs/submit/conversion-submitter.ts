@@ -10,10 +10,10 @@ import type { SchedulingDecision } from '../dispatch/placement.js';
 import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/failover-jobs.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
-import { type ConversionDeps, planConversion } from './conversions.js';
+import { type DatatypeConversionDeps, planConversion } from './conversions.js';
 import { addInheritedAccess } from './new-access.js';
 
-export interface ConversionSubmitterDeps extends Pick<ConversionDeps, 'toolbox'> {
+export interface ConversionSubmitterDeps extends Pick<DatatypeConversionDeps, 'toolbox'> {
   keeper: {
     accepting?: Set<readonly JobQueueRecord[]>;
     placeOf(item: TrackedJob, view: AccountView): SchedulingDecision;

@@ -8,7 +8,7 @@
  */
 
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
-import { wasUnableToRun } from '../../../protocol/account/outcome-rank.js';
+import { wasJobUnableToRun } from '../../../protocol/account/outcome-rank.js';
 import {
   type AccountView,
   type DatasetRecord,
@@ -26,7 +26,14 @@ import {
   substituteConvertedInputs,
 } from '../../toolbox/conversions.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
-import type { Conversion, ExpandedJob, Tool, Toolbox, ToolContext, ToolDataset } from '../../toolbox/tool.js';
+import type {
+  ExpandedJobParameters,
+  ImplicitConversion,
+  Tool,
+  Toolbox,
+  ToolContext,
+  ToolDataset,
+} from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import type { ProgramResolver } from '../dispatch/run-sandbox.js';
@@ -38,15 +45,15 @@ import type { JobAndOutputIds, PlannedJob } from './submission.js';
 import { planSubmission, planUploadJob, uploadOutputName } from './submission.js';
 import { createToolContext, type ToolContextDeps } from './tool-context.js';
 
-export interface ConversionDeps extends ToolContextDeps {
+export interface DatatypeConversionDeps extends ToolContextDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'conversions'>;
   programs?: ProgramResolver | undefined;
 }
 
 /** A conversion with the id of its job and the dataset that it reads: the source, or an earlier step's result. */
-export type JobConversion = Conversion & { job: string; reads: ToolDataset };
+export type JobInputConversion = ImplicitConversion & { job: string; reads: ToolDataset };
 
-export type ConversionStatus = JobConversion &
+export type InputConversionStatus = JobInputConversion &
   (
     | { is: 'made'; dataset: DatasetRecord }
     | { is: 'under way' }
@@ -60,7 +67,7 @@ const FETCH = '__DATA_FETCH__';
 type DependentJob = Pick<JobRecord, 'tool' | 'toolVersion' | 'history' | 'params' | 'inputs' | 'createdAt'>;
 
 export function findJobTool(
-  { toolbox }: Pick<ConversionDeps, 'toolbox'>,
+  { toolbox }: Pick<DatatypeConversionDeps, 'toolbox'>,
   view: AccountView,
   job: DependentJob,
 ): Tool | undefined {
@@ -68,7 +75,11 @@ export function findJobTool(
 }
 
 /** Returns the conversions that the job's finished inputs need, each with its status. */
-export function getRequiredConversions(deps: ConversionDeps, view: AccountView, job: DependentJob): ConversionStatus[] {
+export function getRequiredConversions(
+  deps: DatatypeConversionDeps,
+  view: AccountView,
+  job: DependentJob,
+): InputConversionStatus[] {
   const given = createToolContext(view, job.history, deps);
   const fetched = fetchesFor(deps, view, job, given);
   // Wait for downloads first, because a deferred dataset's datatype depends on its content.
@@ -87,11 +98,11 @@ export function getRequiredConversions(deps: ConversionDeps, view: AccountView, 
 
 /** Returns the downloads of deferred inputs, modelled as conversions that use the upload tool. */
 function fetchesFor(
-  deps: ConversionDeps,
+  deps: DatatypeConversionDeps,
   view: AccountView,
   job: DependentJob,
   context: ToolContext,
-): ConversionStatus[] {
+): InputConversionStatus[] {
   return Object.entries(job.inputs).flatMap(([path, references]) =>
     resolveInputDatasets(references, context).flatMap((source) => {
       if (source.content?.deferred === undefined) return [];
@@ -102,17 +113,17 @@ function fetchesFor(
   );
 }
 
-export function isDeferredDownload({ tool }: Pick<Conversion, 'tool'>): boolean {
+export function isDeferredDownload({ tool }: Pick<ImplicitConversion, 'tool'>): boolean {
   return tool === FETCH;
 }
 
 /** Returns the first unfinished step of a conversion, or its last step. Undefined if there is nothing to convert. */
 function getProgress(
-  deps: ConversionDeps,
+  deps: DatatypeConversionDeps,
   view: AccountView,
   job: DependentJob,
-  conversion: Conversion,
-): ConversionStatus | undefined {
+  conversion: ImplicitConversion,
+): InputConversionStatus | undefined {
   const { after, source, path, hopeless } = conversion;
   if (hopeless !== undefined) return { ...conversion, reads: source, job: '', is: 'failed', reason: hopeless };
   if (after === undefined) return lookUp(deps, view, job, { ...conversion, reads: source });
@@ -127,11 +138,11 @@ function getProgress(
   return lookUp(deps, view, job, { ...conversion, reads }) ?? before;
 }
 
-type ConversionInput = Omit<JobConversion, 'job'>;
+type ConversionInput = Omit<JobInputConversion, 'job'>;
 
 /** Returns the key from which a conversion's job id is derived, or undefined if there is nothing to convert. */
 function keyOf(
-  { toolbox }: ConversionDeps,
+  { toolbox }: DatatypeConversionDeps,
   view: AccountView,
   { reads, tool, to }: ConversionInput,
 ): string | undefined {
@@ -162,11 +173,11 @@ function keyOf(
 
 /** Finds the first usable job for a conversion. Skips deleted results, and failures from before the dependent job. */
 function lookUp(
-  deps: ConversionDeps,
+  deps: DatatypeConversionDeps,
   view: AccountView,
   dependent: DependentJob,
   conversion: ConversionInput,
-): ConversionStatus | undefined {
+): InputConversionStatus | undefined {
   const key = keyOf(deps, view, conversion);
   if (key === undefined) return undefined;
   for (let number = 0; ; number += 1) {
@@ -180,7 +191,8 @@ function lookUp(
     if (!record.cancelled && record.outcome === undefined && !isGone) return { ...conversion, job, is: 'under way' };
     if (record.outcome?.state !== 'ok' || content === undefined) {
       // Retry a download that was lost with its node, because the source URL is still available.
-      const isLost = isDeferredDownload(conversion) && record.outcome !== undefined && wasUnableToRun(record.outcome);
+      const isLost =
+        isDeferredDownload(conversion) && record.outcome !== undefined && wasJobUnableToRun(record.outcome);
       if (isLost || record.createdAt < dependent.createdAt) continue;
       return { ...conversion, job, is: 'failed', reason: whyFailed(record) };
     }
@@ -194,7 +206,7 @@ function whyFailed(record: JobRecord): string {
   return getJobOutcomeMessage(record).split('\n').join(' ') || 'The conversion produced no output.';
 }
 
-function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversion): ConversionStatus {
+function missing({ toolbox, programs }: DatatypeConversionDeps, conversion: JobInputConversion): InputConversionStatus {
   const tool = toolbox.tool(conversion.tool);
   try {
     if (tool) programs?.refuse(tool);
@@ -204,7 +216,7 @@ function missing({ toolbox, programs }: ConversionDeps, conversion: JobConversio
   }
 }
 
-export function conversionFailedError(conversion: Conversion, reason: string) {
+export function conversionFailedError(conversion: ImplicitConversion, reason: string) {
   const { source, to } = conversion;
   if (isDeferredDownload(conversion))
     return jobErrors('not-fetched', { hid: source.hid, name: source.record.name, reason });
@@ -223,8 +235,8 @@ export function conversionFailedError(conversion: Conversion, reason: string) {
  * clock skew, because that job ignores older failures.
  */
 export function planConversion(
-  conversion: JobConversion,
-  { toolbox }: Pick<ConversionDeps, 'toolbox'>,
+  conversion: JobInputConversion,
+  { toolbox }: Pick<DatatypeConversionDeps, 'toolbox'>,
   hid: number,
   now: number,
   node: string,
@@ -262,7 +274,7 @@ export function planConversion(
 
 /** Returns a function that maps an input dataset to the converted dataset that the job reads instead. */
 export function createConvertedInputLookup(
-  conversions: readonly ConversionStatus[],
+  conversions: readonly InputConversionStatus[],
 ): (path: string, dataset: string) => string | undefined {
   const results = new Map<string, string>();
   for (const one of conversions) {
@@ -280,10 +292,10 @@ export function createConvertedInputLookup(
 /** Substitutes converted datasets for a job's inputs. Each has the source's name and the converted content. */
 export function applyFinishedConversions(
   view: AccountView,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
-  conversions: readonly ConversionStatus[],
-): { job: ExpandedJob; context: ToolContext } {
+  conversions: readonly InputConversionStatus[],
+): { job: ExpandedJobParameters; context: ToolContext } {
   const fetched = conversions.filter(isDeferredDownload);
   const first = substitute(view, job, context, fetched);
   const others = conversions.filter((one) => !isDeferredDownload(one));
@@ -292,11 +304,11 @@ export function applyFinishedConversions(
 
 function substitute(
   view: AccountView,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
-  conversions: readonly ConversionStatus[],
-): { job: ExpandedJob; context: ToolContext } {
-  const results = new Map<Conversion, DatasetRecord>();
+  conversions: readonly InputConversionStatus[],
+): { job: ExpandedJobParameters; context: ToolContext } {
+  const results = new Map<ImplicitConversion, DatasetRecord>();
   for (const one of conversions) {
     if (one.is !== 'made')
       throw conversionFailedError(one, one.is === 'failed' ? one.reason : 'The conversion has not finished yet.');

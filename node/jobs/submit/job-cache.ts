@@ -5,7 +5,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   getRunRequirementKey,
   OVERSIZED_TREE_DIGEST_PREFIX,
-  type ReferenceDataEntry,
+  type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
@@ -21,8 +21,8 @@ export function computeJobCacheDigests(view: AccountView, tool: Tool, params: Js
 }
 
 /**
- * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier releases,
- * and collection operations) are never reused. Without `tool`, only its id and version are compared.
+ * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier
+ * releases, and collection operations) are never reused. Without `tool`, only its id and version are compared.
  */
 export async function applyJobCache(
   view: AccountView,
@@ -74,8 +74,8 @@ function isSame(
 /**
  * Whether two jobs use identical reference data. Folders too large to list never match, as changes would go unnoticed.
  */
-function isSameData(earlier: readonly ReferenceDataEntry[] = [], now: readonly ReferenceDataEntry[] = []): boolean {
-  const text = (all: readonly ReferenceDataEntry[]) =>
+function isSameData(earlier: readonly RequiredDataTableRow[] = [], now: readonly RequiredDataTableRow[] = []): boolean {
+  const text = (all: readonly RequiredDataTableRow[]) =>
     all
       .map((one) => getRunRequirementKey({ kind: 'reference', ...one }))
       .sort()

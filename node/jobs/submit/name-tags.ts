@@ -9,7 +9,7 @@ const PREFIX = 'name:';
 const TAGS_MAX = 100;
 
 /** Returns the distinct `name:` tags in the lists, in order. */
-export function nameTags(given: Iterable<readonly string[] | undefined>): string[] {
+export function collectNameTags(given: Iterable<readonly string[] | undefined>): string[] {
   const found = new Set<string>();
   for (const tags of given) {
     for (const tag of tags ?? []) {
@@ -22,5 +22,7 @@ export function nameTags(given: Iterable<readonly string[] | undefined>): string
 
 /** Returns the `name:` tags of all of a job's inputs. */
 export function inputNameTags(view: AccountView, job: Pick<JobRecord, 'inputs'>): string[] {
-  return nameTags(Object.values(job.inputs).flatMap((list) => list.map(({ kind, id }) => view.get(kind, id)?.tags)));
+  return collectNameTags(
+    Object.values(job.inputs).flatMap((list) => list.map(({ kind, id }) => view.get(kind, id)?.tags)),
+  );
 }

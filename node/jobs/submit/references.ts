@@ -1,10 +1,10 @@
 /** Pins a job's tool code and reference data at submission. */
-import { REFERENCE_DATA_ENTRIES_MAX, type ReferenceDataEntry } from '../../../protocol/account/needs.js';
+import { REQUIRED_DATA_TABLE_ROWS_MAX, type RequiredDataTableRow } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
-import { getTableRowKey, type TableSource } from '../../toolbox/data-tables/line-files.js';
+import { type DataTableLookup, getTableRowKey } from '../../toolbox/data-tables/line-files.js';
 import {
   dedupeTableRows,
   getSelectedTableRows,
@@ -15,20 +15,20 @@ import {
 } from '../../toolbox/data-tables/used-lines.js';
 import { getEffectiveGenomeBuild } from '../../toolbox/dataset-attributes.js';
 import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
-import type { ExpandedJob, PreparedCommand, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type { ExpandedJobParameters, PreparedCommand, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import { jobErrors } from '../errors.js';
 import { findReferenceFiles } from '../isolation/reference-files.js';
 import type { JobSubmission } from '../job.js';
 import { createToolContext, type ToolContextDeps } from './tool-context.js';
 
-export interface ReferencesDeps extends ToolContextDeps {
+export interface ReferenceDataPinningDeps extends ToolContextDeps {
   toolbox: Pick<Toolbox, 'tool'> & Partial<Pick<Toolbox, 'prepare'>>;
-  capabilities?: ToolCapabilities | undefined;
+  capabilities?: RunRequirementChecker | undefined;
 }
 
 /** Records the identity of this node's tool code in each submission that does not have one. */
 export function pinToolCode(
-  { capabilities, toolbox }: ReferencesDeps,
+  { capabilities, toolbox }: ReferenceDataPinningDeps,
   submissions: readonly JobSubmission[],
 ): JobSubmission[] {
   const codes = new Map<Tool, string | undefined>();
@@ -46,14 +46,14 @@ export function pinToolCode(
  * @throws `toolbox/reference-unreadable`, `jobs/too-many-references`
  */
 export async function pinReferenceData(
-  deps: ReferencesDeps,
+  deps: ReferenceDataPinningDeps,
   view: AccountView,
   submissions: readonly JobSubmission[],
-  fixed: readonly ReferenceDataEntry[] = [],
+  fixed: readonly RequiredDataTableRow[] = [],
 ): Promise<JobSubmission[]> {
   const { capabilities, toolbox } = deps;
   const identified = new Map(
-    fixed.map(({ table, key, digest }): [string, ReferenceDataEntry] => [
+    fixed.map(({ table, key, digest }): [string, RequiredDataTableRow] => [
       getTableRowId({ table, key }),
       { table, key, ...(digest && { digest }) },
     ]),
@@ -67,8 +67,8 @@ export async function pinReferenceData(
     if (slices.isDue()) await slices.pause();
     context ??= createToolContext(view, submission.history, deps);
     const lines = linesOfJob(deps, tool, submission, context);
-    if (lines.length > REFERENCE_DATA_ENTRIES_MAX)
-      throw jobErrors('too-many-references', { count: lines.length, max: REFERENCE_DATA_ENTRIES_MAX });
+    if (lines.length > REQUIRED_DATA_TABLE_ROWS_MAX)
+      throw jobErrors('too-many-references', { count: lines.length, max: REQUIRED_DATA_TABLE_ROWS_MAX });
     const fresh = lines.filter((line) => !identified.has(getTableRowId(line)));
     for (const line of await capabilities.references.pin(fresh)) identified.set(getTableRowId(line), line);
     all[index] = { ...submission, references: lines.flatMap((line) => identified.get(getTableRowId(line)) ?? []) };
@@ -76,7 +76,12 @@ export async function pinReferenceData(
   return all;
 }
 
-function linesOfJob(deps: ReferencesDeps, tool: Tool, job: ExpandedJob, context: ToolContext): ReferenceDataEntry[] {
+function linesOfJob(
+  deps: ReferenceDataPinningDeps,
+  tool: Tool,
+  job: ExpandedJobParameters,
+  context: ToolContext,
+): RequiredDataTableRow[] {
   const tables = context.tables ?? deps.tables;
   const chosen = getSelectedTableRows(tool, job.state, tables);
   if (!hasTemplateTableLookups(tool)) return chosen;
@@ -95,7 +100,7 @@ function linesOfJob(deps: ReferencesDeps, tool: Tool, job: ExpandedJob, context:
 }
 
 /** Wraps a table source so that every data table accessed is added to `read`. */
-export function trackDataTableAccess(all: TableSource): { tables: TableSource; read: Set<DataTable> } {
+export function trackDataTableAccess(all: DataTableLookup): { tables: DataTableLookup; read: Set<DataTable> } {
   const read = new Set<DataTable>();
   const table = (name: string) => {
     const found = all.table(name);
@@ -109,8 +114,8 @@ export function trackDataTableAccess(all: TableSource): { tables: TableSource; r
 export function findUnpinnedTableRows(
   command: PreparedCommand,
   tables: Iterable<DataTable>,
-  known: readonly ReferenceDataEntry[],
-): ReferenceDataEntry[] {
+  known: readonly RequiredDataTableRow[],
+): RequiredDataTableRow[] {
   const ids = new Set(known.map(getTableRowId));
   const lines = [...tables].flatMap((table) =>
     table.rows.map((fields) => ({ fields, line: { table: table.name, key: getTableRowKey(table, fields) } })),

@@ -8,14 +8,19 @@ import type { Tool } from '../../toolbox/tool.js';
 import { findCollectionOperation } from '../collection-ops/operations.js';
 import { findRemoteLinkedInput } from '../dispatch/readiness.js';
 import type { JobSubmission } from '../job.js';
-import { type ConversionDeps, conversionFailedError, findJobTool, getRequiredConversions } from './conversions.js';
+import {
+  conversionFailedError,
+  type DatatypeConversionDeps,
+  findJobTool,
+  getRequiredConversions,
+} from './conversions.js';
 
 /**
  * Throws if a submission cannot run.
  * @throws A toolbox error, `jobs/not-converted` or `file-sources/linked-elsewhere`
  */
 export function assertSubmissionsRunnable(
-  deps: ConversionDeps,
+  deps: DatatypeConversionDeps,
   view: AccountView,
   submissions: readonly JobSubmission[],
   { peerId, now }: { peerId: string; now: number },

@@ -2,13 +2,13 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Mail } from '../../accounts/mail/mail.js';
+import type { OutgoingMailQueue } from '../../accounts/mail/mail.js';
 import type { Collections } from '../../data/collections/collections.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import type { JobService, SubmittedJob } from '../job.js';
 import type { JobEmailNotifier } from '../notices.js';
 import { applyJobCache } from './job-cache.js';
-import { pinReferenceData, type ReferencesDeps } from './references.js';
+import { pinReferenceData, type ReferenceDataPinningDeps } from './references.js';
 import { createToolContext } from './tool-context.js';
 import { planToolRunAsync } from './tool-run.js';
 
@@ -18,12 +18,12 @@ export interface ToolRunResult {
   implicit?: Record<string, string> | undefined;
 }
 
-export interface ToolRunDeps extends ReferencesDeps {
+export interface ToolRunDeps extends ReferenceDataPinningDeps {
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<Collections, 'create' | 'update'>;
   notices: Pick<JobEmailNotifier, 'ask'>;
-  mail: Pick<Mail, 'isOn'>;
+  mail: Pick<OutgoingMailQueue, 'isOn'>;
 }
 
 export interface ToolRunRequest {

@@ -3,13 +3,13 @@ import { open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
 import { jobErrors } from '../errors.js';
-import type { ExtraFile, UploadJobItem, UploadSource } from '../job.js';
+import type { UploadExtraFile, UploadJobItem, UploadSource } from '../job.js';
 
 type FileSource = Exclude<UploadSource, { kind: 'text' }>;
 
 export type SpooledUploadItem = Omit<UploadJobItem, 'source' | 'extra'> & {
   source: FileSource;
-  extra?: ExtraFile<FileSource>[];
+  extra?: UploadExtraFile<FileSource>[];
 };
 
 /** Returns the paths of all local source files of an upload. */

@@ -14,19 +14,19 @@ import {
   type ElementWithPath,
 } from '../../data/collections/collection-drafts.js';
 import { isUploadJob } from '../../data/datasets/job-state.js';
-import { getJsonByteLength, OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
+import { getJsonByteLength, JOB_OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
 import { deriveDatasetUuid } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import type {
   ImplicitCollection,
+  JobCollectionDeclaration,
   JobSubmission,
-  SubmittedCollection,
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
 import { DISCOVERED_DATASETS_MAX, discoveredDatasetIdSeed } from '../outputs/found.js';
 import { minimumOutcomeBytes } from '../outputs/outcome.js';
-import { nameTags } from './name-tags.js';
+import { collectNameTags } from './name-tags.js';
 
 /** Number of jobs written to the account log per batch. A request up to this size is accepted atomically. */
 export const JOBS_PER_SUBMIT_BATCH = 200;
@@ -57,7 +57,7 @@ export interface PlannedJob {
 }
 
 /** For a mapped-over job: output name → the implicit collection that contains the output. */
-export type ImplicitParentsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
+export type ImplicitCollectionsByOutput = ReadonlyMap<string, { id: string; hid: number }>;
 
 /**
  * Checks that each job and its future outcome fit in a log entry.
@@ -69,7 +69,7 @@ export function checkSubmissionSizes(submissions: readonly JobSubmission[], firs
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
     const bytes = getJsonByteLength({ state, inputs, names, outputChanges, references });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
-    if (minimumOutcomeBytes(outputs) > OUTCOME_BYTES_MAX) {
+    if (minimumOutcomeBytes(outputs) > JOB_OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
     }
   }
@@ -80,7 +80,7 @@ export function planSubmission(
   identity: JobAndOutputIds,
   hid: number,
   now: number,
-  around: ImplicitParentsByOutput = new Map(),
+  around: ImplicitCollectionsByOutput = new Map(),
 ): PlannedJob {
   const datasets = submission.outputs.map((output) => ({
     output: output.name,
@@ -137,7 +137,7 @@ function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] 
 type ItemPosition = { id: string; history: string; hid: number; createdAt: number; job?: string };
 
 function collectionDrafts(
-  collection: SubmittedCollection & { isImplicit?: boolean },
+  collection: JobCollectionDeclaration & { isImplicit?: boolean },
   place: ItemPosition,
   members: readonly ElementWithPath[],
   parent: string | undefined,
@@ -167,7 +167,7 @@ export interface ImplicitCollectionPlan {
   drafts: DraftEntry[];
   hids: number;
   /** The parent collections of each job's outputs, in submission order. */
-  around: ImplicitParentsByOutput[];
+  around: ImplicitCollectionsByOutput[];
   /** Output name → collection. */
   ids: Record<string, string>;
 }
@@ -185,7 +185,7 @@ export function planImplicitCollections(
   const drafts: DraftEntry[] = [];
   const [first] = jobs;
   const history = submissions[0]?.history ?? '';
-  const tags = nameTags(submissions.map((submission) => submission.tags));
+  const tags = collectNameTags(submissions.map((submission) => submission.tags));
   for (const [index, { output, label, collectionType, hidden, identifiers, sheet, tags: own }] of implicit.entries()) {
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;

@@ -20,17 +20,17 @@ import { getOutcomeRankingEpoch, tagJobsWithTemporaryHome } from '../handover/fa
 import type {
   ImplicitCollection,
   JobSubmission,
-  PrecomputedOutcome,
-  SubmitOptions,
+  JobSubmitOptions,
+  PrecomputedJobOutcome,
   SubmittedJob,
   UploadJobSubmission,
 } from '../job.js';
 import type { JobQueue, JobQueueRecord } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
-import type { ConversionDeps } from './conversions.js';
+import type { DatatypeConversionDeps } from './conversions.js';
 import { addInheritedAccess } from './new-access.js';
 import { writeInPipelinedBatches } from './overlapping-batches.js';
-import { pinReferenceData, pinToolCode, type ReferencesDeps } from './references.js';
+import { pinReferenceData, pinToolCode, type ReferenceDataPinningDeps } from './references.js';
 import { assertSubmissionsRunnable } from './refusals.js';
 import { planJobReplacement } from './replacement.js';
 import type { PastedTextSpool, SpooledUploadItem } from './spool.js';
@@ -48,7 +48,7 @@ import {
   WORKFLOW_JOBS_PER_BATCH,
 } from './submission.js';
 
-export interface JobSubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'capabilities'> {
+export interface JobSubmitterDeps extends DatatypeConversionDeps, Pick<ReferenceDataPinningDeps, 'capabilities'> {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
@@ -72,7 +72,7 @@ type PlanWith = (identity: JobAndOutputIds, hid: number, now: number, before: Ac
 
 interface PendingJob {
   plan: PlanWith;
-  known?: PrecomputedOutcome | undefined;
+  known?: PrecomputedJobOutcome | undefined;
   history: string;
   job?: string;
   fetch?: SpooledUploadItem[];
@@ -107,7 +107,7 @@ export class JobSubmitter {
     account: string,
     requested: JobSubmission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, drafts = [], request, waitsForPrograms }: SubmitOptions = {},
+    { replaces, jobs, drafts = [], request, waitsForPrograms }: JobSubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = requested.map((one) => this.authorize(account, one));
     const submissions = await pinReferenceData(
@@ -281,7 +281,7 @@ export class JobSubmitter {
     return planned.map(({ submitted }) => submitted);
   }
 
-  private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedOutcome): DraftEntry {
+  private knownOutcome(id: string, epoch: number, endedAt: number, known: PrecomputedJobOutcome): DraftEntry {
     const nothing = { exitCode: null, commandLine: '', stdout: '', stderr: '', startedAt: null };
     const run = { id, epoch, attempt: 1, executor: this.peerId, endedAt };
     return createDraftEntry('job.outcome', { ...nothing, ...known, ...run });

@@ -16,28 +16,28 @@ import {
   getPopulatedState,
   listCollectionSlots,
 } from '../../data/collections/traversal.js';
-import type { ContentsPage, ContentsQuery } from '../../data/datasets/contents.js';
+import type { HistoryContentsPage, HistoryContentsQuery } from '../../data/datasets/contents.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { getChromosomeLengthsPath, listCustomBuilds } from '../../data/datasets/genome-builds.js';
-import { NO_JOB_ACTIVITY } from '../../data/datasets/item-info.js';
-import { listItems } from '../../data/datasets/listing.js';
-import { type LazyItemPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
+import { NO_LIVE_JOB_STATES } from '../../data/datasets/item-info.js';
+import { listHistoryItems } from '../../data/datasets/listing.js';
+import { type LazyHistoryContentsPage, preloadCollectionElements } from '../../data/datasets/long-lists.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { detectCompression } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { isSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
-import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../../toolbox/tool.js';
+import type { ToolContext, ToolDataset, ToolInputCollection, ToolInputCollectionElement } from '../../toolbox/tool.js';
 
 export interface ToolContextDeps {
   blobs: Pick<BlobStore, 'path'>;
   tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
   /** Indexed listing of history contents. Without it, building a form's options scans the whole history. */
-  datasets?: { list(view: AccountView, history: string, query: ContentsQuery): ContentsPage };
+  datasets?: { list(view: AccountView, history: string, query: HistoryContentsQuery): HistoryContentsPage };
 }
 
 /** Maximum number of datasets offered in a form. The client searches longer histories through the contents API. */
 const CHOICES_MAX = 5_000;
-const CHOICES: ContentsQuery = {
+const CHOICES: HistoryContentsQuery = {
   types: ['dataset'],
   deleted: false,
   visible: true,
@@ -54,7 +54,9 @@ export async function preloadFormOptions(
   history: HistoryRecord,
   deps: {
     histories: { catchUp(view: AccountView, records: HistoryRecord[]): Promise<void> };
-    datasets: { longPage(view: AccountView, history: string, query: ContentsQuery): Promise<LazyItemPage> };
+    datasets: {
+      longPage(view: AccountView, history: string, query: HistoryContentsQuery): Promise<LazyHistoryContentsPage>;
+    };
   },
 ): Promise<void> {
   await deps.histories.catchUp(view, [history]);
@@ -76,7 +78,7 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
     content: getDatasetContent(view, record),
     hid: getHistoryItemNumber(record),
   });
-  const elementAt = (place: CollectionSlot, depth: number): ToolElement | undefined => {
+  const elementAt = (place: CollectionSlot, depth: number): ToolInputCollectionElement | undefined => {
     const { identifier, dataset, collection } = place;
     if (dataset) {
       return {
@@ -96,13 +98,13 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
       elements: elementsOf(collection, depth + 1),
     };
   };
-  const elementsOf = (record: CollectionRecord, depth: number): ToolElement[] =>
+  const elementsOf = (record: CollectionRecord, depth: number): ToolInputCollectionElement[] =>
     listCollectionSlots(view, record).flatMap((place) => {
       // Fail on a missing element, or the tool would silently run on an incomplete collection.
       if (!place.dataset && !place.collection) throw datasetErrors('elements-missing', { name: record.name });
       return elementAt(place, depth) ?? [];
     });
-  const describeCollection = (record: CollectionRecord): ToolCollection => {
+  const describeCollection = (record: CollectionRecord): ToolInputCollection => {
     const { id, name, tags } = record;
     const collectionType = sampleSheetToListType(record.collectionType);
     const tree = once(() => elementsOf(record, 0));
@@ -123,8 +125,8 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
     };
   };
   /** Cache keyed by collection record. Records are replaced when they change, so entries never go stale. */
-  const described = new WeakMap<CollectionRecord, ToolCollection>();
-  const collectionOf = (record: CollectionRecord): ToolCollection => {
+  const described = new WeakMap<CollectionRecord, ToolInputCollection>();
+  const collectionOf = (record: CollectionRecord): ToolInputCollection => {
     const cached = described.get(record) ?? describeCollection(record);
     described.set(record, cached);
     return cached;
@@ -161,7 +163,8 @@ export function createToolContext(view: AccountView, historyId: string, deps: To
     },
     choices() {
       const { items } =
-        deps.datasets?.list(view, historyId, CHOICES) ?? listItems(view, [historyId], CHOICES, NO_JOB_ACTIVITY);
+        deps.datasets?.list(view, historyId, CHOICES) ??
+        listHistoryItems(view, [historyId], CHOICES, NO_LIVE_JOB_STATES);
       return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
     },
     collections() {
@@ -229,7 +232,7 @@ function once<T>(make: () => T): () => T {
   };
 }
 
-function leavesOf(tree: readonly ToolElement[]): ToolCollection['elements'] {
+function leavesOf(tree: readonly ToolInputCollectionElement[]): ToolInputCollection['elements'] {
   return tree.flatMap((element) =>
     'dataset' in element ? [{ identifier: element.identifier, dataset: element.dataset }] : leavesOf(element.elements),
   );

@@ -3,10 +3,10 @@ import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { listToSampleSheetType, sampleSheetToListType } from '../../toolbox/parameters/collection-type.js';
-import type { ExpandedJob, MapOver, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
-import { operationOutputType } from '../collection-ops/output-type.js';
+import type { ExpandedJobParameters, MapOverStructure, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import { getCollectionOpOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, JobSubmission } from '../job.js';
-import { nameTags } from './name-tags.js';
+import { collectNameTags } from './name-tags.js';
 
 export type ToolRunPlan =
   | {
@@ -66,7 +66,7 @@ function* planning(
   const submissions: JobSubmission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_PER_YIELD === JOBS_PER_YIELD - 1) yield;
-    const tags = nameTags([...outer, ...tagsOf(tool, job, context)]);
+    const tags = collectNameTags([...outer, ...tagsOf(tool, job, context)]);
     submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
   }
   const implicit = mapOver ? implicitOf(toolbox, tool, jobs, submissions, mapOver, context) : [];
@@ -77,7 +77,11 @@ function* planning(
  * Returns the input tags to propagate. Collection operations use only collection tags, as dataset copies keep their
  * own.
  */
-function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (readonly string[] | undefined)[] {
+function tagsOf(
+  tool: Tool,
+  { inputs }: ExpandedJobParameters,
+  context: ToolContext,
+): (readonly string[] | undefined)[] {
   return Object.values(inputs)
     .flat()
     .flatMap(({ kind, id }) => {
@@ -88,7 +92,7 @@ function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (rea
     });
 }
 
-function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: ToolContext): JobSubmission {
+function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJobParameters, context: ToolContext): JobSubmission {
   const planned = toolbox.outputPlan(tool, job, context);
   // The elements of a collection operation's output are only known after it has run.
   const isOperation = tool.action === 'operation';
@@ -115,7 +119,7 @@ function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: T
             name,
             label,
             collectionType,
-            ...(isOperation && operationOutputType(tool, name, job, context)),
+            ...(isOperation && getCollectionOpOutputType(tool, name, job, context)),
             hidden,
             discovered: isOperation || discover.length > 0,
           })),
@@ -127,9 +131,9 @@ function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: T
 function implicitOf(
   toolbox: Planner,
   tool: Tool,
-  jobs: readonly ExpandedJob[],
+  jobs: readonly ExpandedJobParameters[],
   submissions: readonly JobSubmission[],
-  mapOver: MapOver,
+  mapOver: MapOverStructure,
   context: ToolContext,
 ): ImplicitCollection[] {
   const found = new Map<string, ImplicitCollection>();
@@ -169,7 +173,7 @@ function withRows(collection: ImplicitCollection, sheets: readonly SampleSheet[]
 /**
  * Returns an output's element identifiers: those of its `default_identifier_source`, or else of the first collection.
  */
-function shapeOf(tool: Tool, output: string, mapOver: MapOver): Omit<MapOver, 'over'> {
+function shapeOf(tool: Tool, output: string, mapOver: MapOverStructure): Omit<MapOverStructure, 'over'> {
   const source = (tool.outputs ?? []).find(({ name }) => name === output)?.defaultIdentifierSource;
   if (source === undefined) return mapOver;
   const wanted = source.replaceAll('.', '|');
@@ -182,8 +186,8 @@ function shapeOf(tool: Tool, output: string, mapOver: MapOver): Omit<MapOver, 'o
 function labelsOver(
   toolbox: Planner,
   tool: Tool,
-  job: ExpandedJob,
-  over: MapOver['over'],
+  job: ExpandedJobParameters,
+  over: MapOverStructure['over'],
   context: ToolContext,
 ): ReadonlyMap<string, string> {
   const whole = Object.fromEntries(over.map(({ path, id }) => [path, [{ kind: 'collection' as const, id }]]));

@@ -6,7 +6,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import type { FilePrefix } from '../../formats/datatypes/prefix.js';
 import { classifyServerResponse } from '../../formats/datatypes/server-responses.js';
-import { FileSample } from '../../formats/datatypes/sniffing/sample.js';
+import { SniffedFileSample } from '../../formats/datatypes/sniffing/sample.js';
 import { sniffSample } from '../../formats/datatypes/sniffing/sniff-sample.js';
 import { decodeText, detectTextEncoding } from '../../formats/datatypes/text-encoding.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
@@ -45,7 +45,7 @@ export function checkDeclaredDatatype(
   // There is nothing to check if no datatype was declared or the datatype is unknown.
   if (isAutoDetectExtension(extension) || base === 'data' || type === undefined) return [];
   if (isText && isBinary(head)) {
-    const found = sniffSample(new FileSample({ ...head, size: head.bytes.length }));
+    const found = sniffSample(new SniffedFileSample({ ...head, size: head.bytes.length }));
     const kind = found === 'data' || found === 'txt' ? '' : ` (${found})`;
     throw new Error(
       `${name} contains binary data${kind}, but ${extension} is a text format. Upload it again with the correct type, or with "Auto-detect".`,
@@ -70,7 +70,7 @@ export function checkDeclaredDatatype(
 function isBinary(head: FilePrefix): boolean {
   if (head.bytes.toString('latin1', 0, 5) === '%PDF-') return true;
   if (detectTextEncoding(head.bytes) !== undefined || warnAboutNulCharacters(head).length > 0) return false;
-  return new FileSample({ ...head, size: head.bytes.length }).isBinary;
+  return new SniffedFileSample({ ...head, size: head.bytes.length }).isBinary;
 }
 
 /** Warns about stray NUL characters in a text file, which make tools treat it as binary. */

@@ -13,7 +13,7 @@ import { BASE64_URL_SCHEME } from '../../data/datasets/origin-uri.js';
 import { isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { readFromFileSource } from '../../data/file-sources/sources.js';
 import {
-  type ArchivedFile,
+  type ExtractedArchiveFile,
   readBagItPayload,
   stripCommonRootFolder,
   unpackArchive,
@@ -246,7 +246,11 @@ class UploadRun {
     return { ...item, extra };
   }
 
-  private async filesIn(source: string, archive: UploadArchiveOptions, folder: string): Promise<ArchivedFile[]> {
+  private async filesIn(
+    source: string,
+    archive: UploadArchiveOptions,
+    folder: string,
+  ): Promise<ExtractedArchiveFile[]> {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     let left = this.limits.bytesMax;
     const all = await unpackArchive(source, {

@@ -9,7 +9,7 @@ import { copyFile, link, mkdir, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { assertNotTruncated, hasBgzfEndMarker, isBgzf } from '../../formats/archives/decompress.js';
-import type { Datatypes, InspectLimits } from '../../formats/datatypes/datatypes.js';
+import type { Datatypes, FileInspectionLimits } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { type FilePrefix, readDecompressedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
 import {
@@ -35,8 +35,14 @@ import {
 import { isSafeRelativePath } from '../outputs/work-files.js';
 import type { RunOutputResult, UploadRunItem } from '../run-spec.js';
 import { checkDeclaredDatatype, isTextType, warnAboutNulCharacters } from './datatype-check.js';
-import { LineNormalizer, lastLines, scanText, type TextScan, TextTailBuffer } from './text-lines.js';
-import { removeUnpacked, type UploadSizeOptions, unpackUpload } from './unpack-upload.js';
+import {
+  LineNormalizer,
+  lastLines,
+  scanLineEndingsAndEncoding,
+  type TextFormatScanResult,
+  TextTailBuffer,
+} from './text-lines.js';
+import { removeUnpackedUploadFiles, type UploadSizeOptions, unpackUpload } from './unpack-upload.js';
 
 /** Number of leading bytes inspected to detect whether a file is text, and its encoding. */
 const PROBE_BYTES = 64 * 1024;
@@ -68,7 +74,7 @@ export async function convertUploadedFile(
       infoText(item, isGone ? ['The uploaded file no longer exists. Upload it again.'] : [describeOutputError(error)]),
     );
   } finally {
-    await removeUnpacked(item.output.file);
+    await removeUnpackedUploadFiles(item.output.file);
   }
 }
 
@@ -93,7 +99,7 @@ async function convert(
   else await linkOrCopy(file, output.file);
   const bytesMax = Math.min(options.bytesMax, READ_BYTES + READ_RATIO * (await stat(output.file)).size);
   const end = new TextTailBuffer(PROBE_BYTES);
-  const limits: InspectLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
+  const limits: FileInspectionLimits = { countedBytesMax: options.bytesMax, decompressedBytesMax: bytesMax };
   if (packing !== undefined) limits.onText = (part) => end.add(part);
   const { fault, ...seen } = await inspectOutput(deps, output, '', limits);
   if (fault !== undefined) throw new Error(fault);
@@ -150,7 +156,9 @@ async function writeUncompressed(
   }
   const { size } = await stat(file);
   const end = !isWide && (await lastByte(file)) === DOS_EOF_BYTE ? size - 1 : size;
-  const scan: TextScan = isWide ? { hasOtherLineEnds: true, isOpen: false } : await scanText(file, form.markBytes, end);
+  const scan: TextFormatScanResult = isWide
+    ? { hasOtherLineEnds: true, isOpen: false }
+    : await scanLineEndingsAndEncoding(file, form.markBytes, end);
   const isOther = scan.hasOtherLineEnds || form.markBytes > 0 || end < size;
   if (spaceToTab || (toPosixLines && isOther)) {
     const bytes = createReadStream(file, { end: Math.max(0, end - 1), highWaterMark: 256 * 1024 });

@@ -1,7 +1,7 @@
 /** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
 import { findCollectionTypeMismatch } from '../../data/collections/new-collection.js';
 import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
-import { getStorableUri, ORIGIN_URI_CHARS_MAX } from '../../data/datasets/origin-uri.js';
+import { DATASET_SOURCE_URI_CHARS_MAX, getStorableUri } from '../../data/datasets/origin-uri.js';
 import { type FileSource, isFileSourceUri, parseFileSourceUri } from '../../data/file-sources/file-sources.js';
 import { parseLinkableUri } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
@@ -27,7 +27,8 @@ export interface UploadRequest {
 
 /**
  * Turns planned items into the items of an upload job.
- * @throws `datasets/unknown-datatype`, `uploads/by-url`, `uploads/bad-request`, `file-sources/*`, and what `request` throws.
+ * @throws `datasets/unknown-datatype`, `uploads/by-url`, `uploads/bad-request`, `file-sources/*`, and what `request`
+ * throws.
  */
 export async function resolveUpload(
   { datatypes, options, identity }: UploadPlanDeps,
@@ -84,7 +85,7 @@ function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedUploadI
   if (archive || extra.length > 0) throw refuse('an archive or a dataset with extra files cannot be deferred');
   if (source.headers || source.form || getStorableUri(source.url) === undefined) {
     throw refuse(
-      `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${ORIGIN_URI_CHARS_MAX} characters`,
+      `a deferred URL is stored with the dataset, so it must have no password or headers and at most ${DATASET_SOURCE_URI_CHARS_MAX} characters`,
     );
   }
   return true;

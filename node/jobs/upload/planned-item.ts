@@ -1,7 +1,7 @@
 /** An upload as a request describes it, before its files are claimed and its options are checked. */
 
 import type { RemoteFileRequest } from '../../remote/download.js';
-import type { ExtraFile, UploadJobItem } from '../job.js';
+import type { UploadExtraFile, UploadJobItem } from '../job.js';
 
 export type PlannedUploadSource =
   | { kind: 'upload'; index: number }
@@ -12,7 +12,7 @@ export type PlannedUploadItem = Omit<UploadJobItem, 'source' | 'name' | 'extra' 
   /** The dataset's name. If empty, the file's name is used. */
   name: string;
   source: PlannedUploadSource;
-  extra?: ExtraFile<PlannedUploadSource>[];
+  extra?: UploadExtraFile<PlannedUploadSource>[];
   place?: PlannedUploadTarget | undefined;
   /** Whether the file is linked instead of copied. If undefined, the file source decides. */
   link?: boolean | undefined;

@@ -7,7 +7,7 @@ import { getCompleteUtf8Length } from '../../formats/datatypes/text-encoding.js'
 const LF = 0x0a;
 const CR = 0x0d;
 
-export interface TextScan {
+export interface TextFormatScanResult {
   /** Whether any line ends with something other than a single LF, or the last line is unterminated. */
   hasOtherLineEnds: boolean;
   /** Whether the last line has no line ending. */
@@ -17,7 +17,11 @@ export interface TextScan {
 }
 
 /** Scans the byte range `from` to `to` of a file for non-Unix line endings and invalid UTF-8. */
-export async function scanText(file: string, from: number, to: number): Promise<TextScan> {
+export async function scanLineEndingsAndEncoding(
+  file: string,
+  from: number,
+  to: number,
+): Promise<TextFormatScanResult> {
   let hasReturns = false;
   let last = LF;
   let line = 1;

@@ -11,7 +11,7 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { stripCompressionSuffix } from '../../formats/datatypes/inspect.js';
 import { detectCompression, readPrefix } from '../../formats/datatypes/prefix.js';
 import { isKeptCompressed } from '../../formats/datatypes/sniffing/sniff-sample.js';
-import { type SpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
+import { type DiskSpaceCheckOptions, writeWithSpaceCheck } from '../disk-space.js';
 import { isAutoDetectExtension } from '../outputs/collect.js';
 import type { UploadRunItem } from '../run-spec.js';
 import { isTextType } from './datatype-check.js';
@@ -24,7 +24,7 @@ export interface DecompressedUpload {
   notes: string[];
 }
 
-export interface UploadSizeOptions extends SpaceCheckOptions {
+export interface UploadSizeOptions extends DiskSpaceCheckOptions {
   /** Maximum size of one file after decompression. */
   bytesMax: number;
 }
@@ -88,7 +88,7 @@ export async function unpackUpload(
 }
 
 /** Removes the temporary files that `unpackUpload` created. */
-export async function removeUnpacked(output: string): Promise<void> {
+export async function removeUnpackedUploadFiles(output: string): Promise<void> {
   for (let layer = 0; layer < LAYERS_MAX; layer++) await rm(`${output}.plain${layer}`, { force: true });
 }
 

@@ -3,9 +3,9 @@
  * procedure. The node is expected back, so it moves only active users and copies only data that no other node has:
  * 1. Notify the coordinator.
  * 2. Hand over the accounts of active users.
- * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node.
- * All steps must fit in `TEMPORARY_SHUTDOWN_MS_MAX`, because a supervisor is waiting. Remaining data stays on this disk and is
- * reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data and
+ * 3. Flush logs and files to peers, while briefly waiting for those users' jobs, which otherwise outlive the node. All
+ * steps must fit in `AWAY_COMMAND_TIMEOUT_MS`, because a supervisor is waiting. Remaining data stays on this disk and
+ * is reported. If the coordinator is unreachable or too old, no account moves, and the node only flushes its data and
  * stops.
  */
 
@@ -13,9 +13,9 @@ import { ABSENCE_HANDOVER_TIMEOUT_MS } from '../../../protocol/calls/handover.js
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { startDeadline, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { DrainGate } from '../drain/gate.js';
+import type { DrainIncomingDataGate } from '../drain/gate.js';
 import type { DrainJobControl } from '../drain/uploads.js';
 import {
   type AccountHandoverDeps,
@@ -62,7 +62,7 @@ export interface TemporaryShutdownDeps extends AccountHandoverDeps {
   guests: AccountHandoverDeps['leases'];
   /** Returns the accounts of active users, most recently active first. */
   atWork: () => string[];
-  gate: Pick<DrainGate, 'close'>;
+  gate: Pick<DrainIncomingDataGate, 'close'>;
   jobs: Omit<DrainJobControl, 'running' | 'resumeTaking' | 'abandon'> & {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
@@ -108,7 +108,7 @@ interface Deadlines {
 }
 
 /** Time limit of `galaxy-node away`, chosen so that the process exits within two minutes, including the shutdown. */
-export const TEMPORARY_SHUTDOWN_MS_MAX = 90_000;
+export const AWAY_COMMAND_TIMEOUT_MS = 90_000;
 const NOTIFY_TIMEOUT_MS = 5000;
 const CONCURRENT_HANDOVERS_MAX = 8;
 /** How long to wait for nearly finished jobs, so that their outcomes are reported before the node stops. */
@@ -150,7 +150,7 @@ export class TemporaryShutdown {
   ): Promise<TemporaryShutdownResult> {
     const { gate, jobs, clock, logger } = this.deps;
     const { signal } = this.controller;
-    const endMs = clock.monotonic() + TEMPORARY_SHUTDOWN_MS_MAX;
+    const endMs = clock.monotonic() + AWAY_COMMAND_TIMEOUT_MS;
     report({ step: 'tell', say: 'notifying the coordinator that this node is going offline temporarily' });
     gate.close();
     this.deps.endPause();
@@ -190,7 +190,7 @@ export class TemporaryShutdown {
   ): Promise<Pick<TemporaryShutdownResult, 'until' | 'problem'>> {
     const { clock, coordinator, logger } = this.deps;
     try {
-      const until = await within(clock, NOTIFY_TIMEOUT_MS, signal, (limit) => coordinator.away(forMs, limit));
+      const until = await runWithTimeout(clock, NOTIFY_TIMEOUT_MS, signal, (limit) => coordinator.away(forMs, limit));
       return { until, problem: undefined };
     } catch (error) {
       signal.throwIfAborted();

@@ -1,7 +1,7 @@
 /** The control commands `away` and `can-stop`. Each responds with readable text and with structured values. */
 import { z } from 'zod';
 import { NODE_ABSENCE_MS_MAX } from '../../../protocol/calls/handover.js';
-import type { ControlHandler } from '../../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { formatBytes, formatDuration, formatUtcDateTime, pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import type { DrainState } from '../drain/drain.js';
@@ -9,8 +9,8 @@ import { describeReplicationLimits } from '../drain/estimate.js';
 import type { DrainPlan } from '../drain/plan.js';
 import type { DrainProcedure } from '../drain/procedure.js';
 import {
+  AWAY_COMMAND_TIMEOUT_MS,
   countUnreplicatedWork,
-  TEMPORARY_SHUTDOWN_MS_MAX,
   type TemporaryShutdown,
   type TemporaryShutdownResult,
   type UnreplicatedCounts,
@@ -29,7 +29,7 @@ export interface AwayCommandDeps {
   end: () => void;
 }
 
-export function awayCommand(deps: AwayCommandDeps): ControlHandler {
+export function createTemporaryShutdownCommand(deps: AwayCommandDeps): ControlCommandHandler {
   const { absence, drainState, end } = deps;
   return async (args, progress) => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
@@ -70,7 +70,7 @@ export function formatTemporaryShutdownResult({
   return lines;
 }
 
-export interface CanStopDeps {
+export interface CanStopCommandDeps {
   absence: () => TemporaryShutdown | undefined;
   leaving: () => DrainProcedure | undefined;
   drainState: () => DrainState;
@@ -79,7 +79,7 @@ export interface CanStopDeps {
   uploads: { readonly unused: number };
 }
 
-export interface CanStopReport extends Record<string, unknown> {
+export interface SafeToStopReport extends Record<string, unknown> {
   /** Whether the machine can be switched off now without making any data unavailable to the network. */
   may: boolean;
   state: DrainState | 'away' | 'alone';
@@ -92,8 +92,8 @@ export interface CanStopReport extends Record<string, unknown> {
   text: string[];
 }
 
-export function canStopCommand(deps: CanStopDeps): ControlHandler {
-  return async (_args, _progress, signal): Promise<CanStopReport> => {
+export function createCanStopCommand(deps: CanStopCommandDeps): ControlCommandHandler {
+  return async (_args, _progress, signal): Promise<SafeToStopReport> => {
     const { queued, running } = deps.jobs.counts();
     const leaving = deps.leaving();
     const onlyHere = countUnreplicatedWork(deps);
@@ -122,12 +122,18 @@ function awayMs({ bytes }: UnreplicatedCounts, { bytesPerSecond, copies }: Drain
   if (bytes === 0) return AWAY_ESTIMATE_MS_MIN;
   // All copies of a new file are sent in parallel and share the bandwidth.
   return bytesPerSecond
-    ? Math.min(TEMPORARY_SHUTDOWN_MS_MAX, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
+    ? Math.min(AWAY_COMMAND_TIMEOUT_MS, AWAY_ESTIMATE_MS_MIN + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
     : null;
 }
 
 function canStopText(
-  { may, state, onlyHere, jobs, awayMs: away }: Pick<CanStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
+  {
+    may,
+    state,
+    onlyHere,
+    jobs,
+    awayMs: away,
+  }: Pick<SafeToStopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
   plan: DrainPlan,
 ): string[] {
   const lines = [
@@ -144,8 +150,8 @@ function canStopText(
   if (state === 'draining') lines.push('A drain is in progress. Run `galaxy-node status` to see how far it is.');
   lines.push(
     away === null
-      ? `\`galaxy-node away\` takes ${formatDuration(TEMPORARY_SHUTDOWN_MS_MAX)} at most. There is no estimate, because no transfer rate has been measured since startup.`
-      : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < TEMPORARY_SHUTDOWN_MS_MAX ? '' : ', which may be too short to replicate all data'}.`,
+      ? `\`galaxy-node away\` takes ${formatDuration(AWAY_COMMAND_TIMEOUT_MS)} at most. There is no estimate, because no transfer rate has been measured since startup.`
+      : `\`galaxy-node away\` takes about ${formatDuration(away)}${away < AWAY_COMMAND_TIMEOUT_MS ? '' : ', which may be too short to replicate all data'}.`,
     plan.possible
       ? `\`galaxy-node drain\` ${describeDrainTime(plan)}.`
       : `\`galaxy-node drain\` cannot complete at the moment: ${plan.reasons.join('; ')}.`,

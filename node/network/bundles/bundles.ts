@@ -4,7 +4,7 @@
  */
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeers } from './discovery.js';
+import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeerClient } from './discovery.js';
 import { bundleErrors } from './errors.js';
 import type { LocalBundle } from './held.js';
 import type { BundleInstaller, BundleInstallRequest, BundleProgressListener } from './installer.js';
@@ -12,7 +12,7 @@ import type { LocalToolboxAccess } from './local-tools.js';
 import { matchesBundleSelector, shortenBundleId } from './names.js';
 import { type BundlePublisherDeps, getBundleDraftSize, publishBundle } from './publisher.js';
 import type { BundleSubscription } from './selection.js';
-import { type BundleSource, listBundleSources } from './sources.js';
+import { listBundleSources, type PublishableBundleSource } from './sources.js';
 import type { BundleSubscriber, SubscriptionStatus } from './subscriptions.js';
 
 export interface BundleServiceDeps extends BundlePublisherDeps {
@@ -20,12 +20,12 @@ export interface BundleServiceDeps extends BundlePublisherDeps {
   installer: BundleInstaller;
   discovery: BundleDiscovery;
   subscriptions: BundleSubscriber;
-  peers: Pick<BundlePeers, 'list'>;
+  peers: Pick<BundlePeerClient, 'list'>;
   /** Returns the institutions of all members, including drained ones. */
   institutions(): string[];
 }
 
-export interface BundleResult {
+export interface BundleCommandResult {
   id?: string;
   name: string;
   bytes?: number;
@@ -48,7 +48,7 @@ export interface BundleResult {
   files?: string[];
 }
 
-export interface ListedBundle extends BundleResult {
+export interface ListedBundle extends BundleCommandResult {
   id: string;
   bytes: number;
   isCode: boolean;
@@ -189,7 +189,7 @@ export class BundleService {
    * Uninstalls the named bundles, or withdraws those that this node published.
    * @throws `bundle/unknown`, `bundle/ambiguous`
    */
-  remove(names: readonly string[], signal: AbortSignal): Promise<BundleResult[]> {
+  remove(names: readonly string[], signal: AbortSignal): Promise<BundleCommandResult[]> {
     const { held, installer, subscriptions } = this.deps;
     const chosen = names.map((name) => selectOne(name, held.all(), 'on this node'));
     return collectResults(chosen, signal, async (bundle) => {
@@ -200,14 +200,14 @@ export class BundleService {
     });
   }
 
-  private async sources(names: readonly string[] | 'all'): Promise<BundleSource[]> {
+  private async sources(names: readonly string[] | 'all'): Promise<PublishableBundleSource[]> {
     const all = await listBundleSources(this.deps.local);
     // Publishing signs a bundle and so vouches for it. `--all` therefore skips bundles installed from other
     // institutions.
     const installed = new Set(this.deps.held.all().flatMap((one) => (one.installed ? one.name : [])));
     const own = all.filter(({ name }) => !installed.has(name));
     if (names === 'all') return own;
-    const chosen = new Set<BundleSource>();
+    const chosen = new Set<PublishableBundleSource>();
     for (const selector of names) {
       const found = all.filter((one) =>
         [one.name, ...one.aliases].some((name) => matchesBundleSelector(selector, { name })),
@@ -247,9 +247,9 @@ function selectOne<T extends { id: string; name: string; institution?: string }>
 async function collectResults<T extends { name: string }>(
   items: readonly T[],
   signal: AbortSignal,
-  work: (item: T) => Promise<Omit<BundleResult, 'name'>>,
-): Promise<BundleResult[]> {
-  const results: BundleResult[] = [];
+  work: (item: T) => Promise<Omit<BundleCommandResult, 'name'>>,
+): Promise<BundleCommandResult[]> {
+  const results: BundleCommandResult[] = [];
   for (const item of new Set(items)) {
     try {
       results.push({ name: item.name, ...(await work(item)) });

@@ -5,7 +5,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
-import { getRevisionFilesFolder, REPOSITORY_RECORD_FILE, ShedFolder } from '../../toolbox/shed/installed.js';
+import {
+  getShedRevisionFilesFolder,
+  SHED_INSTALL_RECORD_FILE,
+  ToolShedRepositoryStore,
+} from '../../toolbox/shed/installed.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { shortToolId, stripToolIdVersion } from '../../toolbox/tool-address.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
@@ -39,13 +43,13 @@ export async function stageCodeBundle(
   manifest: CodeBundleManifest,
   { staged, now }: { staged: string; now: number },
 ): Promise<StagedCodeBundle> {
-  const files = getRevisionFilesFolder(staged);
+  const files = getShedRevisionFilesFolder(staged);
   const record = manifest.kind === 'repository' && {
     ...manifest.repository,
     installedAt: now,
     fetchedBy: 'archive' as const,
   };
-  if (record) writeDurably(staged, REPOSITORY_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
+  if (record) writeDurably(staged, SHED_INSTALL_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
   const loaded = await loadTemporaryToolbox(
     local,
     record ? { folders: [], repositories: [{ ...record, files }] } : { folders: [staged] },
@@ -56,7 +60,7 @@ export async function stageCodeBundle(
   if (reason !== undefined) throw bundleErrors('invalid', { name, reason });
 
   const to = record
-    ? new ShedFolder(local.toolsFolder).revisionFolder(record)
+    ? new ToolShedRepositoryStore(local.toolsFolder).revisionFolder(record)
     : join(local.toolsFolder, `bundle-${shortenBundleId(id)}`);
   const findExisting = (tool: Tool) =>
     local.toolbox.tools().find((one) => one.id === tool.id && one.version === tool.version);

@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import { appendMissingTableRows } from '../../toolbox/data-tables/data-table-row.js';
 import { groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
-import { defineTables } from '../../toolbox/data-tables/sample-tables.js';
+import { defineMissingDataTables } from '../../toolbox/data-tables/sample-tables.js';
 import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import { bundleErrors } from './errors.js';
 import type { DataTableLines } from './held.js';
@@ -61,7 +61,7 @@ export function prepareDataTableLines(
   const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
   // The file suffix prevents a publisher from naming a table so that it writes to another table's `.loc` file.
   const definition = { ...plain, name: table, columns: new Map(manifest.columns), files: [`${table}.bundles.loc`] };
-  defineTables([definition], tablesPlace.folder, 'bundles', tablesPlace.adopted);
+  defineMissingDataTables([definition], tablesPlace.folder, 'bundles', tablesPlace.adopted);
   const isBeside = dirname(tables.definition(table)?.files[0] ?? '') === tablesPlace.folder;
   const root = isBeside ? join(HERE, relative(tablesPlace.folder, folder)) : folder;
   const lines = manifest.lines.map((line) =>

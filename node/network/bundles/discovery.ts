@@ -7,7 +7,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { checkBundle, type PublishedBundle, type SignedBundle } from '../../../protocol/trust/bundle.js';
+import { type PublishedBundle, type SignedBundle, verifyBundleSignature } from '../../../protocol/trust/bundle.js';
 import type { MemberList } from '../../../protocol/trust/members.js';
 import { BUNDLES_MAX, BUNDLES_PER_MESSAGE } from '../../../protocol/wire/limits.js';
 import type { LocalBundle, LocalBundleStore } from './held.js';
@@ -33,7 +33,7 @@ export interface BundleListPage {
   next?: string | undefined;
 }
 
-export interface BundlePeers {
+export interface BundlePeerClient {
   /** Returns the other members that are online and whose version supports bundles. */
   list(): BundlePeer[];
   onChange(listener: () => void): () => void;
@@ -52,7 +52,7 @@ export interface AvailableBundle extends PublishedBundle {
 }
 
 export interface BundleDiscoveryDeps {
-  peers: BundlePeers;
+  peers: BundlePeerClient;
   held: Pick<LocalBundleStore, 'servable'>;
   members: Pick<MemberList, 'network' | 'coordinator' | 'revocationOf'>;
   log: Logger;
@@ -92,7 +92,7 @@ export class BundleDiscovery {
     return bundles.flatMap((signed) => {
       try {
         const found = this.verified.getOrMake(`${signed.statement} ${signed.credential}`, () =>
-          checkBundle(signed, members),
+          verifyBundleSignature(signed, members),
         );
         return this.isRevoked(found) ? [] : [found];
       } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Fetches the files of one bundle by the blob protocol into a staging folder on the disk where they will stay. Verified chunks
- * survive a failure or a restart, and a later download of the same bundle fetches only the rest.
+ * Fetches the files of one bundle by the blob protocol into a staging folder on the disk where they will stay. Verified
+ * chunks survive a failure or a restart, and a later download of the same bundle fetches only the rest.
  */
 import { existsSync } from 'node:fs';
 import { chmod, copyFile, link, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';

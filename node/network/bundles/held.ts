@@ -11,7 +11,7 @@ import type { BlobFile, BlobId, BlobManifest } from '../../../protocol/blobs/blo
 import { blobErrors } from '../../../protocol/blobs/errors.js';
 import { computeBlobId, parseManifest } from '../../../protocol/blobs/manifest.js';
 import { hashBlobContent } from '../../../protocol/blobs/recover.js';
-import type { PublishedBlobs } from '../../../protocol/blobs/serve.js';
+import type { ServableExternalBlobs } from '../../../protocol/blobs/serve.js';
 import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -81,7 +81,7 @@ export async function hashFileInPlace(
   }
 }
 
-export class LocalBundleStore implements PublishedBlobs, LifecycleService {
+export class LocalBundleStore implements ServableExternalBlobs, LifecycleService {
   private readonly bundles = new Map<string, LocalBundle>();
   private readonly copies = new Map<BlobId, Map<HeldFile, string>>();
   /** Bundle files that were modified or removed, each with the modification time seen at the check. */

@@ -1,6 +1,7 @@
 /**
- * Installs and removes bundles. An installed bundle is an ordinary tool folder, Tool Shed revision or table line, and it appears
- * by one rename. Its record is written first, so the next start can complete or undo what a crash interrupted.
+ * Installs and removes bundles. An installed bundle is an ordinary tool folder, Tool Shed revision or table line, and
+ * it appears by one rename. Its record is written first, so the next start can complete or undo what a crash
+ * interrupted.
  */
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm, stat } from 'node:fs/promises';
@@ -14,8 +15,8 @@ import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { type BundleSummary, bundleSummary, type PublishedBundle } from '../../../protocol/trust/bundle.js';
-import { getRevisionFilesFolder, ShedFolder } from '../../toolbox/shed/installed.js';
-import { installRepositoryTables } from '../../toolbox/shed/repository-tables.js';
+import { getShedRevisionFilesFolder, ToolShedRepositoryStore } from '../../toolbox/shed/installed.js';
+import { installShedDataTables } from '../../toolbox/shed/repository-tables.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { formatToolVersion, stageCodeBundle } from './code-target.js';
@@ -176,7 +177,7 @@ export class BundleInstaller implements LifecycleService {
     await rm(staged, { recursive: true, force: true });
     const progress = { name: bundle.name, doneBytes: 0, totalBytes: bundle.bytes };
     const fetchFiles = () =>
-      download.files(manifest, getRevisionFilesFolder(staged), (bytes) => {
+      download.files(manifest, getShedRevisionFilesFolder(staged), (bytes) => {
         progress.doneBytes += bytes;
         onProgress(progress);
       });
@@ -193,7 +194,7 @@ export class BundleInstaller implements LifecycleService {
     if (await hasBundleReferenceData(local, manifest, signal)) return PRESENT;
     const to = join(local.tablesPlace.folder, 'bundles', bundle.id);
     const data = prepareDataTableLines(local, manifest, to);
-    await this.commit(fetched, files, { from: getRevisionFilesFolder(fetched.staged), to, data }, () =>
+    await this.commit(fetched, files, { from: getShedRevisionFilesFolder(fetched.staged), to, data }, () =>
       commitDataTableLines(local, manifest, data),
     );
     // Delete the staged hard links before computing the digest. Deleting them later would change the files' times and
@@ -224,7 +225,7 @@ export class BundleInstaller implements LifecycleService {
         manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortenBundleId(bundle.id) };
       const paths = files.map(({ path }) => path);
       code.notes.push(
-        ...installRepositoryTables(origin, getRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
+        ...installShedDataTables(origin, getShedRevisionFilesFolder(staged), paths, local.tablesPlace).notes,
       );
       await this.commit(fetched, files, code);
       await local.toolbox.reload();
@@ -241,7 +242,7 @@ export class BundleInstaller implements LifecycleService {
       if (lack) notes.push(`${tool.id} cannot run yet: ${lack}`);
     }
     for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
-      const revisions = await new ShedFolder(local.toolsFolder).revisionsOf(need);
+      const revisions = await new ToolShedRepositoryStore(local.toolsFolder).revisionsOf(need);
       if (revisions.length === 0)
         notes.push(`The bundle depends on ${bundleNames.repository(need)}, which is a separate bundle.`);
     }
@@ -280,7 +281,7 @@ export class BundleInstaller implements LifecycleService {
         installed,
       },
       json,
-      files.map((file) => ({ ...file, path: join(to, relative(from, getRevisionFilesFolder(staged)), file.path) })),
+      files.map((file) => ({ ...file, path: join(to, relative(from, getShedRevisionFilesFolder(staged)), file.path) })),
     );
     try {
       await createFoldersDurably(dirname(to));

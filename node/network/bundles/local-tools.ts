@@ -1,8 +1,8 @@
 /** The parts of the node's toolbox and data tables that publishing and installing use. */
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';
-import type { EnvironmentOutcome } from '../../toolbox/requirements/conda-create.js';
+import type { CondaEnvironmentResult } from '../../toolbox/requirements/conda-create.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../toolbox/toolbox.js';
 
@@ -10,13 +10,13 @@ export interface LocalToolboxAccess {
   datatypes: ToolboxDeps['datatypes'];
   toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
   tables: DataTables;
-  capabilities: Pick<ToolCapabilities, 'references' | 'refresh'>;
+  capabilities: Pick<RunRequirementChecker, 'references' | 'refresh'>;
   /** The folder of installed tools. */
   toolsFolder: string;
   /** Returns the configured tool folders (`tools.folders`). */
   toolFolders(): readonly string[];
   tablesPlace: Pick<DataTablesOptions, 'folder' | 'adopted'>;
-  createPrograms(tools: readonly Tool[], signal: AbortSignal): Promise<EnvironmentOutcome[]>;
+  createPrograms(tools: readonly Tool[], signal: AbortSignal): Promise<CondaEnvironmentResult[]>;
 }
 
 /** Loads wrappers without adding them to the node's toolbox. */

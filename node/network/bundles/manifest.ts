@@ -8,7 +8,7 @@ import { BLOB_BYTES_MAX, isBlobId } from '../../../protocol/blobs/manifest.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { BundleSummary } from '../../../protocol/trust/bundle.js';
-import { repositoryRecord } from '../../toolbox/shed/installed.js';
+import { shedInstallRecordSchema } from '../../toolbox/shed/installed.js';
 import { tryParseShedOrigin } from '../../toolbox/shed/names.js';
 import { bundleErrors } from './errors.js';
 import { bundleNames } from './names.js';
@@ -54,7 +54,7 @@ const manifestSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('tool'), tools: z.array(tool).min(1).max(1000), files }),
   z.strictObject({
     kind: z.literal('repository'),
-    repository: repositoryRecord
+    repository: shedInstallRecordSchema
       .omit({ installedAt: true, fetchedBy: true, section: true })
       .refine(
         ({ shed, needs }) => [shed, ...needs.map((need) => need.shed)].every((one) => tryParseShedOrigin(one) === one),

@@ -8,7 +8,7 @@ import { bundleErrors } from './errors.js';
 import { type HashedFile, hashFileInPlace, type LocalBundle, type LocalBundleStore } from './held.js';
 import type { BundleProgressListener } from './installer.js';
 import { summarizeBundleManifest, validateBundleManifest } from './manifest.js';
-import type { BundleDraft, BundleSource } from './sources.js';
+import type { BundleDraft, PublishableBundleSource } from './sources.js';
 
 export interface BundlePublisherDeps {
   held: LocalBundleStore;
@@ -27,7 +27,7 @@ export async function getBundleDraftSize({ files }: BundleDraft): Promise<number
  */
 export async function publishBundle(
   { held, sign }: BundlePublisherDeps,
-  source: BundleSource,
+  source: PublishableBundleSource,
   onProgress: BundleProgressListener,
   signal: AbortSignal,
 ): Promise<LocalBundle> {
@@ -50,7 +50,7 @@ export async function publishBundle(
 }
 
 async function buildManifest(
-  { name, draft: makeDraft }: BundleSource,
+  { name, draft: makeDraft }: PublishableBundleSource,
   onProgress: BundleProgressListener,
   signal: AbortSignal,
 ) {

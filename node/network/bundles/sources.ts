@@ -8,18 +8,18 @@ import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path'
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import {
+  DATA_TABLE_ROW_FILES_MAX,
   type DataTableRow,
   groupRowsByKey,
   listTableRowFiles,
-  TABLE_ROW_FILES_MAX,
 } from '../../toolbox/data-tables/line-files.js';
 import { SAMPLE_TABLE_CONFIG_NAME } from '../../toolbox/data-tables/sample-tables.js';
-import { type InstalledRepository, ShedFolder } from '../../toolbox/shed/installed.js';
+import { type InstalledShedRepository, ToolShedRepositoryStore } from '../../toolbox/shed/installed.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import { listToolDigestFiles } from '../../toolbox/tool-digest.js';
 import { findCommonParentFolder, listInstallableFiles, planWrapperInstall } from '../../toolbox/wrapper/install.js';
-import { getImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
+import { getMacroImportRootFolder, isOutsideFolder } from '../../toolbox/wrapper/sources.js';
 import { isWrapperName } from '../../toolbox/wrapper/tool-folder.js';
 import { bundleErrors } from './errors.js';
 import { type LocalToolboxAccess, loadTemporaryToolbox } from './local-tools.js';
@@ -38,7 +38,7 @@ export interface BundleDraft {
   head(signal: AbortSignal): Promise<WithoutFiles<BundleManifest>>;
 }
 
-export interface BundleSource {
+export interface PublishableBundleSource {
   name: string;
   /** Other names that select this source. A repository can be selected by any of its tools. */
   aliases: string[];
@@ -53,9 +53,9 @@ export interface BundleSource {
 
 const TEST_DATA = /(?:^|\/)test[-_]data\//;
 
-export async function listBundleSources(local: LocalToolboxAccess): Promise<BundleSource[]> {
+export async function listBundleSources(local: LocalToolboxAccess): Promise<PublishableBundleSource[]> {
   const tools = local.toolbox.tools();
-  const repositories = await new ShedFolder(local.toolsFolder).all();
+  const repositories = await new ToolShedRepositoryStore(local.toolsFolder).all();
   const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
   return [
     ...repositories.map((repository) => repositorySource(repository, tools)),
@@ -69,7 +69,7 @@ export async function listBundleSources(local: LocalToolboxAccess): Promise<Bund
   ];
 }
 
-function repositorySource(installed: InstalledRepository, tools: readonly Tool[]): BundleSource {
+function repositorySource(installed: InstalledShedRepository, tools: readonly Tool[]): PublishableBundleSource {
   const { shed, owner, name, revision, number, needs, files: folder } = installed;
   const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
   return {
@@ -89,7 +89,7 @@ function repositorySource(installed: InstalledRepository, tools: readonly Tool[]
  * Returns the bundle source for one tool: the files that `tool install` would copy and that its scripts name, without
  * unrelated tools.
  */
-function toolSource(local: LocalToolboxAccess, tool: Tool): BundleSource {
+function toolSource(local: LocalToolboxAccess, tool: Tool): PublishableBundleSource {
   const name = bundleNames.tool(tool);
   const draft = async (): Promise<BundleDraft> => {
     const folder = dirname(tool.file);
@@ -117,7 +117,7 @@ function toolSource(local: LocalToolboxAccess, tool: Tool): BundleSource {
 function getImportRoot({ toolsFolder, toolFolders }: LocalToolboxAccess, wrapper: string): string {
   if (!isOutsideFolder(toolsFolder, wrapper)) return toolsFolder;
   const configured = toolFolders().find((one) => !isOutsideFolder(one, dirname(wrapper)));
-  return getImportRootFolder(configured ?? dirname(wrapper), 'folder');
+  return getMacroImportRootFolder(configured ?? dirname(wrapper), 'folder');
 }
 
 function managerFilesIn(folder: string): string[] {
@@ -150,7 +150,7 @@ function dataSource(
   table: DataTable,
   key: string,
   given: readonly DataTableRow[],
-): BundleSource {
+): PublishableBundleSource {
   const name = bundleNames.data(table.name, key);
   const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
   const draft = async (): Promise<BundleDraft> => {
@@ -158,7 +158,7 @@ function dataSource(
     const lines: DataBundleManifest['lines'] = [];
     for (const [index, line] of given.entries()) {
       const found = await listTableRowFiles(table, line);
-      if (found === undefined) throw refuse(`it has more than ${TABLE_ROW_FILES_MAX} files`);
+      if (found === undefined) throw refuse(`it has more than ${DATA_TABLE_ROW_FILES_MAX} files`);
       const fields = line.map((field, column) => {
         if (!isAbsolute(field)) return field;
         const own = found.filter((file) => file.column === column).map(({ path }) => path);

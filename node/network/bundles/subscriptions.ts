@@ -14,7 +14,7 @@ import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { PublishedBundle } from '../../../protocol/trust/bundle.js';
 import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
-import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeers } from './discovery.js';
+import type { AvailableBundle, BundleDiscovery, BundlePeer, BundlePeerClient } from './discovery.js';
 import type { LocalBundle, LocalBundleStore } from './held.js';
 import {
   type BundleInstaller,
@@ -59,7 +59,7 @@ export interface BundleSubscriberDeps {
   held: Pick<LocalBundleStore, 'all' | 'get'>;
   installer: Pick<BundleInstaller, 'install' | 'abandon' | 'problemOf'>;
   discovery: Pick<BundleDiscovery, 'search' | 'isRevoked'>;
-  peers: Pick<BundlePeers, 'list' | 'onChange'>;
+  peers: Pick<BundlePeerClient, 'list' | 'onChange'>;
   /** Whether this node is serving, as opposed to draining. */
   isServing(): boolean;
   clock: Clock;
@@ -193,8 +193,8 @@ export class BundleSubscriber implements LifecycleService {
   }
 
   /**
-   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `resetAttempts` resets earlier
-   * attempts.
+   * Adds installation candidates, smallest first so that tools do not wait behind a genome. `resetAttempts` resets
+   * earlier attempts.
    */
   private addCandidates(bundles: readonly AvailableBundle[], resetAttempts = false): void {
     for (const bundle of smallestFirst(bundles)) {

@@ -3,7 +3,7 @@
  * users.
  */
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { DrainGate } from './gate.js';
+import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
@@ -14,7 +14,7 @@ export class AnnounceDrainStep implements NodeDrainStep {
   constructor(
     private readonly deps: {
       handover: Pick<CoordinatorDrainApi, 'announce'>;
-      gate: DrainGate;
+      gate: DrainIncomingDataGate;
       /**
        * Starts the drain's replication at the announcement, with the number of copies that the coordinator requires.
        */

@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { BundleDiscovery, BundlePeer, BundlePeers } from '../bundles/discovery.js';
+import type { BundleDiscovery, BundlePeer, BundlePeerClient } from '../bundles/discovery.js';
 import type { LocalBundle, LocalBundleStore } from '../bundles/held.js';
 import { type DrainStepContext, type DrainStepResult, getDrainStepDeadline, type NodeDrainStep } from './step.js';
 
@@ -26,7 +26,7 @@ const LISTED_MAX = 20;
 export interface DrainBundleServices {
   held: Pick<LocalBundleStore, 'all'>;
   discovery: Pick<BundleDiscovery, 'offer'>;
-  peers: Pick<BundlePeers, 'list'>;
+  peers: Pick<BundlePeerClient, 'list'>;
 }
 
 /** A bundle that no serving member has. */

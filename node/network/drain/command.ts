@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import type { ControlHandler } from '../../../protocol/runtime/control.js';
+import type { ControlCommandHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { formatUnreplicatedBundles } from './bundles.js';
@@ -12,7 +12,7 @@ import type { Drain, DrainOutcome } from './drain.js';
 import { drainErrors } from './errors.js';
 import { formatDrainPlan } from './plan.js';
 import type { DrainProcedure } from './procedure.js';
-import { formatUnsafeDataSummary } from './report.js';
+import { formatUnderReplicatedData } from './report.js';
 
 export interface DrainCommandResponse extends Record<string, unknown> {
   text: string[];
@@ -34,7 +34,7 @@ export interface DrainCommandDeps {
   receiptPath: string;
 }
 
-export function drainCommand({ drain, leaving: current, receiptPath }: DrainCommandDeps): ControlHandler {
+export function drainCommand({ drain, leaving: current, receiptPath }: DrainCommandDeps): ControlCommandHandler {
   return async (args, progress, signal): Promise<DrainCommandResponse> => {
     const { data, problem } = validateWithSchema(argumentsSchema, args);
     if (problem !== undefined) throw drainErrors('bad-arguments', { reason: formatSchemaProblem(problem) });
@@ -115,7 +115,7 @@ async function toResponse(
           'The drain deadline passed before all data was safe on other nodes.',
           ...(outcome.unsafe === undefined
             ? ["The coordinator has not verified any copies yet, so none of this node's data counts as safe."]
-            : formatUnsafeDataSummary(outcome.unsafe)),
+            : formatUnderReplicatedData(outcome.unsafe)),
           `The node is ${outcome.doing}.`,
           ...(outcome.waiting === undefined ? [] : [`Waiting: ${outcome.waiting}`]),
           outcome.abandoned

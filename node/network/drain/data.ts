@@ -15,12 +15,12 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { formatBytes, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import {
   type BlobTransferChannel,
-  createLocalOnlyDomainLookup,
-  createServingDomainLookup,
+  createLocalOnlyFailureDomainLookup,
+  createServingFailureDomainLookup,
   findHolder,
   type HolderList,
   isHolderReachable,
@@ -31,7 +31,7 @@ import {
 import { isWithinTimeWindow } from '../replication/hours.js';
 import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
-import type { UnsafeDataSummary, UnsafeInventoryItem } from './handover.js';
+import type { UnderReplicatedDataSummary, UnderReplicatedInventoryItem } from './handover.js';
 import { explainTooFewAllowedHolders } from './restrictions.js';
 import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 
@@ -86,7 +86,7 @@ export class DataDrainStep implements NodeDrainStep {
   readonly say = 'copying data to other nodes';
   readonly bar = 'copying';
   private readonly wakeup: WakeupSignal;
-  private readonly suspects = new Map<string, UnsafeInventoryItem>();
+  private readonly suspects = new Map<string, UnderReplicatedInventoryItem>();
   /** The reason why placement rules block replication of the blobs that last lacked copies, if they do. */
   private restriction: string | undefined;
   /** Whether the coordinator's list of under-replicated items was truncated, so that all blobs must be rechecked. */
@@ -122,7 +122,7 @@ export class DataDrainStep implements NodeDrainStep {
    * Schedules a recheck of the items for which the coordinator found too few copies, whatever the ledger records. If
    * its list is truncated, all blobs are rechecked.
    */
-  distrust({ objects, first }: Pick<UnsafeDataSummary, 'objects' | 'first'>): void {
+  distrust({ objects, first }: Pick<UnderReplicatedDataSummary, 'objects' | 'first'>): void {
     for (const item of first) this.suspects.set(`${item.kind} ${item.id}`, item);
     this.suspectsAll = objects > first.length;
   }
@@ -201,7 +201,7 @@ export class DataDrainStep implements NodeDrainStep {
     for (;;) {
       const gone = blobs.damaged().filter(({ id }) => named.has(id));
       if (gone.length === 0) return undefined;
-      const domainOf = createServingDomainLookup(this.deps.holders);
+      const domainOf = createServingFailureDomainLookup(this.deps.holders);
       const found = new Map<BlobId, Set<string>>(gone.map(({ id }) => [id, new Set()]));
       const asked = gone.map(({ id }) => id);
       for (const { peer, held } of await this.queryHolders(asked, signal)) {
@@ -286,7 +286,7 @@ export class DataDrainStep implements NodeDrainStep {
       try {
         for (let first = 0; first < ids.length; first += QUERY_BATCH_SIZE) {
           const asked = ids.slice(first, first + QUERY_BATCH_SIZE);
-          const { storeId, held } = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
+          const { storeId, held } = await runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
             lane.have(peer, asked, limit),
           );
           responses.push({ peer, storeId, asked, held });
@@ -355,7 +355,7 @@ export class DataDrainStep implements NodeDrainStep {
       if (domains.size >= this.wanted) return;
       if (domains.has(domain)) continue;
       try {
-        await within(clock, OFFER_TIMEOUT_MS, signal, (limit) => offerAccount(peer, account, limit));
+        await runWithTimeout(clock, OFFER_TIMEOUT_MS, signal, (limit) => offerAccount(peer, account, limit));
         domains.add(domain);
       } catch (error) {
         signal.throwIfAborted();
@@ -381,13 +381,13 @@ export class DataDrainStep implements NodeDrainStep {
     const tracked = await this.deps.ledger.find(blobs);
     const { holders, blobRules } = this.deps;
     const rules = await blobRules?.of(blobs);
-    const domainOf = createServingDomainLookup(holders);
+    const domainOf = createServingFailureDomainLookup(holders);
     const lacking = blobs.filter((blob) => {
       const one = tracked.get(blob);
       const localTo = rules?.get(blob)?.localTo;
       if (one === undefined) return true;
       if (localTo !== undefined)
-        return getConfirmedFailureDomains(one, createLocalOnlyDomainLookup(holders, localTo)).size === 0;
+        return getConfirmedFailureDomains(one, createLocalOnlyFailureDomainLookup(holders, localTo)).size === 0;
       return getConfirmedFailureDomains(one, domainOf).size < this.wanted;
     });
     if (rules?.size && lacking.length > 0)
@@ -421,7 +421,7 @@ export class DataDrainStep implements NodeDrainStep {
 }
 
 export function createFailureDomainLookup(holders: HolderList, own: string): (peer: string) => string | undefined {
-  return createServingDomainLookup({
+  return createServingFailureDomainLookup({
     domain: own,
     list: () => holders.list(),
     get: (peer) => findHolder(holders, peer),

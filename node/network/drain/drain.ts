@@ -16,15 +16,15 @@ import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { startDeadline, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout, startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { drainErrors } from './errors.js';
-import type { UnsafeDataSummary } from './handover.js';
+import type { UnderReplicatedDataSummary } from './handover.js';
 import { DrainJournal, type DrainJournalRecord } from './journal.js';
 import type { DrainProcedure } from './procedure.js';
-import { PAGE_IDLE_WAIT_MS_MAX } from './quiet.js';
+import { BROWSER_IDLE_WAIT_MS_MAX } from './quiet.js';
 import type { DrainReceiptStore } from './receipt-file.js';
 import type { DrainProgress, DrainStatus } from './report.js';
 import { type DrainRunnerDeps, reapplyDrainRestrictions, runDrainSteps } from './run-steps.js';
@@ -48,7 +48,7 @@ export type DrainOutcome =
    */
   | {
       is: 'unsafe';
-      unsafe: UnsafeDataSummary | undefined;
+      unsafe: UnderReplicatedDataSummary | undefined;
       doing: string;
       waiting: string | undefined;
       abandoned: boolean;
@@ -60,7 +60,7 @@ export type DrainOutcome =
 /** How the process should exit after a drain. `safe` is false if the drain was abandoned, which is a failure. */
 export interface DrainExitStatus {
   safe: boolean;
-  unsafe?: UnsafeDataSummary;
+  unsafe?: UnderReplicatedDataSummary;
 }
 
 export interface DrainDeps {
@@ -348,7 +348,7 @@ export class Drain implements LifecycleService {
     this.view.clear();
     if (this.current !== 'drained') this.transition('drained');
     this.outcomes.tell({ is: 'drained', receipt });
-    const limit = startDeadline(this.deps.clock, PAGE_IDLE_WAIT_MS_MAX, signal);
+    const limit = startDeadline(this.deps.clock, BROWSER_IDLE_WAIT_MS_MAX, signal);
     await this.deps
       .quiet(limit.signal)
       .catch((error: unknown) => {
@@ -371,7 +371,7 @@ export class Drain implements LifecycleService {
 
   private async notifyCancelled(leaving: DrainProcedure): Promise<void> {
     try {
-      await within(this.deps.clock, CANCEL_MS, undefined, (limit) => leaving.cancel(limit));
+      await runWithTimeout(this.deps.clock, CANCEL_MS, undefined, (limit) => leaving.cancel(limit));
     } catch (error) {
       // Only log the failure: the coordinator also learns of the cancellation from the next heartbeat.
       this.deps.logger.warn(

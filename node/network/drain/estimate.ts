@@ -1,6 +1,6 @@
 /** Estimates how long a drain's replication takes under the configured bandwidth limit and hours. */
 import { formatBytes, formatDuration } from '../../../protocol/runtime/text/amounts.js';
-import { getWindowedDurationMs } from '../replication/hours.js';
+import { getCompletionMsInDailyWindow } from '../replication/hours.js';
 import type { ReplicationBandwidthLimits } from '../replication/rate-limiter.js';
 
 export interface EffectiveReplicationLimits extends ReplicationBandwidthLimits {
@@ -47,7 +47,7 @@ export function estimateReplicationTime(
   const msOf = (bytes: number) => (bytesPerSecond ? Math.ceil((bytes * 1000) / bytesPerSecond) : Math.min(1, bytes));
   const [firstMs, furtherMs] = [msOf(first), msOf(further)];
   const waitMs =
-    hours === null ? 0 : getWindowedDurationMs(hours, new Date(limits.at + firstMs), furtherMs) - furtherMs;
+    hours === null ? 0 : getCompletionMsInDailyWindow(hours, new Date(limits.at + firstMs), furtherMs) - furtherMs;
   const isKnown = bytesPerSecond !== null || first + further === 0;
   const times = isKnown ? { ms: firstMs + furtherMs + waitMs, firstMs } : { ms: null, firstMs: null };
   return { ...times, bytesPerSecond, basis, waitMs, hours };

@@ -6,13 +6,13 @@ import type { AccountHandoverControl } from '../homes/hand-over.js';
 import type { AccountsDrainStep } from './accounts.js';
 import { runOrReannounceDrain } from './announce.js';
 import { drainErrors } from './errors.js';
-import type { DrainGate } from './gate.js';
+import type { DrainIncomingDataGate } from './gate.js';
 import { countRemainingJobWork } from './jobs.js';
 import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js';
 import type { DrainJobControl } from './uploads.js';
 
-export interface FreezeDrainStepDeps {
-  gate: DrainGate;
+export interface StopWritesDrainStepDeps {
+  gate: DrainIncomingDataGate;
   accounts: Pick<AccountsDrainStep, 'handOver' | 'local'>;
   homes: Pick<AccountHandoverControl, 'seal'>;
   /** Lists the accounts whose logs this node can still append to. */
@@ -20,11 +20,11 @@ export interface FreezeDrainStepDeps {
   jobs: Pick<DrainJobControl, 'running' | 'uploadsLeft' | 'undelivered'>;
 }
 
-export class FreezeDrainStep implements NodeDrainStep {
+export class StopWritesDrainStep implements NodeDrainStep {
   readonly name = 'freeze';
   readonly say = 'making this node read-only';
 
-  constructor(private readonly deps: FreezeDrainStepDeps) {}
+  constructor(private readonly deps: StopWritesDrainStepDeps) {}
 
   async begin(): Promise<void> {
     this.deps.gate.freeze();

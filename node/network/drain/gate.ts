@@ -5,7 +5,7 @@
  */
 export type IncomingDataKind = 'accounts' | 'replicas' | 'entries';
 
-export class DrainGate {
+export class DrainIncomingDataGate {
   private level: 'open' | 'closing' | 'frozen' = 'open';
 
   close(): void {

@@ -2,20 +2,20 @@
  * The interface through which a drain calls the coordinator, implemented in peers/handover-client.ts. Every call can be
  * retried.
  */
-import type { InventoryComparisonResponse, InventoryItem } from '../../../protocol/calls/handover.js';
+import type { DrainInventoryItem, InventoryComparisonResponse } from '../../../protocol/calls/handover.js';
 import type { AssignedHomeNode } from '../homes/hand-over.js';
 
-export interface UnsafeInventoryItem {
-  kind: InventoryItem['kind'];
+export interface UnderReplicatedInventoryItem {
+  kind: DrainInventoryItem['kind'];
   id: string;
   reason: string;
 }
 
-export interface UnsafeDataSummary {
+export interface UnderReplicatedDataSummary {
   objects: number;
   bytes: number;
   /** The first items that have too few copies. The list may be shorter than the total in `objects`. */
-  first: UnsafeInventoryItem[];
+  first: UnderReplicatedInventoryItem[];
 }
 
 /**
@@ -32,7 +32,7 @@ export interface CoordinatorDrainApi {
     signal: AbortSignal,
   ): Promise<{ copies: number; domains: number; accounts: number }>;
   rehome(account: string, signal: AbortSignal): Promise<AssignedHomeNode>;
-  inventory(page: number, items: readonly InventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
+  inventory(page: number, items: readonly DrainInventoryItem[], last: boolean, signal: AbortSignal): Promise<number>;
   /**
    * Starts verifying the inventory against the holders, and returns the progress. A higher `round` rechecks items that
    * lacked copies.

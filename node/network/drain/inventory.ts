@@ -7,10 +7,10 @@
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { MerkleTree } from '../../../protocol/blobs/inventory.js';
 import {
-  formatInventoryLine,
+  type DrainInventoryItem,
   INVENTORY_ITEMS_MAX,
   INVENTORY_PAGE_MAX,
-  type InventoryItem,
+  toInventoryMerkleLeaf,
 } from '../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -24,16 +24,16 @@ import type { DrainStepContext, DrainStepResult, NodeDrainStep } from './step.js
 /** Maximum JSON size of an inventory page: half the message limit, to leave space for framing. */
 const PAGE_BYTES_MAX = PROTOCOL_LIMITS.handover.messageBytesMax / 2;
 
-export interface InventorySource {
+export interface DrainInventorySource {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   blobs: Pick<BlobStore, 'list' | 'damaged'>;
 }
 
 /** Yields the node's inventory: all accounts, then all blobs, each sorted by id. */
 export async function* listDrainInventory(
-  { log, blobs }: InventorySource,
+  { log, blobs }: DrainInventorySource,
   signal?: AbortSignal,
-): AsyncGenerator<InventoryItem, void, undefined> {
+): AsyncGenerator<DrainInventoryItem, void, undefined> {
   const accounts: string[] = [];
   for await (const id of log.accounts()) accounts.push(id);
   for (const id of accounts.sort()) {
@@ -60,11 +60,11 @@ export async function* listDrainInventory(
 
 /** Splits inventory items into pages. Always yields a final page with `last` set, even for an empty inventory. */
 export async function* paginateInventory(
-  items: AsyncIterable<InventoryItem> | Iterable<InventoryItem>,
+  items: AsyncIterable<DrainInventoryItem> | Iterable<DrainInventoryItem>,
   { itemsMax = INVENTORY_PAGE_MAX, bytesMax = PAGE_BYTES_MAX }: { itemsMax?: number; bytesMax?: number } = {},
-): AsyncGenerator<{ page: number; items: InventoryItem[]; last: boolean }, void, undefined> {
+): AsyncGenerator<{ page: number; items: DrainInventoryItem[]; last: boolean }, void, undefined> {
   let page = 0;
-  let pageItems: InventoryItem[] = [];
+  let pageItems: DrainInventoryItem[] = [];
   let bytes = 0;
   for await (const item of items) {
     const size = JSON.stringify(item).length + 1;
@@ -85,9 +85,9 @@ export async function* paginateInventory(
  * @throws `drain/away`
  */
 async function* withPlacement(
-  all: AsyncIterable<InventoryItem>,
+  all: AsyncIterable<DrainInventoryItem>,
   blobRules: BlobPlacementRules | undefined,
-): AsyncIterable<InventoryItem> {
+): AsyncIterable<DrainInventoryItem> {
   if (blobRules === undefined || blobRules.policy.isUnused) return yield* all;
   for await (const { items } of paginateInventory(all)) {
     const rules = await blobRules.of(items.filter(({ kind }) => kind === 'blob').map(({ id }) => id));
@@ -105,7 +105,7 @@ export class InventoryDrainStep implements NodeDrainStep {
   private sent: string | undefined;
 
   constructor(
-    private readonly deps: InventorySource & {
+    private readonly deps: DrainInventorySource & {
       handover: Pick<CoordinatorDrainApi, 'inventory'>;
       blobRules?: BlobPlacementRules | undefined;
     },
@@ -159,7 +159,7 @@ export class InventoryDrainStep implements NodeDrainStep {
     for await (const item of listDrainInventory(this.deps, signal)) {
       objects += 1;
       if (objects > this.options.itemsMax) throw handoverErrors('inventory-too-large', { max: this.options.itemsMax });
-      tree.add(formatInventoryLine(item));
+      tree.add(toInventoryMerkleLeaf(item));
     }
     return { root: tree.rootHex(), objects };
   }

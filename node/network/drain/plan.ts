@@ -7,7 +7,7 @@ import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.js';
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import { createServingDomainLookup, type HolderList, listServingHolders } from '../replication/holders.js';
+import { createServingFailureDomainLookup, type HolderList, listServingHolders } from '../replication/holders.js';
 import { getConfirmedFailureDomains, type Ledger } from '../replication/ledger.js';
 import { formatUnreplicatedBundles, type UnreplicatedBundle } from './bundles.js';
 import {
@@ -18,7 +18,7 @@ import {
 } from './estimate.js';
 import { formatLinkedFilesSummary, type LinkedFilesSummary } from './linked-files.js';
 import { findDrainPlacementBlockers } from './restrictions.js';
-import { type DrainCoverageGaps, formatDrainCoverageGaps } from './unserved.js';
+import { type DrainToolCoverageGaps, formatDrainToolCoverageGaps } from './unserved.js';
 
 export interface BlobCountAndSize {
   blobs: number;
@@ -45,7 +45,7 @@ export interface DrainPlan {
   /** The files that datasets link to in place on this machine, which are never copied to other nodes. */
   staying: LinkedFilesSummary;
   /** The tools, genomes and users that no other node can serve. Null if the coordinator could not be queried. */
-  unserved?: DrainCoverageGaps | null | undefined;
+  unserved?: DrainToolCoverageGaps | null | undefined;
   copies: number;
   domains: number;
   bytesPerSecond: number | null;
@@ -86,7 +86,7 @@ export async function planDrain(
   const terms = await deps.terms();
   const wanted = terms?.copies ?? known;
   const copies = Math.min(acceptCopies ?? wanted, wanted);
-  const domainOf = createServingDomainLookup(deps.holders);
+  const domainOf = createServingFailureDomainLookup(deps.holders);
   const serving = listServingHolders(deps.holders);
   const domains = terms?.domains ?? new Set(serving.map((holder) => holder.domain)).size;
   const accounts = { home: 0, held: 0 };
@@ -175,7 +175,7 @@ export function formatDrainPlan(plan: DrainPlan): string[] {
     `Copies required: ${copies}; other institutions and repositories available: ${domains}`,
   ];
   lines.push(...formatLinkedFilesSummary(plan.staying));
-  if (plan.unserved !== undefined) lines.push(...formatDrainCoverageGaps(plan.unserved));
+  if (plan.unserved !== undefined) lines.push(...formatDrainToolCoverageGaps(plan.unserved));
   lines.push(...formatUnreplicatedBundles(plan.bundles ?? [], 'before'));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
   else if (estimateMs !== null && bytesPerSecond !== null) {

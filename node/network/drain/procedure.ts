@@ -9,7 +9,7 @@ import type { BlobPlacementRules } from '../../../protocol/placement/blob-rules.
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountHandoverControl } from '../homes/hand-over.js';
 import { type BlobTransferChannel, excludeOfflineHolders, type HolderList } from '../replication/holders.js';
 import type { Ledger } from '../replication/ledger.js';
@@ -18,8 +18,8 @@ import { AccountsDrainStep } from './accounts.js';
 import { AnnounceDrainStep } from './announce.js';
 import { BundlesDrainStep, type DrainBundleServices } from './bundles.js';
 import { DataDrainStep, type DrainReplicationControl } from './data.js';
-import { FreezeDrainStep } from './freeze.js';
-import type { DrainGate } from './gate.js';
+import { StopWritesDrainStep } from './freeze.js';
+import type { DrainIncomingDataGate } from './gate.js';
 import type { CoordinatorDrainApi } from './handover.js';
 import { InventoryDrainStep } from './inventory.js';
 import { JobsDrainStep } from './jobs.js';
@@ -38,7 +38,7 @@ export interface DrainProcedureDeps {
   handover: CoordinatorDrainApi;
   bundles?: DrainBundleServices | undefined;
   references?: PendingReferenceDigests;
-  gate: DrainGate;
+  gate: DrainIncomingDataGate;
   uploads: DrainUploadControl;
   jobs: DrainJobControl & { counts(): { queued: number; running: number } };
   homes: AccountHandoverControl;
@@ -115,7 +115,7 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
     new UploadsDrainStep({ uploads, jobs, references: deps.references, clock }, times),
     accounts,
     new JobsDrainStep({ uploads, jobs, clock }, times),
-    new FreezeDrainStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
+    new StopWritesDrainStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
     data,
     inventory,
     new ReceiptDrainStep({
@@ -142,7 +142,8 @@ export function createDrainProcedure(deps: DrainProcedureDeps, options: DrainPro
           jobs,
           staying: deps.staying,
           blobRules: deps.blobRules,
-          terms: () => within(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
+          terms: () =>
+            runWithTimeout(clock, REQUIREMENTS_TIMEOUT_MS, signal, (limit) => fetchRequirements(handover, limit)),
           bytesPerSecond: () => deps.copies.bytesPerSecond(),
         },
         {

@@ -15,7 +15,7 @@ export interface DrainReceiptStore {
   readonly path: string;
 }
 
-export class ReceiptFile implements DrainReceiptStore {
+export class DrainReceiptFile implements DrainReceiptStore {
   constructor(private readonly folder: Pick<DataFolder, 'path' | 'file'>) {}
 
   get path(): string {

@@ -5,7 +5,7 @@
  * it is from this coordinator, for this node and this inventory.
  */
 import { z } from 'zod';
-import { type InventoryComparisonResponse, RECEIPT_KIND } from '../../../protocol/calls/handover.js';
+import { DRAIN_RECEIPT_TOKEN_KIND, type InventoryComparisonResponse } from '../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -43,7 +43,7 @@ export function verifyOwnDrainReceipt(
   const invalid = (reason: string, cause?: unknown) => handoverErrors('receipt-invalid', { reason }, { cause });
   let read: { payload: VerifiedDrainReceipt; signer: string };
   try {
-    read = verifySignedToken(text.trim(), RECEIPT_KIND, receiptFieldsSchema);
+    read = verifySignedToken(text.trim(), DRAIN_RECEIPT_TOKEN_KIND, receiptFieldsSchema);
   } catch (cause) {
     throw invalid('it is incomplete, changed, or not a receipt', cause);
   }

@@ -1,7 +1,7 @@
 /** A drain's status and progress, as shown by the `drain` and `status` commands and on the operator's page. */
 
 import { formatBytes, formatDuration, pluralise } from '../../../protocol/runtime/text/amounts.js';
-import type { UnsafeDataSummary } from './handover.js';
+import type { UnderReplicatedDataSummary } from './handover.js';
 import type { RemainingDrainWork } from './step.js';
 
 export interface DrainStatus {
@@ -20,7 +20,7 @@ export interface DrainStatus {
   estimateMs: number | null;
   /** The reason why the drain is currently blocked, if it is. */
   waiting: string | null;
-  unsafe: UnsafeDataSummary | null;
+  unsafe: UnderReplicatedDataSummary | null;
   receipt: string | null;
   text: string[];
 }
@@ -69,12 +69,12 @@ export function formatDrainStatus(status: Omit<DrainStatus, 'text'>, left: Remai
   const more = describeRemainingDrainWork(left, status.bytesPerSecond ?? undefined);
   if (more !== undefined) lines.push(`  ${more}.`);
   if (status.waiting !== null) lines.push(`  Waiting: ${status.waiting}`);
-  if (status.unsafe !== null) lines.push(...formatUnsafeDataSummary(status.unsafe));
+  if (status.unsafe !== null) lines.push(...formatUnderReplicatedData(status.unsafe));
   if (status.overdue) lines.push('  The deadline has passed; the drain continues.');
   return lines;
 }
 
-export function formatUnsafeDataSummary({ objects, bytes, first }: UnsafeDataSummary): string[] {
+export function formatUnderReplicatedData({ objects, bytes, first }: UnderReplicatedDataSummary): string[] {
   const lines = [`Not safe elsewhere yet: ${pluralise(objects, 'object')}, ${formatBytes(bytes)}.`];
   for (const { kind, id, reason } of first.slice(0, LISTED_MAX)) lines.push(`  ${kind} ${id}: ${reason}`);
   if (objects > Math.min(first.length, LISTED_MAX)) {

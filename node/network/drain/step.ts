@@ -1,6 +1,6 @@
 /** Defines a drain step: a condition that must be established before the next step can begin. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { UnsafeDataSummary } from './handover.js';
+import type { UnderReplicatedDataSummary } from './handover.js';
 
 export interface RemainingDrainWork {
   objects: number;
@@ -23,7 +23,7 @@ export interface DrainStepContext {
   readonly since: number;
   report(left: RemainingDrainWork): void;
   /** Reports the data for which the coordinator found too few copies. Undefined means that none is known. */
-  unsafe(unsafe: UnsafeDataSummary | undefined): void;
+  unsafe(unsafe: UnderReplicatedDataSummary | undefined): void;
 }
 
 export type DrainStepResult =

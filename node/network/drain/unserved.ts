@@ -2,15 +2,15 @@
 import {
   fingerprintRequirement,
   type RequirementFingerprint,
-  stripCodeFingerprint,
+  withoutToolCodeFingerprint,
 } from '../../../protocol/account/catalog.js';
 import {
   describeRunRequirement,
-  LOCAL_DIGEST_PREFIX,
-  type ReferenceDataEntry,
+  NODE_LOCAL_DIGEST_PREFIX,
+  type RequiredDataTableRow,
   type RunRequirement,
 } from '../../../protocol/account/needs.js';
-import { ACCOUNTS_PER_CALL_MAX, REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { CATALOG_ACCOUNTS_PER_CALL_MAX, REQUIREMENTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 
 interface UnservedUser<N> {
@@ -20,9 +20,9 @@ interface UnservedUser<N> {
   needs: N[];
 }
 
-export interface DrainCoverageGaps {
+export interface DrainToolCoverageGaps {
   tools: { id: string; version: string }[];
-  references: ReferenceDataEntry[];
+  references: RequiredDataTableRow[];
   users: UnservedUser<RunRequirement>[];
   /** Number of serving nodes that do not advertise their tools, and are assumed to have none. */
   unknownNodes: number;
@@ -38,15 +38,17 @@ export interface ToolCoverageQueries {
 
 const LINES_PER_LIST_MAX = 50;
 
-export async function findDrainCoverageGaps(
+export async function findDrainToolCoverageGaps(
   coordinator: ToolCoverageQueries,
   local: { capabilities: readonly RunRequirement[]; accounts: readonly string[] },
   signal?: AbortSignal,
-): Promise<DrainCoverageGaps> {
-  const known = new Map(local.capabilities.map((need) => [stripCodeFingerprint(fingerprintRequirement(need)), need]));
+): Promise<DrainToolCoverageGaps> {
+  const known = new Map(
+    local.capabilities.map((need) => [withoutToolCodeFingerprint(fingerprintRequirement(need)), need]),
+  );
   const named = (needs: RequirementFingerprint[]) =>
-    deduplicateNeeds(needs.flatMap((need) => known.get(stripCodeFingerprint(need)) ?? []));
-  const found: DrainCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
+    deduplicateNeeds(needs.flatMap((need) => known.get(withoutToolCodeFingerprint(need)) ?? []));
+  const found: DrainToolCoverageGaps = { tools: [], references: [], users: [], unknownNodes: 0 };
   for (const left = deduplicateNeeds(local.capabilities).map(fingerprintRequirement); left.length > 0; ) {
     const { needs, unknown } = await coordinator.unique(left.splice(0, REQUIREMENTS_PER_CALL_MAX), signal);
     found.unknownNodes = unknown;
@@ -56,7 +58,7 @@ export async function findDrainCoverageGaps(
     }
   }
   for (const left = [...local.accounts]; left.length > 0; ) {
-    const users = await coordinator.unserved(left.splice(0, ACCOUNTS_PER_CALL_MAX), signal);
+    const users = await coordinator.unserved(left.splice(0, CATALOG_ACCOUNTS_PER_CALL_MAX), signal);
     found.users.push(...users.map((user) => ({ ...user, needs: named(user.needs) })));
   }
   return found;
@@ -68,7 +70,7 @@ export async function findDrainCoverageGaps(
  */
 function deduplicateNeeds(needs: readonly RunRequirement[]): RunRequirement[] {
   const isHashed = (need: RunRequirement) =>
-    need.kind === 'reference' && need.digest?.startsWith(LOCAL_DIGEST_PREFIX) === false;
+    need.kind === 'reference' && need.digest?.startsWith(NODE_LOCAL_DIGEST_PREFIX) === false;
   const distinct = new Map<string, RunRequirement>();
   for (const need of needs)
     if (isHashed(need) || !distinct.has(describeRunRequirement(need))) distinct.set(describeRunRequirement(need), need);
@@ -79,7 +81,7 @@ function deduplicateNeeds(needs: readonly RunRequirement[]): RunRequirement[] {
  * Formats the tools, reference data and users that depend on this node. `unserved` is null if the coordinator was
  * unavailable.
  */
-export function formatDrainCoverageGaps(unserved: DrainCoverageGaps | null): string[] {
+export function formatDrainToolCoverageGaps(unserved: DrainToolCoverageGaps | null): string[] {
   if (unserved === null) {
     return [
       'Cannot list the tools and reference data that only this node has: this requires a running coordinator of version 0.3.0 or later.',

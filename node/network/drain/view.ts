@@ -2,7 +2,7 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { ProgressRateMeter } from '../../../protocol/runtime/rate-meter.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
-import type { UnsafeDataSummary } from './handover.js';
+import type { UnderReplicatedDataSummary } from './handover.js';
 import type { DrainJournalRecord } from './journal.js';
 import { type DrainProgress, type DrainStatus, describeRemainingDrainWork, formatDrainStatus } from './report.js';
 import type { NodeDrainStep, RemainingDrainWork } from './step.js';
@@ -16,7 +16,7 @@ export class DrainProgressTracker {
   private step: Pick<NodeDrainStep, 'name' | 'say' | 'bar'> | undefined;
   private left: RemainingDrainWork | undefined;
   private problem: string | undefined;
-  private unsafe: UnsafeDataSummary | undefined;
+  private unsafe: UnderReplicatedDataSummary | undefined;
   private overdue = false;
   private notifiedAt = Number.NEGATIVE_INFINITY;
 
@@ -54,7 +54,7 @@ export class DrainProgressTracker {
   }
 
   /** Records the items for which the coordinator found too few copies. */
-  found(unsafe: UnsafeDataSummary | undefined): void {
+  found(unsafe: UnderReplicatedDataSummary | undefined): void {
     this.unsafe = unsafe;
     this.tell();
   }
@@ -77,7 +77,7 @@ export class DrainProgressTracker {
    * The data for which the coordinator found too few copies. Undefined before the verification, or if everything is
    * safe.
    */
-  get notSafe(): UnsafeDataSummary | undefined {
+  get notSafe(): UnderReplicatedDataSummary | undefined {
     return this.unsafe;
   }
 

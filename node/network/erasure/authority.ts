@@ -3,9 +3,9 @@
  * coordinator for a member (peers/erasure-client.ts), and otherwise the node itself.
  */
 import type { HolderErasureStatus } from '../../../protocol/calls/erasure.js';
-import type { ErasedFiles } from '../../../protocol/erasure/erased-files.js';
+import type { ErasedAccountBlobList } from '../../../protocol/erasure/erased-files.js';
 import type { ErasureHooks } from '../../../protocol/erasure/eraser.js';
-import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
+import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 
 export interface ErasureAuthority extends Pick<ErasureHooks, 'unsharedFiles'> {
@@ -20,8 +20,8 @@ export interface ErasureAuthority extends Pick<ErasureHooks, 'unsharedFiles'> {
 }
 
 export function createLocalErasureAuthority(deps: {
-  tombstones: Tombstones;
-  files: ErasedFiles;
+  tombstones: AccountTombstoneStore;
+  files: ErasedAccountBlobList;
   self: () => Omit<HolderErasureStatus, 'state'>;
   clock: Pick<Clock, 'now'>;
 }): ErasureAuthority {

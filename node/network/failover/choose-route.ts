@@ -21,7 +21,7 @@ export interface AccountLocationReport {
   movedTo?: HomeNodeAtEpoch | undefined;
 }
 
-export interface AccountSearchResult {
+export interface AccountLocationSearchResult {
   words: readonly AccountLocationReport[];
   /** Whether any member can reach the coordinator, which means that only this node is cut off from it. */
   isCoordinatorHeard: boolean;
@@ -68,7 +68,7 @@ export function findServingHome(reports: readonly AccountLocationReport[]): stri
 }
 
 export function chooseFallbackRoute(
-  { words, isCoordinatorHeard }: AccountSearchResult,
+  { words, isCoordinatorHeard }: AccountLocationSearchResult,
   inputs: FallbackRouteInputs,
 ): FallbackRoute {
   if (isCoordinatorHeard) return { to: 'network', reason: 'other members can reach the coordinator' };

@@ -1,10 +1,10 @@
 /**
  * This folder proxies requests to other nodes and keeps users served while the coordinator is down. This file
  * implements fallback routing: the node that receives a request finds the node that serves the account (search.ts,
- * choose-route.ts). That is its home, or a temporary home if the members report the home as dead (temporary-home.ts). Failed-over
- * accounts are handed back automatically when their home returns or the coordinator assigns a new one.
- * The adapters also ask this class whether an account is served on this node. Except for failed-over accounts, `AccountHomeManager`
- * decides that.
+ * choose-route.ts). That is its home, or a temporary home if the members report the home as dead (temporary-home.ts).
+ * Failed-over accounts are handed back automatically when their home returns or the coordinator assigns a new one. The
+ * adapters also ask this class whether an account is served on this node. Except for failed-over accounts,
+ * `AccountHomeManager` decides that.
  */
 
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
@@ -12,7 +12,7 @@ import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { raceWithAbortSignal, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { ProxyDeps } from '../../../protocol/wire/http-proxy.js';
@@ -22,7 +22,7 @@ import { accountHomeErrors } from '../homes/home-errors.js';
 import type { AccountHomeGate } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, type AccountHomeManager, type AccountHomeStatus } from '../homes/homes.js';
 import {
-  type AccountSearchResult,
+  type AccountLocationSearchResult,
   chooseFallbackRoute,
   type FallbackRoute,
   type FallbackRouteInputs,
@@ -32,15 +32,15 @@ import {
 import { fallbackRoutingErrors } from './errors.js';
 import { findNewestLeaseToken } from './held-log.js';
 import { StaleLeaseDetector } from './own-leases.js';
-import type { ProxyRoutes } from './proxy-routes.js';
-import { type AccountSearchDeps, searchMembersForAccount } from './search.js';
+import type { ProxyRouteSelector } from './proxy-routes.js';
+import { type AccountLocationSearchDeps, searchMembersForAccount } from './search.js';
 import { TemporaryHome, type TemporaryHomeDeps } from './temporary-home.js';
 
 /** The services that the HTTP server needs to proxy requests to other nodes. */
 export interface RequestProxyServices {
   guide: FallbackRouteFinder;
   /** Chooses proxy routes in normal operation. If absent, requests are proxied only while the coordinator is down. */
-  routes?: ProxyRoutes;
+  routes?: ProxyRouteSelector;
   tunnel: ProxyDeps;
   nameOf(peer: string): string;
   /**
@@ -65,7 +65,7 @@ export interface FallbackRouteFinder {
   forget(target: AccountIdOrLogin): void;
 }
 
-export interface FallbackRouterDeps extends AccountSearchDeps, TemporaryHomeDeps {
+export interface FallbackRouterDeps extends AccountLocationSearchDeps, TemporaryHomeDeps {
   homes: AccountHomeGate & Pick<AccountHomeManager, 'leave'>;
   leases: Pick<HeldLeases, 'current' | 'movedTo' | 'onChange'>;
   /** Finds an account by login name, among the account logs stored on this node. */
@@ -181,7 +181,7 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
   destinationOf(target: AccountIdOrLogin, client: string): Promise<ProxyDestination | undefined> {
     const late = () =>
       fallbackRoutingErrors('no-way', { reason: 'the account is still being located or moved to another node' });
-    return within(this.deps.clock, ROUTE_WAIT_MS, undefined, (limit) =>
+    return runWithTimeout(this.deps.clock, ROUTE_WAIT_MS, undefined, (limit) =>
       raceWithAbortSignal(this.seek(target, client), limit, late),
     );
   }
@@ -268,12 +268,12 @@ export class FallbackRouter implements FallbackRouteFinder, AccountHomeGate, Lif
     }
   }
 
-  private search(target: AccountIdOrLogin): Promise<AccountSearchResult> {
+  private search(target: AccountIdOrLogin): Promise<AccountLocationSearchResult> {
     return this.searches.run(() => searchMembersForAccount(this.deps, target, this.background.signal));
   }
 
   /** Chooses a route from the search result, and becomes the temporary home if this node is chosen. */
-  private async follow(result: AccountSearchResult): Promise<ResolvedRoute> {
+  private async follow(result: AccountLocationSearchResult): Promise<ResolvedRoute> {
     const { livenessOf, allReadGuests, self } = this.deps;
     const route = chooseFallbackRoute(result, { livenessOf, allReadGuests: allReadGuests() });
     const account = result.words[0]?.lease.account;

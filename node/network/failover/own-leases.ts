@@ -10,13 +10,13 @@ import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import type { AccountHomeManager } from '../homes/homes.js';
-import { type AccountSearchResult, maxByEpoch } from './choose-route.js';
+import { type AccountLocationSearchResult, maxByEpoch } from './choose-route.js';
 
 export interface StaleLeaseDetectorDeps {
   self: string;
   leases: Pick<HeldLeases, 'current' | 'onChange'>;
   homes: Pick<AccountHomeManager, 'leave'>;
-  search(account: string): Promise<AccountSearchResult>;
+  search(account: string): Promise<AccountLocationSearchResult>;
   clock: Clock;
   logger: Logger;
 }

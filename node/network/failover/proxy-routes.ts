@@ -6,15 +6,15 @@
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';
 import type { BlobOwner } from '../../../protocol/calls/placement.js';
 import type { PeerStatus } from '../../../protocol/calls/register.js';
-import { entranceErrors, type ProxyRules } from '../../../protocol/placement/proxies.js';
-import { getClientNetworkKey } from '../../../protocol/runtime/addresses.js';
+import { entranceErrors, type ProxyPermissionPolicy } from '../../../protocol/placement/proxies.js';
+import { getClientIpOrSubnet } from '../../../protocol/runtime/addresses.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { PeerRateLimiter } from '../../../protocol/wire/quota.js';
 import { isAtLeastVersion030 } from '../../../protocol/wire/versions.js';
-import type { Directory } from '../../accounts/directory.js';
+import type { UserDirectory } from '../../accounts/directory.js';
 import { type AccountHomeGate, waitForAccountArrival } from '../homes/home-gate.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS } from '../homes/homes.js';
 import type { ProxyDestination } from './choose-route.js';
@@ -36,10 +36,10 @@ export interface ProxyRouteQuery {
   prefersRelay: boolean;
 }
 
-export interface ProxyRoutesDeps {
+export interface ProxyRouteSelectorDeps {
   self: string;
   coordinator: string;
-  rules: ProxyRules;
+  rules: ProxyPermissionPolicy;
   /** The fallback router (`FallbackRouter`), used while the coordinator is down. */
   guide: AccountHomeGate & {
     readonly isNeeded: boolean;
@@ -48,7 +48,7 @@ export interface ProxyRoutesDeps {
     forget(target: AccountIdOrLogin): void;
     connectTo(home: string, account: string): void;
   };
-  directory: Pick<Directory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
+  directory: Pick<UserDirectory, 'byId' | 'find'> & { locate(account: string): Promise<{ home: string }> };
   registration: { readonly registered: boolean; readonly coordinatorVersion: string | undefined };
   /** Finds an account by login name, among the account logs stored on this node. */
   accountNamed(login: string): Promise<string | undefined>;
@@ -72,14 +72,14 @@ const LOOKUP_MS = 2000;
  */
 const LOOKUPS_PER_CLIENT_MINUTE = 3000;
 
-export class ProxyRoutes {
+export class ProxyRouteSelector {
   /** Monotonic time of the last proxied request. A drained node delays its exit while such requests arrive. */
   lastProxiedAt: number | undefined;
   private readonly homes = new LruCache<string, { homed: LocatedAccount; until: number }>(HOMES_MAX);
   private readonly lookups = new Map<string, Promise<LocatedAccount | undefined>>();
   private readonly quota = new PeerRateLimiter({ perMinute: LOOKUPS_PER_CLIENT_MINUTE });
 
-  constructor(private readonly deps: ProxyRoutesDeps) {}
+  constructor(private readonly deps: ProxyRouteSelectorDeps) {}
 
   get isEntrance(): boolean {
     return this.deps.rules.isEntrance(this.deps.self);
@@ -113,7 +113,8 @@ export class ProxyRoutes {
 
   /**
    * Chooses the route for a request.
-   * @throws `entrance/busy`, the errors of `FallbackRouter.wayTo`, or a timeout if the account is still arriving or leaving
+   * @throws `entrance/busy`, the errors of `FallbackRouter.wayTo`, or a timeout if the account is still arriving or
+   * leaving
    */
   async choose(query: ProxyRouteQuery): Promise<ProxyRoute> {
     const { guide, rules, self, coordinator } = this.deps;
@@ -233,13 +234,13 @@ export class ProxyRoutes {
     if (known !== undefined && clock.monotonic() < known.until && this.proxiesFor(known.homed)) return known.homed;
     const key = JSON.stringify(target);
     const running = this.lookups.get(key);
-    if (running === undefined && !this.quota.take(getClientNetworkKey(client), clock.monotonic()))
+    if (running === undefined && !this.quota.take(getClientIpOrSubnet(client), clock.monotonic()))
       throw entranceErrors('busy');
     const lookup = running ?? this.lookUp(target).finally(() => this.lookups.delete(key));
     this.lookups.set(key, lookup);
     const late = () => entranceErrors('no-coordinator');
     try {
-      return await within(clock, LOOKUP_MS, undefined, (limit) => raceWithAbortSignal(lookup, limit, late));
+      return await runWithTimeout(clock, LOOKUP_MS, undefined, (limit) => raceWithAbortSignal(lookup, limit, late));
     } catch (error) {
       if (known === undefined) throw error;
       return known.homed;

@@ -8,13 +8,18 @@
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
 import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
-import { type AccountLocationReport, type AccountSearchResult, findNewestHome, maxByEpoch } from './choose-route.js';
+import {
+  type AccountLocationReport,
+  type AccountLocationSearchResult,
+  findNewestHome,
+  maxByEpoch,
+} from './choose-route.js';
 
-export interface AccountSearchDeps {
+export interface AccountLocationSearchDeps {
   /** PeerIds of this node and of the coordinator. */
   self: string;
   coordinator: string;
@@ -32,10 +37,10 @@ const PARTNERS_MAX = 6;
 const ROUNDS_MAX = 6;
 
 export async function searchMembersForAccount(
-  deps: AccountSearchDeps,
+  deps: AccountLocationSearchDeps,
   target: AccountIdOrLogin,
   signal: AbortSignal,
-): Promise<AccountSearchResult> {
+): Promise<AccountLocationSearchResult> {
   const { clock, coordinator } = deps;
   const nodes = deps.holders.list().filter((holder) => holder.kind === 'node' && isHolderReachable(holder));
   const unasked = new Set([deps.self, ...nodes.map(({ peer }) => peer)]);
@@ -44,7 +49,7 @@ export async function searchMembersForAccount(
 
   const queryOne = async (peer: string) => {
     try {
-      const { hearsCoordinator, known } = await within(clock, RESPONSE_TIMEOUT_MS, signal, (end) =>
+      const { hearsCoordinator, known } = await runWithTimeout(clock, RESPONSE_TIMEOUT_MS, signal, (end) =>
         deps.ask(peer, target, end),
       );
       isCoordinatorHeard ||= hearsCoordinator;
@@ -68,7 +73,9 @@ export async function searchMembersForAccount(
   const accountReports = () => reports.filter(({ lease }) => lease.account === account);
   if (unasked.size > 0 && !isCoordinatorHeard) {
     await queryAll(
-      (await within(clock, RESPONSE_TIMEOUT_MS, signal, (end) => deps.hints(account, end))).flatMap(withLikelyPartners),
+      (await runWithTimeout(clock, RESPONSE_TIMEOUT_MS, signal, (end) => deps.hints(account, end))).flatMap(
+        withLikelyPartners,
+      ),
     );
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const home = findNewestHome(accountReports())?.home;

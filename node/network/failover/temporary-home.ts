@@ -4,12 +4,13 @@
  * 1. open: changes and new jobs are written to a failover segment;
  * 2. closed: nothing is written, and queued jobs are left to the home;
  * 3. handed back: the home has every entry and resolves conflicts.
- * A restart closes the account, and it is reopened if still needed. fallback-router.ts decides when each transition happens.
+ * A restart closes the account, and it is reopened if still needed. fallback-router.ts decides when each transition
+ * happens.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
@@ -62,7 +63,7 @@ export class TemporaryHome {
       const lease = maxByEpoch(reports.map((report) => report.lease));
       if (lease === undefined || guests.current(account) !== undefined) return;
       const others = reports.filter(({ peer }) => peer !== signer.peerId);
-      const pulls = within(clock, TRANSFER_MS, signal, (limit) =>
+      const pulls = runWithTimeout(clock, TRANSFER_MS, signal, (limit) =>
         Promise.allSettled([
           ...others.map(({ peer }) => courier.pull(peer, account, limit)),
           this.deps.fetchMissingRights?.(account),
@@ -109,7 +110,7 @@ export class TemporaryHome {
     const { guests, courier, clock, signer } = this.deps;
     const sendLog = async () => {
       if (home === signer.peerId) return;
-      await within(clock, TRANSFER_MS, signal, (limit) => courier.offerAccount(home, account, limit));
+      await runWithTimeout(clock, TRANSFER_MS, signal, (limit) => courier.offerAccount(home, account, limit));
     };
     // Send most entries before closing the account, so that the user waits only for the last ones.
     await sendLog().catch(() => {});

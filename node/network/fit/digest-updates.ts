@@ -6,9 +6,9 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import {
-  getAcceptingNodeTag,
   getInvocationRequirements,
   getJobRunRequirements,
+  getNodeHashFromDigest,
   getRunRequirementKey,
   type RunRequirement,
 } from '../../../protocol/account/needs.js';
@@ -20,12 +20,12 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { PendingJobRequirements } from './open-needs.js';
 
-export interface JobDigestUpdaterDeps {
+export interface JobRequirementDigestUpdaterDeps {
   log: Pick<AccountLog, 'append'>;
-  capabilities: Pick<ToolCapabilities, 'has' | 'newerDigest'>;
+  capabilities: Pick<RunRequirementChecker, 'has' | 'newerDigest'>;
   /** The unfinished jobs and invocations of each account whose home is this node. */
   open: ReadonlyMap<string, Pick<PendingJobRequirements, 'ids' | 'changeable'>>;
   /**
@@ -45,11 +45,11 @@ type NewDigests = ReadonlyMap<string, string>;
 const ROUND_MS = 2000;
 const BATCH_ENTRIES = 200;
 
-export class JobDigestUpdater implements LifecycleService {
+export class JobRequirementDigestUpdater implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
 
-  constructor(private readonly deps: JobDigestUpdaterDeps) {
+  constructor(private readonly deps: JobRequirementDigestUpdaterDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -80,7 +80,7 @@ export class JobDigestUpdater implements LifecycleService {
     const lacked = new Map<string, RunRequirement[]>();
     for (const [key, need] of new Map(needs.map((one) => [getRunRequirementKey(one), one]))) {
       const digest = capabilities.newerDigest(need);
-      const node = getAcceptingNodeTag(need);
+      const node = getNodeHashFromDigest(need);
       if (digest !== undefined) found.set(key, digest);
       else if (node && !capabilities.has(need)) lacked.set(node, [...(lacked.get(node) ?? []), need]);
     }

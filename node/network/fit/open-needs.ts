@@ -2,14 +2,14 @@
 import {
   fingerprintRequirement,
   type RequirementFingerprint,
-  stripCodeFingerprint,
+  withoutToolCodeFingerprint,
 } from '../../../protocol/account/catalog.js';
 import {
   BUNDLED_TOOL_DIGEST,
-  getAcceptingNodeTag,
   getDigestWithoutNode,
   getInvocationRequirements,
   getJobRunRequirements,
+  getNodeHashFromDigest,
   type RunRequirement,
 } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -25,7 +25,7 @@ function withBareKey(need: RunRequirement): RunRequirement[] {
 
 /** Whether a tool or reference data requirement has a digest that the node which accepted the job may later replace. */
 const isChangeable = (need: RunRequirement) =>
-  getAcceptingNodeTag(need) !== undefined && getDigestWithoutNode(need) !== BUNDLED_TOOL_DIGEST;
+  getNodeHashFromDigest(need) !== undefined && getDigestWithoutNode(need) !== BUNDLED_TOOL_DIGEST;
 
 export class PendingJobRequirements {
   /**
@@ -64,7 +64,7 @@ export class PendingJobRequirements {
     );
     const fingerprints = [...all.keys()];
     for (const need of fingerprints)
-      if (this.used.size < ACCOUNT_REQUIREMENTS_MAX) this.used.add(stripCodeFingerprint(need));
+      if (this.used.size < ACCOUNT_REQUIREMENTS_MAX) this.used.add(withoutToolCodeFingerprint(need));
     if (fingerprints.length === 0 || job?.outcome || job?.cancelled || invocation?.ended) return;
     this.byWork.set(id, fingerprints);
     for (const [key, need] of all) this.counts.set(key, { need, count: (this.counts.get(key)?.count ?? 0) + 1 });

@@ -4,11 +4,11 @@
  * so that the coordinator has them if this node crashes.
  */
 
-import { CapabilityCatalog, fingerprintRequirement } from '../../../protocol/account/catalog.js';
+import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
 import {
   ACCOUNT_REQUIREMENTS_MAX,
-  ACCOUNTS_PER_CALL_MAX,
   type AccountRequirementsReport,
+  CATALOG_ACCOUNTS_PER_CALL_MAX,
   CATALOG_ENTRIES_MAX,
 } from '../../../protocol/calls/catalog.js';
 import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -19,14 +19,14 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import { findNextJobRequirements, type LocalRunCapabilities } from './next-needs.js';
 import { PendingJobRequirements } from './open-needs.js';
 
-export interface CapabilityReporterDeps {
+export interface ToolCapabilityReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
-  capabilities: Pick<ToolCapabilities, 'list' | 'onChange' | 'identifyTools'>;
+  capabilities: Pick<RunRequirementChecker, 'list' | 'onChange' | 'identifyTools'>;
   unrecorded: LocalRunCapabilities['unrecorded'];
   runsElsewhere: LocalRunCapabilities['runsElsewhere'];
   /** Called after an account's unfinished jobs and invocations have been re-read. */
@@ -34,7 +34,7 @@ export interface CapabilityReporterDeps {
   onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
-    advertise(catalog: CapabilityCatalog, signal: AbortSignal): Promise<void>;
+    advertise(catalog: ToolAndReferenceCatalog, signal: AbortSignal): Promise<void>;
     report(reports: AccountRequirementsReport[], signal: AbortSignal): Promise<void>;
   };
   registration: { onChange(listener: () => void): () => void };
@@ -51,7 +51,7 @@ const RETRY_MS = 2000;
 /** Maximum number of capabilities to advertise. Each tool uses two catalogue entries, and the node itself uses one. */
 const ADVERTISED_MAX = CATALOG_ENTRIES_MAX / 2 - 1;
 
-export class CapabilityReporter implements LifecycleService {
+export class ToolCapabilityReporter implements LifecycleService {
   readonly needs = new Map<string, PendingJobRequirements>();
   /** The ids of the jobs and invocations to re-read for each account, or `all` for all unfinished ones. */
   private readonly unread = new Map<string, Set<string> | 'all'>();
@@ -60,12 +60,12 @@ export class CapabilityReporter implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
-  private current = CapabilityCatalog.of([]);
+  private current = ToolAndReferenceCatalog.of([]);
   private isStale = true;
-  private advertised: CapabilityCatalog | undefined;
+  private advertised: ToolAndReferenceCatalog | undefined;
   private hasSurveyed = false;
 
-  constructor(private readonly deps: CapabilityReporterDeps) {
+  constructor(private readonly deps: ToolCapabilityReporterDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -98,7 +98,7 @@ export class CapabilityReporter implements LifecycleService {
     await this.background.stop();
   }
 
-  get catalog(): CapabilityCatalog {
+  get catalog(): ToolAndReferenceCatalog {
     return this.current;
   }
 
@@ -190,7 +190,7 @@ export class CapabilityReporter implements LifecycleService {
         'too many tools and reference data entries; advertising only some of them',
       );
     }
-    this.current = CapabilityCatalog.of(all.slice(0, ADVERTISED_MAX));
+    this.current = ToolAndReferenceCatalog.of(all.slice(0, ADVERTISED_MAX));
   }
 
   private async advertise(signal: AbortSignal): Promise<void> {
@@ -239,7 +239,7 @@ export class CapabilityReporter implements LifecycleService {
     // Skip newly arrived accounts until their unfinished work has been read.
     const waiting = [...this.unreported].filter((account) => this.unread.get(account) !== 'all');
     while (waiting.length > 0) {
-      const accounts = waiting.splice(0, ACCOUNTS_PER_CALL_MAX);
+      const accounts = waiting.splice(0, CATALOG_ACCOUNTS_PER_CALL_MAX);
       const reports = await Promise.all(accounts.map((account) => this.buildReport(account)));
       await this.deps.coordinator.report(reports, signal);
       for (const account of accounts) {

@@ -3,7 +3,7 @@
  * idle. The coordinator decides whether and where they go (coordinator/homes/moves.ts).
  */
 import type { RunRequirement } from '../../../protocol/account/needs.js';
-import { ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
+import { CATALOG_ACCOUNTS_PER_CALL_MAX } from '../../../protocol/calls/catalog.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
@@ -98,7 +98,7 @@ export class MissingToolAccountMover implements LifecycleService {
 
   private async round(signal: AbortSignal): Promise<void> {
     const { coordinator, homecoming, isAsking, mayMove } = this.deps;
-    const batch = new Map([...this.queue].slice(0, ACCOUNTS_PER_CALL_MAX));
+    const batch = new Map([...this.queue].slice(0, CATALOG_ACCOUNTS_PER_CALL_MAX));
     const accounts = [...batch.keys()];
     for (const account of accounts) this.queue.delete(account);
     const response = await coordinator.moves(accounts, signal).catch((error: unknown) => this.logFailure(error));

@@ -10,12 +10,12 @@ import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/c
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
+import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import { accountHomeErrors } from './home-errors.js';
 import type { AccountLogCollector } from './log-collector.js';
-import type { RemoteEntryMerger } from './merges.js';
+import type { RemoteLogEntryMerger } from './merges.js';
 
 /** A service that reacts when an account's home moves to or from this node. */
 export interface HomeChangeListener {
@@ -41,13 +41,13 @@ const RETRY_MS = 2000;
 const QUICK_ATTEMPTS = 150;
 const SLOW_RETRY_MS = 30_000;
 
-export interface AccountTakeoversDeps {
+export interface IncomingAccountMovesDeps {
   /** Whether a lease is for an account that this node itself registered in the directory. */
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
   gathering: Pick<AccountLogCollector, 'bring'>;
-  merges: Pick<RemoteEntryMerger, 'go' | 'forget' | 'settle'>;
+  merges: Pick<RemoteLogEntryMerger, 'go' | 'forget' | 'settle'>;
   followers: readonly HomeChangeListener[];
   /** Fetches the log of the account's institution, and rejects while that is not possible. */
   fetchRightsOf?: (account: string) => Promise<void>;
@@ -67,7 +67,7 @@ interface Arrival extends Deferred {
   tried: Promise<void>;
 }
 
-export class AccountTakeovers {
+export class IncomingAccountMoves {
   private readonly takeOvers = new Semaphore(CONCURRENT_TAKEOVERS_MAX);
   private readonly arriving = new Map<string, Arrival>();
   /**
@@ -75,7 +75,7 @@ export class AccountTakeovers {
    */
   private readonly settling = new Map<string, number>();
 
-  constructor(private readonly deps: AccountTakeoversDeps) {}
+  constructor(private readonly deps: IncomingAccountMovesDeps) {}
 
   /** Resumes the takeovers that a previous run left unfinished. */
   resume(): void {
@@ -110,7 +110,7 @@ export class AccountTakeovers {
   /** Retries the takeover until it succeeds or is superseded. Returns the result of the first attempt. */
   private arrive(account: string, from: string | undefined, lease: HomeLeaseGrant): Promise<void> {
     const first = createCompletion();
-    const arrival: Arrival = { ...waited(), lease, tried: first.ended };
+    const arrival: Arrival = { ...createDeferred(), lease, tried: first.ended };
     this.arriving.set(account, arrival);
     const isOver = () => this.arriving.get(account) !== arrival || this.deps.leases.knownEpoch(account) > lease.epoch;
     const work = async (signal: AbortSignal) => {

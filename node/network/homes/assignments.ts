@@ -8,19 +8,23 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { DataFolderLineage } from '../../../protocol/runtime/store/lineage.js';
+import type { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import { claimPreJoinAccounts, type PreJoinAccountClaimDeps } from './claims.js';
-import { type DirectoryResyncDeps, resyncDirectoryAfterTakeover, resyncRestoredDirectory } from './directory-resync.js';
+import { type PreJoinAccountRegistrationDeps, registerPreJoinAccounts } from './claims.js';
+import {
+  type DirectoryResyncDeps,
+  reportArrivedAccountToDirectory,
+  resyncRestoredDirectory,
+} from './directory-resync.js';
 import type { AccountFailback } from './failback.js';
 import type { UploadHandoverControl } from './hand-over.js';
 import type { AccountHomeManager } from './homes.js';
-import type { AccountOriginCache } from './origins.js';
+import type { AccountOriginNodeCache } from './origins.js';
 
 /** Storage key for the last coordinator term in which this node reported all its accounts. */
 const TERM = 'term';
@@ -35,10 +39,10 @@ export interface HomeAssignmentSyncDeps {
     key: Pick<NodeKey, 'peerId'>;
     store: Store;
     log: AccountLog;
-    lineage: DataFolderLineage;
+    lineage: DataFolderStartHistory;
     leases: HeldLeases;
-    origins: Pick<AccountOriginCache, 'note'>;
-    localDirectory: PreJoinAccountClaimDeps['own'];
+    origins: Pick<AccountOriginNodeCache, 'note'>;
+    localDirectory: PreJoinAccountRegistrationDeps['own'];
     runtime: { clock: Clock; logger: Logger };
   };
   /** The coordinator's PeerId. Only leases that it signed are valid. */
@@ -47,7 +51,7 @@ export interface HomeAssignmentSyncDeps {
   homecoming: Pick<AccountFailback, 'note'>;
   uploads: Pick<UploadHandoverControl, 'leave'>;
   directory: DirectoryResyncDeps['directory'] &
-    PreJoinAccountClaimDeps['network'] & {
+    PreJoinAccountRegistrationDeps['network'] & {
       /** Lists the leases that the directory has assigned to this node. */
       leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;
       byId(account: string): Promise<DirectoryAccount | undefined>;
@@ -75,7 +79,7 @@ export class HomeAssignmentSync {
     if (term !== undefined) await this.resyncDirectory(held, term);
     await homes.reconcile(held, async (account) => directory.byId(account));
     const { store, leases, log, runtime } = core;
-    await claimPreJoinAccounts(
+    await registerPreJoinAccounts(
       { store, own: core.localDirectory, network: directory, leases, log, logger: runtime.logger },
       held,
     );
@@ -99,7 +103,7 @@ export class HomeAssignmentSync {
   private async packUploads(account: string): Promise<void> {
     const { clock, logger } = this.deps.core.runtime;
     try {
-      await within(clock, PACK_UPLOADS_MS, undefined, (limit) =>
+      await runWithTimeout(clock, PACK_UPLOADS_MS, undefined, (limit) =>
         raceWithAbortSignal(this.deps.uploads.leave(account, limit), limit),
       );
     } catch (error) {
@@ -120,7 +124,7 @@ export class HomeAssignmentSync {
     // holders.
     for (const [account, lease] of term > known ? held : []) {
       if (leases.knownEpoch(account) >= lease.epoch) continue;
-      void resyncDirectoryAfterTakeover(deps, account, lease.token, homes.adopt(account, undefined, lease));
+      void reportArrivedAccountToDirectory(deps, account, lease.token, homes.adopt(account, undefined, lease));
     }
     for (const [account, { epoch }] of held) homes.confirm(account, epoch);
     await lineage.note(TERM, String(term));

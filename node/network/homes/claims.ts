@@ -9,16 +9,16 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
-import type { Directory, DirectoryAccount } from '../../accounts/directory.js';
+import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
 /** Store namespace that marks each account whose names and keys the directory has received. */
 const NS = 'network.claimed';
 
-export interface PreJoinAccountClaimDeps {
+export interface PreJoinAccountRegistrationDeps {
   store: Pick<Store, 'get' | 'commit'>;
   own: { accounts(): AsyncIterable<string>; byId(account: string): Promise<DirectoryAccount | undefined> };
-  network: Pick<Directory, 'claim' | 'putKey'>;
+  network: Pick<UserDirectory, 'claim' | 'putKey'>;
   leases: Pick<HeldLeases, 'movedTo'>;
   log: Pick<AccountLog, 'view'>;
   logger: Logger;
@@ -28,8 +28,8 @@ export interface PreJoinAccountClaimDeps {
  * Registers this node's pre-join accounts in the directory. `held` has those already assigned to this node. Stops early
  * if the directory is unreachable.
  */
-export async function claimPreJoinAccounts(
-  deps: PreJoinAccountClaimDeps,
+export async function registerPreJoinAccounts(
+  deps: PreJoinAccountRegistrationDeps,
   held: { has(account: string): boolean },
 ): Promise<void> {
   for await (const account of deps.own.accounts()) {

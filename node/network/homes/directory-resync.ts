@@ -9,7 +9,7 @@ import { getCredentialHashes } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import type { Directory, DirectoryAccount } from '../../accounts/directory.js';
+import type { DirectoryAccount, UserDirectory } from '../../accounts/directory.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
 export interface DirectoryResyncDeps {
@@ -17,7 +17,7 @@ export interface DirectoryResyncDeps {
   self: string;
   leases: Pick<HeldLeases, 'accounts' | 'current' | 'movedTo'>;
   log: Pick<AccountLog, 'view'>;
-  directory: Pick<Directory, 'putKey'> & {
+  directory: Pick<UserDirectory, 'putKey'> & {
     restore(account: {
       account: string;
       email: string;
@@ -80,7 +80,7 @@ export async function resyncRestoredDirectory(
 }
 
 /** Reports an account to a restored directory once the account's log has arrived on this node. */
-export async function resyncDirectoryAfterTakeover(
+export async function reportArrivedAccountToDirectory(
   deps: DirectoryResyncDeps,
   account: string,
   lease: string,

@@ -3,13 +3,13 @@
  * no user sees stale data. With many accounts that takes a while, so each is served as soon as it is confirmed. If the
  * coordinator is down, the local leases apply until a member shows a newer one (failover/own-leases.ts).
  */
-import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
+import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 
 export class LeaseConfirmationGate {
   /** The check in progress: the accounts confirmed so far, and the requests that wait for the others. */
   private running: { confirmed: Set<string>; waiting: Map<string, Deferred> } | undefined;
-  private readonly first = waited();
+  private readonly first = createDeferred();
 
   constructor(private readonly leases: Pick<HeldLeases, 'current'>) {}
 
@@ -48,7 +48,7 @@ export class LeaseConfirmationGate {
    */
   next(account: string): Promise<void> | undefined {
     if (this.running === undefined) return undefined;
-    const one = this.running.waiting.get(account) ?? waited();
+    const one = this.running.waiting.get(account) ?? createDeferred();
     this.running.waiting.set(account, one);
     return one.ended;
   }

@@ -12,16 +12,16 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal, startDeadline, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
-import { type Deferred, waited } from '../../../protocol/runtime/waiting/deferred.js';
+import { createDeferred, type Deferred } from '../../../protocol/runtime/waiting/deferred.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import type { HolderList } from '../replication/holders.js';
-import { AccountTakeovers, type HomeChangeListener, type HomeLeaseGrant } from './arrivals.js';
+import { type HomeChangeListener, type HomeLeaseGrant, IncomingAccountMoves } from './arrivals.js';
 import { LeaseConfirmationGate } from './home-check.js';
 import { accountHomeErrors } from './home-errors.js';
 import { AccountLogCollector, type AccountLogTransport } from './log-collector.js';
-import { RemoteEntryMerger } from './merges.js';
-import { MovedAccountForwarder } from './moved-account-forwarder.js';
-import type { UnmergedEntryStore } from './unmerged.js';
+import { RemoteLogEntryMerger } from './merges.js';
+import { MovedAccountLogForwarder } from './moved-account-forwarder.js';
+import type { UnmergedLogEntryStore } from './unmerged.js';
 
 export type { HomeChangeListener };
 
@@ -50,7 +50,7 @@ export interface AccountHomeManagerDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
-  unmerged?: UnmergedEntryStore;
+  unmerged?: UnmergedLogEntryStore;
   /** The bulk changes in progress. They are written in batches, which sealing the account would interrupt. */
   changes?: { whenWritten(account: string): Promise<void> | undefined };
   courier: AccountLogTransport;
@@ -66,7 +66,7 @@ export interface AccountHomeManagerDeps {
 
 export class AccountHomeManager implements LifecycleService {
   private readonly background: BackgroundTasks;
-  private readonly arrivals: AccountTakeovers;
+  private readonly arrivals: IncomingAccountMoves;
   private readonly check: LeaseConfirmationGate;
   /** The accounts whose writes are blocked for a handover. Their requests wait until the handover finishes. */
   private readonly sealing = new Map<string, Deferred>();
@@ -74,8 +74,8 @@ export class AccountHomeManager implements LifecycleService {
   private readonly partlyReleased = new Set<string>();
   private readonly leaving = new Map<string, { epoch: number; left: Promise<void> }>();
   private readonly gathering: AccountLogCollector;
-  private readonly merges: RemoteEntryMerger;
-  private readonly forwarder: MovedAccountForwarder;
+  private readonly merges: RemoteLogEntryMerger;
+  private readonly forwarder: MovedAccountLogForwarder;
   private readonly releases: (() => void)[] = [];
 
   constructor(private readonly deps: AccountHomeManagerDeps) {
@@ -83,7 +83,7 @@ export class AccountHomeManager implements LifecycleService {
     const { log, leases, courier, followers } = deps;
     this.check = new LeaseConfirmationGate(leases);
     this.gathering = new AccountLogCollector({ ...deps, background: this.background });
-    this.merges = new RemoteEntryMerger({
+    this.merges = new RemoteLogEntryMerger({
       ...deps,
       // Merge only after the coordinator confirms the lease, or two nodes could renumber each other's history items.
       isHere: (account) =>
@@ -97,8 +97,8 @@ export class AccountHomeManager implements LifecycleService {
       },
     });
     const { background, gathering, merges } = this;
-    this.arrivals = new AccountTakeovers({ ...deps, background, gathering, merges });
-    this.forwarder = new MovedAccountForwarder({
+    this.arrivals = new IncomingAccountMoves({ ...deps, background, gathering, merges });
+    this.forwarder = new MovedAccountLogForwarder({
       ...deps,
       offerAccount: (peer, account, signal) => courier.offerAccount(peer, account, signal),
       isBusy: (account) => this.leaving.has(account),
@@ -187,7 +187,7 @@ export class AccountHomeManager implements LifecycleService {
     const written = this.deps.changes?.whenWritten(account);
     if (written) await waitAtMost(this.deps.clock, CHANGES_WAIT_MS, raceWithAbortSignal(written, signal));
     if (this.deps.leases.current(account) === undefined) return;
-    if (!this.sealing.has(account)) this.sealing.set(account, waited());
+    if (!this.sealing.has(account)) this.sealing.set(account, createDeferred());
     await this.deps.log.seal(account);
     await this.flush(account, SEAL_FLUSH_MS, signal);
   }

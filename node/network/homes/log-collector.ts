@@ -28,7 +28,7 @@ const STRAGGLER_MS = 2000;
 const LIKELY_MAX = 16;
 
 /** The result of collecting an account's log from its holders. */
-export interface LogCollectionResult {
+export interface AccountLogCollectionResult {
   /**
    * Number of holders that responded. `knowing` counts the authoritative ones: the repository, the former home, any
    * with entries.
@@ -57,7 +57,7 @@ export class AccountLogCollector {
    * node has all announced entries and an authoritative holder has responded (the repository, the former home, or one
    * with entries).
    */
-  bring(account: string, from: string | undefined, signal: AbortSignal): Promise<LogCollectionResult> {
+  bring(account: string, from: string | undefined, signal: AbortSignal): Promise<AccountLogCollectionResult> {
     const { clock, courier, log, background } = this.deps;
     const allHolders = this.deps.holders.list();
     const likely = from === undefined ? [] : rankLikelyHolders(from, allHolders, LIKELY_MAX);

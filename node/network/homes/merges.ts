@@ -14,14 +14,14 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { iterateHistoryRecords } from '../../data/histories/item-walk.js';
 import { resolveHidCollisions } from './hid-collisions.js';
-import type { EntryRangeStart, UnmergedEntryStore } from './unmerged.js';
+import type { LogEntryRangeStart, UnmergedLogEntryStore } from './unmerged.js';
 
 const RETRY_MS = 2000;
 
-export interface RemoteEntryMergerDeps {
+export interface RemoteLogEntryMergerDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   /** The durable list of pending merges. Without it, they are lost in a crash. */
-  unmerged?: Pick<UnmergedEntryStore, 'left' | 'merged'>;
+  unmerged?: Pick<UnmergedLogEntryStore, 'left' | 'merged'>;
   /** Whether this node is the account's home and has finished taking it over. */
   isHere: (account: string) => boolean;
   /** Called after a merge, with the blobs that the merged entries refer to. */
@@ -32,7 +32,7 @@ export interface RemoteEntryMergerDeps {
 
 /** The histories, items and blobs affected by received entries that are waiting to be merged. */
 interface PendingMerge {
-  runs: EntryRangeStart[];
+  runs: LogEntryRangeStart[];
   histories: Set<string>;
   /** The history items that another node created or numbered. */
   items: Set<string>;
@@ -42,12 +42,12 @@ interface PendingMerge {
 
 const NUMBERING = new Set(['dataset.created', 'collection.created', 'item.hid']);
 
-export class RemoteEntryMerger implements LifecycleService {
+export class RemoteLogEntryMerger implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly waiting = new Map<string, PendingMerge>();
   private readonly merging = new Set<string>();
 
-  constructor(private readonly deps: RemoteEntryMergerDeps) {
+  constructor(private readonly deps: RemoteLogEntryMergerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
   }
 

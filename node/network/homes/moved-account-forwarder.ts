@@ -7,7 +7,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import { type HolderList, isHolderReachable } from '../replication/holders.js';
@@ -15,7 +15,7 @@ import { type HolderList, isHolderReachable } from '../replication/holders.js';
 const SEND_TIMEOUT_MS = 60_000;
 const RETRY_MS = 10_000;
 
-export interface MovedAccountForwarderDeps {
+export interface MovedAccountLogForwarderDeps {
   leases: Pick<HeldLeases, 'toGive' | 'given'>;
   /** Sends the peer the entries of the account that it lacks. */
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
@@ -26,12 +26,12 @@ export interface MovedAccountForwarderDeps {
   logger: Logger;
 }
 
-export class MovedAccountForwarder implements LifecycleService {
+export class MovedAccountLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: MovedAccountForwarderDeps) {
+  constructor(private readonly deps: MovedAccountLogForwarderDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -62,7 +62,9 @@ export class MovedAccountForwarder implements LifecycleService {
   async give(account: string, epoch: number, home: string): Promise<boolean> {
     const { clock, offerAccount } = this.deps;
     try {
-      await within(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) => offerAccount(home, account, limit));
+      await runWithTimeout(clock, SEND_TIMEOUT_MS, this.background.signal, (limit) =>
+        offerAccount(home, account, limit),
+      );
       await this.deps.leases.given(account, epoch);
       return true;
     } catch (error) {

@@ -9,7 +9,7 @@ import { checkLease, type Lease } from '../../../protocol/trust/lease.js';
 
 const CACHED_MAX = 10_000;
 
-export class AccountOriginCache {
+export class AccountOriginNodeCache {
   private readonly cached = new Map<string, string>();
 
   constructor(private readonly deps: { leases: LeaseSource; coordinator: () => string | undefined }) {}

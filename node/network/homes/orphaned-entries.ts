@@ -11,7 +11,7 @@ import { describeError, isDomainError } from '../../../protocol/runtime/errors.j
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
 import type { AccountLogTransport } from './log-collector.js';
@@ -21,7 +21,7 @@ const OFFER_MS = 60_000;
 const ROUND_PAUSE_MS = 3000;
 const RETRY_MS = 30_000;
 
-export interface OrphanedEntryForwarderDeps {
+export interface LostNodeLogForwarderDeps {
   self: string;
   repository: string;
   store: Pick<Store, 'iterate'>;
@@ -35,7 +35,7 @@ export interface OrphanedEntryForwarderDeps {
   logger: Logger;
 }
 
-export class OrphanedEntryForwarder implements LifecycleService {
+export class LostNodeLogForwarder implements LifecycleService {
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
   /** The accounts that still have to be offered to the repository. */
@@ -43,7 +43,7 @@ export class OrphanedEntryForwarder implements LifecycleService {
   private knownLost = new Set<string>();
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: OrphanedEntryForwarderDeps) {
+  constructor(private readonly deps: LostNodeLogForwarderDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -91,7 +91,8 @@ export class OrphanedEntryForwarder implements LifecycleService {
     for (const account of this.pending) {
       if (signal.aborted || isPaused() || !this.reaches(repository)) return;
       try {
-        if (await within(clock, OFFER_MS, signal, (limit) => this.offer(account, limit))) this.pending.delete(account);
+        if (await runWithTimeout(clock, OFFER_MS, signal, (limit) => this.offer(account, limit)))
+          this.pending.delete(account);
       } catch (error) {
         // These rejections are permanent, so do not retry.
         if (isDomainError(error, 'log/untrusted') || isDomainError(error, 'placement/forbidden'))

@@ -1,8 +1,8 @@
 /**
  * Reads accounts whose home is another node. This node stores a copy of the owner's log and revalidates it before a
  * read, unless it did so in the last few seconds. Members may read each other's logs
- * (docs/design/decisions/011-members-read.md). Requests are not proxied to the owner's home, because that node would have to
- * trust this one about the caller's identity, and could not respond while it is down.
+ * (docs/design/decisions/011-members-read.md). Requests are not proxied to the owner's home, because that node would
+ * have to trust this one about the caller's identity, and could not respond while it is down.
  */
 
 import { PUBLISHED_INDEX_KEY } from '../../../protocol/account/kind.js';
@@ -10,7 +10,7 @@ import type { LeaseSource } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
 import { sharingErrors } from '../../data/sharing/errors.js';
 import type { RemoteAccounts } from '../../data/sharing/owners.js';
@@ -155,7 +155,7 @@ export class RemoteAccountReader implements RemoteAccounts {
     const { self, directory, courier, clock } = this.deps;
     const home = (await directory.byId(account))?.home;
     if (home === undefined || home === self) return false;
-    await within(clock, AGE_MAX_MS, undefined, (limit) => courier.pull(home, account, limit));
+    await runWithTimeout(clock, AGE_MAX_MS, undefined, (limit) => courier.pull(home, account, limit));
     return true;
   }
 }

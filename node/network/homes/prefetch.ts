@@ -6,7 +6,7 @@
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
-import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
+import type { AccountTombstoneStore } from '../../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -19,9 +19,9 @@ import type { HomeChangeListener } from './arrivals.js';
 
 /** Maximum size of a prefetched file. Larger files are streamed while they arrive, so prefetching would save little. */
 export const PREFETCH_FILE_BYTES_MAX = 16 * 2 ** 20;
-export const PREFETCH_AGE_MS = 14 * 24 * 3_600_000;
+export const PREFETCH_HISTORY_AGE_MS_MAX = 14 * 24 * 3_600_000;
 /** Minimum disk space that prefetching leaves free. The reserve is a quarter of the stored bytes if that is more. */
-export const PREFETCH_RESERVE_BYTES = 2 ** 30;
+export const PREFETCH_FREE_DISK_BYTES_MIN = 2 ** 30;
 const HISTORIES_MAX = 5;
 const FILES_MAX = 2000;
 const DATASETS_PER_TURN = 250;
@@ -33,7 +33,7 @@ const REPAIR_HEAD_START_MS = 10;
 export interface RecentFilePrefetcherDeps {
   log: Pick<AccountLog, 'view'>;
   blobs: Pick<BlobStore, 'has' | 'usage'>;
-  tombstones: Pick<Tombstones, 'has' | 'onChange'>;
+  tombstones: Pick<AccountTombstoneStore, 'has' | 'onChange'>;
   fetch(file: BlobRef, signal: AbortSignal): Promise<void>;
   /** The bandwidth limit and hours of repairs, which also apply to prefetching. */
   allowance: Pick<ReplicationRateLimiter, 'isOpen' | 'fetchInMs' | 'chargeFetch'>;
@@ -103,7 +103,7 @@ export class RecentFilePrefetcher implements HomeChangeListener, LifecycleServic
     const isOff = () => this.options.bytesMax === 0 || this.deps.isPaused() || !allowance.isOpen();
     if (isOff()) return;
     const { bytes, freeBytes } = blobs.usage();
-    let space = freeBytes - Math.max(PREFETCH_RESERVE_BYTES, bytes / 4);
+    let space = freeBytes - Math.max(PREFETCH_FREE_DISK_BYTES_MIN, bytes / 4);
     // Files already on this node count against the budget, or each merge of the log would prefetch a full budget again.
     let budget = this.options.bytesMax;
     const seen = new Set<string>();
@@ -137,7 +137,7 @@ async function* recentFiles(view: AccountView, now: number): AsyncGenerator<Blob
       const dataset = view.get('dataset', id);
       if (dataset !== undefined && isInUse(dataset)) datasets.push(dataset);
     }
-    if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_AGE_MS)) continue;
+    if ([history, ...datasets].every(({ writtenAt }) => now - writtenAt > PREFETCH_HISTORY_AGE_MS_MAX)) continue;
     for (const dataset of datasets.sort((a, b) => b.hid - a.hid)) {
       // The user may have deleted the history or the dataset while earlier files were fetched.
       if (isInUse(view.get('history', history.id)) && isInUse(view.get('dataset', dataset.id)))

@@ -14,9 +14,9 @@ const ns = NODE_NAMESPACE.unmerged;
 const runSchema = z.object({ key: segmentKeySchema, from: z.number().int(), count: z.number().int() });
 
 /** Identifies a range of consecutive log entries by its segment and first sequence number. */
-export type EntryRangeStart = SegmentKey & { seq: number };
+export type LogEntryRangeStart = SegmentKey & { seq: number };
 
-export class UnmergedEntryStore {
+export class UnmergedLogEntryStore {
   constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; leases: LeaseSource }) {}
 
   /**
@@ -29,13 +29,13 @@ export class UnmergedEntryStore {
     return [{ ns, key: toStoreKey(first), value: JSON.stringify({ key, from: first.seq, count: entries.length }) }];
   }
 
-  merged(runs: readonly EntryRangeStart[]): Promise<void> {
+  merged(runs: readonly LogEntryRangeStart[]): Promise<void> {
     return this.deps.store.commit(runs.map((start) => ({ ns, key: toStoreKey(start), delete: true })));
   }
 
   /** Yields the entries that previous runs left unmerged. Drops the records of accounts that have moved. */
   async *left(log: Pick<AccountLog, 'entry'>): AsyncIterable<{ account: string; entries: AccountLogEntry[] }> {
-    const gone: EntryRangeStart[] = [];
+    const gone: LogEntryRangeStart[] = [];
     for await (const [, row] of this.deps.store.iterate(ns)) {
       const { key, from, count } = runSchema.parse(readJson(row));
       if (this.deps.leases.current(key.account) === undefined) {
@@ -53,6 +53,6 @@ export class UnmergedEntryStore {
   }
 }
 
-function toStoreKey(start: EntryRangeStart): string {
+function toStoreKey(start: LogEntryRangeStart): string {
   return getEntryStoreKey(formatSegmentKey(start), start.seq);
 }

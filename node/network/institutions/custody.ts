@@ -22,7 +22,7 @@ import type { HolderList } from '../replication/holders.js';
  */
 const REVIEW_DELAY_MS = 5000;
 
-export interface InstitutionLogCustodyDeps {
+export interface InstitutionLogsToReplicateDeps {
   institutions: Pick<InstitutionLogs, 'id' | 'idOf'>;
   /** Lists the accounts whose home is this node. */
   homed: () => Iterable<string>;
@@ -43,7 +43,7 @@ export interface InstitutionLogCustodyDeps {
  * Tracks the institution logs that this node must replicate. It acts as the log replicator's lease source, so that they
  * are replicated like this node's accounts.
  */
-export class InstitutionLogCustody implements LeaseSource, LifecycleService {
+export class InstitutionLogsToReplicate implements LeaseSource, LifecycleService {
   private readonly inCustody = new Set<string>();
   /** The institution logs replicated by this node that have new entries whose files the ledger does not track yet. */
   private readonly grown = new Set<string>();
@@ -56,7 +56,7 @@ export class InstitutionLogCustody implements LeaseSource, LifecycleService {
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: InstitutionLogCustodyDeps) {
+  constructor(private readonly deps: InstitutionLogsToReplicateDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

@@ -12,7 +12,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors, describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
 import { rankLikelyHolders } from '../replication/placement.js';
@@ -180,7 +180,7 @@ export class InstitutionLogFollower implements LifecycleService {
   private async pull(id: string, copy: LogCopyState, peer: string): Promise<boolean> {
     const { courier, clock, logger } = this.deps;
     try {
-      await within(clock, PULL_MS, this.background.signal, (limit) =>
+      await runWithTimeout(clock, PULL_MS, this.background.signal, (limit) =>
         courier.pull(peer, id, limit, (theirs) => copy.announced.set(peer, theirs)),
       );
       copy.isAnswered = true;

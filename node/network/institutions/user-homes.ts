@@ -1,5 +1,5 @@
 /** Lets an institution's administrators manage its users whose home is another node. */
-import type { UserAction } from '../../../protocol/calls/administration.js';
+import type { AdminActionOnUser } from '../../../protocol/calls/administration.js';
 import { placementErrors } from '../../../protocol/calls/placement.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -22,7 +22,7 @@ export interface RemoteUserAdminClientDeps {
   otherHomes: Required<Pick<RemoteAccounts, 'refresh' | 'currentAmong'>>;
   /** Returns the node that serves the account. The query also makes the coordinator replace a failed home. */
   locate(account: string): Promise<string | undefined>;
-  call(home: string, account: string, action: UserAction): Promise<unknown>;
+  call(home: string, account: string, action: AdminActionOnUser): Promise<unknown>;
   /** Asks the coordinator to move the account to this node. */
   recall(account: string): Promise<void>;
   isServedHere(account: string): boolean;
@@ -82,7 +82,7 @@ export class RemoteUserAdminClient implements UserHomeClient {
    * Runs an admin action on the user's home node.
    * @throws the action's errors, `accounts/older-home`, `accounts/home-silent`
    */
-  async send(account: string, action: UserAction): Promise<unknown> {
+  async send(account: string, action: AdminActionOnUser): Promise<unknown> {
     const { clock, locate, call, nameOf, otherHomes } = this.deps;
     for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
       const home = await locate(account);

@@ -17,7 +17,7 @@ import { getReferencedBlobs } from '../replication/replication.js';
 const RETRY_MS = 5000;
 const REVIEW_BATCH_SIZE = 500;
 
-export interface LocalOnlyCopyReviewerDeps {
+export interface LocalOnlyLedgerReconcilerDeps {
   blobRules: BlobPlacementRules;
   store: Store;
   log: Pick<AccountLog, 'onApplied'>;
@@ -28,7 +28,7 @@ export interface LocalOnlyCopyReviewerDeps {
   logger: Logger;
 }
 
-export class LocalOnlyCopyReviewer implements LifecycleService {
+export class LocalOnlyLedgerReconciler implements LifecycleService {
   /** The serial number of the placement rule under which each account's files were last reviewed. */
   private readonly reviewed = new Map<string, number | undefined>();
   private readonly waiting = new Set<string>();
@@ -36,7 +36,7 @@ export class LocalOnlyCopyReviewer implements LifecycleService {
   private readonly wakeup: WakeupSignal;
   private readonly releases: (() => void)[] = [];
 
-  constructor(private readonly deps: LocalOnlyCopyReviewerDeps) {
+  constructor(private readonly deps: LocalOnlyLedgerReconcilerDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }

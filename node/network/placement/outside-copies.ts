@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import { fetchBlobsConcurrently } from '../../../protocol/blobs/fetch-many.js';
-import { BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
+import { PLACEMENT_BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
 import { listBlobsInLog } from '../../../protocol/erasure/log-rows.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
@@ -16,7 +16,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
@@ -47,7 +47,7 @@ export interface OutsideHolderErasureStatus {
   problem: string | null;
 }
 
-export interface OutsideCopyEraserDeps {
+export interface OutsideInstitutionCopyEraserDeps {
   policy: PlacementPolicy;
   store: Store;
   log: Pick<AccountLog, 'vector' | 'needs'>;
@@ -63,7 +63,7 @@ export interface OutsideCopyEraserDeps {
   logger: Logger;
 }
 
-export class OutsideCopyEraser implements LifecycleService {
+export class OutsideInstitutionCopyEraser implements LifecycleService {
   private readonly accounts = new Map<string, Map<string, Row>>();
   private readonly background: BackgroundTasks;
   private readonly wakeup: WakeupSignal;
@@ -71,7 +71,7 @@ export class OutsideCopyEraser implements LifecycleService {
   private rounds = 0;
   private isIdle = false;
 
-  constructor(private readonly deps: OutsideCopyEraserDeps) {
+  constructor(private readonly deps: OutsideInstitutionCopyEraserDeps) {
     this.background = new BackgroundTasks({ log: deps.logger });
     this.wakeup = new WakeupSignal(deps.clock);
   }
@@ -167,7 +167,9 @@ export class OutsideCopyEraser implements LifecycleService {
     const limit = new Semaphore(CONCURRENT_HOLDERS_MAX);
     const visit = async (peer: string, known: Row) => {
       try {
-        await within(this.deps.clock, VISIT_MS, signal, (deadline) => this.visit(account, peer, known, deadline));
+        await runWithTimeout(this.deps.clock, VISIT_MS, signal, (deadline) =>
+          this.visit(account, peer, known, deadline),
+        );
       } catch (error) {
         known.problem = describeError(error);
       }
@@ -185,7 +187,7 @@ export class OutsideCopyEraser implements LifecycleService {
     for await (const blob of listBlobsInLog(store, account)) named.add(blob);
     let [heldFiles, sharedFiles] = [0, 0];
     for (const files = [...named]; files.length > 0; ) {
-      const page = files.splice(0, BLOBS_PAGE_MAX);
+      const page = files.splice(0, PLACEMENT_BLOBS_PAGE_MAX);
       const { held } = await lane.have(peer, page, signal);
       const heldThere = held.map((blob) => ({ blob }));
       await fetchBlobsConcurrently(heldThere, signal, async ({ blob }, stop) => {

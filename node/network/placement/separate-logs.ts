@@ -11,14 +11,14 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { getExponentialDelayMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import type { FailureDomainLookup } from '../replication/holder-sets.js';
 import {
   type AccountLogPushChannel,
-  createLocalOnlyDomainLookup,
+  createLocalOnlyFailureDomainLookup,
   type HolderList,
   isHolderReachable,
 } from '../replication/holders.js';
@@ -30,7 +30,7 @@ const OFFER_MS = 10 * 60_000;
 const CONCURRENT_ACCOUNTS_MAX = 8;
 const RETRY = { firstMs: 250, mostMs: 15_000 };
 
-export interface RestrictedLogReplicatorDeps {
+export interface PlacementRestrictedLogReplicatorDeps {
   policy: PlacementPolicy;
   store: Pick<Store, 'iterate' | 'commit'>;
   log: Pick<AccountLog, 'journal' | 'read' | 'onApplied' | 'writer' | 'writers'>;
@@ -58,7 +58,7 @@ interface ReplicationState {
   sending: Map<string, number>;
 }
 
-export class RestrictedLogReplicator implements LifecycleService {
+export class PlacementRestrictedLogReplicator implements LifecycleService {
   /** The accounts whose entries were omitted from at least one journal push. */
   private readonly withheld = new Set<string>();
   private readonly served = new Map<string, ReplicationState>();
@@ -70,7 +70,7 @@ export class RestrictedLogReplicator implements LifecycleService {
   private readonly releases: (() => void)[] = [];
 
   constructor(
-    private readonly deps: RestrictedLogReplicatorDeps,
+    private readonly deps: PlacementRestrictedLogReplicatorDeps,
     private readonly options: { partners: number; maySendTo: readonly string[] | null },
   ) {
     this.background = new BackgroundTasks({ log: deps.logger });
@@ -146,7 +146,9 @@ export class RestrictedLogReplicator implements LifecycleService {
   }
 
   isSafe(account: string, copies: number, domainOf: FailureDomainLookup): boolean {
-    const counted = this.deps.policy.isLocalOnly(account) ? createLocalOnlyDomainLookup(this.deps.holders) : domainOf;
+    const counted = this.deps.policy.isLocalOnly(account)
+      ? createLocalOnlyFailureDomainLookup(this.deps.holders)
+      : domainOf;
     const peers = [...(this.served.get(account)?.confirmed.keys() ?? [])].filter((peer) =>
       this.isUpToDateAt(account, peer),
     );
@@ -263,7 +265,7 @@ export class RestrictedLogReplicator implements LifecycleService {
       const { change } = copies;
       const storeId = storeOf(peer);
       const journal = (await log.writers()).find(({ writer }) => writer === log.writer);
-      await within(clock, OFFER_MS, signal, (deadline) => lane.offerAccount(peer, account, deadline));
+      await runWithTimeout(clock, OFFER_MS, signal, (deadline) => lane.offerAccount(peer, account, deadline));
       copies.confirmed.set(peer, { change, storeId, journal });
     };
     for (let failures = 0; !signal.aborted && this.isDue(account, copies, peer); ) {

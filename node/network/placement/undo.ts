@@ -4,21 +4,21 @@
  */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { journalRowSchema, segmentRowSchema } from '../../../protocol/log/rows.js';
-import { EVICTED_NAMESPACE } from '../../../protocol/placement/eviction.js';
-import { getLatestAccountRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import { EVICTED_LOGS_NAMESPACE } from '../../../protocol/placement/eviction.js';
+import { getLatestAccountPlacementRule, PlacementRules } from '../../../protocol/placement/rules.js';
 import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
 import { pluralise } from '../../../protocol/runtime/text/amounts.js';
 import { checkSegmentLease } from '../../../protocol/trust/temporary-home-lease.js';
-import { readNetworkRecord } from '../network-record.js';
+import { readJoinedNetworkRecord } from '../network-record.js';
 
-export async function findNodeRuleDowngradeBlockers(store: Store): Promise<string[]> {
+export async function findNodePlacementDowngradeBlockers(store: Store): Promise<string[]> {
   const rules = await PlacementRules.open(store);
   if (rules.revision === 0) return [];
-  const coordinator = (await readNetworkRecord(store))?.coordinator;
+  const coordinator = (await readJoinedNetworkRecord(store))?.coordinator;
   const [localOnly, hosted] = [new Set<string>(), new Set<string>()];
   for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
     const { account = '', writer = '' } = parseSegmentKey(name) ?? {};
-    if (getLatestAccountRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
+    if (getLatestAccountPlacementRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
     if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) continue;
     const { node, lease } = segmentRowSchema.parse(readJson(bytes));
     const { origin = node } = checkSegmentLease(lease, { coordinator }).lease;
@@ -45,7 +45,7 @@ export async function findNodeRuleDowngradeBlockers(store: Store): Promise<strin
 
 async function hasEvictedEntries(store: Store): Promise<boolean> {
   const evicted = new Set<string>();
-  for await (const [account] of store.iterate(EVICTED_NAMESPACE)) evicted.add(account);
+  for await (const [account] of store.iterate(EVICTED_LOGS_NAMESPACE)) evicted.add(account);
   if (evicted.size === 0) return false;
   for await (const [, bytes] of store.iterate(LOG_NAMESPACE.journal)) {
     if (evicted.has(journalRowSchema.parse(readJson(bytes)).account)) return true;

@@ -3,7 +3,7 @@
  * disk, starting with the blobs that have the fewest copies. Memory use is limited regardless of the number of blobs.
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
-import { getConfirmedHolders, type Ledger, type UnderReplicatedSet } from './ledger.js';
+import { getConfirmedHolders, type Ledger, type UnderReplicatedBlobGroup } from './ledger.js';
 import type { ConfirmedBlobHolders } from './repair.js';
 
 export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
@@ -11,13 +11,13 @@ export interface UnderReplicatedBlob extends ConfirmedBlobHolders {
   size: number;
 }
 
-export interface HolderSetToScan extends UnderReplicatedSet {
+export interface HolderSetToScan extends UnderReplicatedBlobGroup {
   /** Whether any holder could accept another copy of this group of blobs, which all have the same holders. */
   canBeTaken(): boolean;
 }
 
 interface Scan {
-  sets: UnderReplicatedSet[];
+  sets: UnderReplicatedBlobGroup[];
   /** The cursor at which the scan resumes, within the current group of blobs that have the same holders. */
   after?: string;
   /** Whether this node stores every blob scanned so far in the current group of blobs with the same holders. */

@@ -11,7 +11,7 @@ import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
 import {
   type BlobTransferChannel,
@@ -196,7 +196,9 @@ export class BlobFinder {
     if (signal.aborted) return;
     const { clock, lane, ledger } = this.deps;
     try {
-      const { storeId, held } = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
+      const { storeId, held } = await runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
+        lane.have(peer, blobs, limit),
+      );
       await ledger.confirmBlobs(peer, storeId, held);
     } catch (error) {
       if (!signal.aborted) {
@@ -216,7 +218,7 @@ export class BlobFinder {
       const spared = listNonServingPeers(holders);
       try {
         if (await this.deps.isWanted(blob)) {
-          await within(clock, this.options.fetchDeadlineMs, signal, (limit) =>
+          await runWithTimeout(clock, this.options.fetchDeadlineMs, signal, (limit) =>
             lane.fetch(blob, limit, undefined, spared),
           );
         } else refund?.();
@@ -268,9 +270,9 @@ export async function isBlobHeldByAnyPeer(
   signal: AbortSignal,
 ): Promise<boolean> {
   for (const { peer } of chooseHoldersToQuery(blob, listReachableHolders(holders))) {
-    const response = await within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
-      () => undefined,
-    );
+    const response = await runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) =>
+      lane.have(peer, [blob], limit),
+    ).catch(() => undefined);
     signal.throwIfAborted();
     if (response?.held.includes(blob)) return true;
   }

@@ -27,7 +27,7 @@ import {
   listLocalOnlyHolders,
 } from './holders.js';
 import { getConfirmedHolders, type Ledger } from './ledger.js';
-import { chooseHolders, type PlacementRequest } from './placement.js';
+import { chooseHolders, type ReplicaPlacementRequest } from './placement.js';
 import { BlobPushScheduler } from './pushes.js';
 import { type ReplicationBandwidthLimits, ReplicationRateLimiter } from './rate-limiter.js';
 import {
@@ -412,7 +412,7 @@ export class BlobReplicator implements LifecycleService {
     this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : NO_SPACE_RETRY_MS);
   }
 
-  private request(key: string, { have, wanted }: BlobReplicationNeed): PlacementRequest {
+  private request(key: string, { have, wanted }: BlobReplicationNeed): ReplicaPlacementRequest {
     const { maySendTo } = this.options;
     return { key, sizeBytes: 0, copies: wanted, ownDomain: this.deps.holders.domain, placedDomains: have, maySendTo };
   }

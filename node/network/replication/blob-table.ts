@@ -14,7 +14,7 @@
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { BlobCountsByHolderSet, type HolderSet } from './holder-sets.js';
+import { BlobCountsByHolderSet, type HolderSetBlobTotals } from './holder-sets.js';
 
 export interface LedgerBlobRow {
   size: number;
@@ -34,7 +34,7 @@ export function removeLostHolders({ by }: LedgerBlobRow, isGone: (holder: number
 /** Computes a blob's new ledger row. Undefined means no row; returning the same object means no change. */
 export type LedgerRowUpdater = (row: LedgerBlobRow | undefined, blob: BlobId) => LedgerBlobRow | undefined;
 
-export interface IndexedBlob {
+export interface LedgerBlobIndexEntry {
   blob: BlobId;
   size: number;
   /** The blob's index key, used as the cursor for the next page. */
@@ -172,9 +172,9 @@ export class LedgerBlobTable {
   }
 
   /** Returns one page of a holder set's blobs, oldest first. */
-  async slice(set: string, limit: number, after?: string): Promise<IndexedBlob[]> {
+  async slice(set: string, limit: number, after?: string): Promise<LedgerBlobIndexEntry[]> {
     const range = { ...(after === undefined ? { gte: `${set}/` } : { gt: after }), lt: getRangeEnd(set), limit };
-    const found: IndexedBlob[] = [];
+    const found: LedgerBlobIndexEntry[] = [];
     for await (const [key, bytes] of this.store.iterate(NS_INDEX, range)) {
       found.push({ blob: key.slice(set.length + 2 + SINCE_DIGITS), size: Number(Buffer.from(bytes).toString()), key });
     }
@@ -264,7 +264,7 @@ export class LedgerBlobTable {
 
   private async load(): Promise<void> {
     const highest = count.default(0).parse(readJson(await this.store.get(NS_OWN, 'holder')));
-    const sets: HolderSet[] = [];
+    const sets: HolderSetBlobTotals[] = [];
     for await (const [name, bytes] of this.store.iterate(NS_SETS))
       sets.push({ name, ...setShape.parse(readJson(bytes)), oldest: await this.oldest(name, '') });
     const holders: [number, z.output<typeof holderShape>][] = [];
@@ -338,9 +338,9 @@ export class LedgerBlobTable {
 
 /** Accumulates the totals that the holder sets will have once a batch is written. */
 class Totals {
-  readonly changed = new Map<string, HolderSet & { isOldestGone: boolean }>();
+  readonly changed = new Map<string, HolderSetBlobTotals & { isOldestGone: boolean }>();
 
-  constructor(private readonly before: (name: string) => HolderSet | undefined) {}
+  constructor(private readonly before: (name: string) => HolderSetBlobTotals | undefined) {}
 
   add(blob: BlobId, row: LedgerBlobRow): void {
     const set = this.of(row);
@@ -365,7 +365,7 @@ class Totals {
     );
   }
 
-  private of(row: LedgerBlobRow): HolderSet & { isOldestGone: boolean } {
+  private of(row: LedgerBlobRow): HolderSetBlobTotals & { isOldestGone: boolean } {
     const name = getSetName(row);
     const known = this.changed.get(name);
     if (known !== undefined) return known;

@@ -7,10 +7,10 @@
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { JournalPushChannel, LogPush } from './holders.js';
+import type { JournalPushChannel, LogEntryPushBatch } from './holders.js';
 
 const RETRY_MS = 5000;
 
@@ -36,7 +36,7 @@ export class LegacyPartnerLogChannel {
 
   async push(
     peer: string,
-    push: LogPush,
+    push: LogEntryPushBatch,
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string; sentAhead?: number }> {
     const { lane } = this.deps;
@@ -54,7 +54,7 @@ export class LegacyPartnerLogChannel {
     return { ...response, sentAhead: push.through };
   }
 
-  private defer(peer: string, push: LogPush): { position: number } {
+  private defer(peer: string, push: LogEntryPushBatch): { position: number } {
     const { lane, background, clock, onResumed } = this.deps;
     const name = `${peer}/${push.writer}`;
     const ahead = { position: push.after };
@@ -64,7 +64,7 @@ export class LegacyPartnerLogChannel {
       for (let isRefused = true; isRefused; ) {
         await sleep(clock, RETRY_MS, signal);
         // Any other failure is left to the journal's own loop, which reports it.
-        isRefused = await within(clock, PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
+        isRefused = await runWithTimeout(clock, PROTOCOL_LIMITS.log.deadlineMs, signal, (limit) =>
           lane.push(peer, deferred, limit),
         ).then(
           () => false,
@@ -82,7 +82,7 @@ export class LegacyPartnerLogChannel {
  * Extracts the institution's or the users' entries from a push. The result covers no journal positions, so the
  * receiver's position does not advance.
  */
-function extractPart({ writer, runs }: LogPush, part: 'institution' | 'users'): LogPush {
+function extractPart({ writer, runs }: LogEntryPushBatch, part: 'institution' | 'users'): LogEntryPushBatch {
   const wanted = runs.filter(({ key }) => isInstitutionLog(key.account) === (part === 'institution'));
   return { writer, after: 0, through: 0, runs: wanted };
 }

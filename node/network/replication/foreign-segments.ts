@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { AccountLogPushChannel } from './holders.js';
 import type { Ledger } from './ledger.js';
 
@@ -157,7 +157,9 @@ export class ForeignSegmentReplicator {
     const summary = await this.describe(account);
     if (summary === undefined || ledger.foreignConfirmation(account, peer) === summary.digest) return;
     if (await this.deps.withholds?.(account, peer)) return;
-    const { storeId } = await within(clock, OFFER_MS, signal, (limit) => lane.offerAccount(peer, account, limit));
+    const { storeId } = await runWithTimeout(clock, OFFER_MS, signal, (limit) =>
+      lane.offerAccount(peer, account, limit),
+    );
     await ledger.confirmForeign(account, peer, summary, storeId);
   }
 

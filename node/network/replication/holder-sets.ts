@@ -4,7 +4,7 @@
  */
 export type FailureDomainLookup = (peer: string) => string | undefined;
 
-export interface HolderSet {
+export interface HolderSetBlobTotals {
   /** The set's name: its holder numbers in ascending order, joined with dots. */
   name: string;
   blobs: number;
@@ -28,13 +28,13 @@ interface UnderReplicatedSets {
 const CACHED_MAX = 8;
 
 export class BlobCountsByHolderSet {
-  private readonly sets = new Map<string, HolderSet>();
+  private readonly sets = new Map<string, HolderSetBlobTotals>();
   private readonly all = { blobs: 0, bytes: 0 };
   private cache: UnderReplicatedSets[] = [];
 
   constructor(private readonly holders: ReadonlyMap<number, { peer: string }>) {}
 
-  get(name: string): HolderSet | undefined {
+  get(name: string): HolderSetBlobTotals | undefined {
     return this.sets.get(name);
   }
 
@@ -46,7 +46,7 @@ export class BlobCountsByHolderSet {
   }
 
   /** Stores a holder set's totals, or removes the set if it has no blobs. */
-  put(set: HolderSet): void {
+  put(set: HolderSetBlobTotals): void {
     const before = this.sets.get(set.name);
     this.all.blobs += set.blobs - (before?.blobs ?? 0);
     this.all.bytes += set.bytes - (before?.bytes ?? 0);
@@ -73,7 +73,7 @@ export class BlobCountsByHolderSet {
     const atRisk = { blobs: 0, bytes: 0 };
     let oldest: number | undefined;
     for (const name of this.lacking(copies, domainOf).keys()) {
-      const set = this.sets.get(name) as HolderSet;
+      const set = this.sets.get(name) as HolderSetBlobTotals;
       atRisk.blobs += set.blobs;
       atRisk.bytes += set.bytes;
       oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, Number.parseInt(set.oldest, 10));

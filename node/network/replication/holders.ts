@@ -107,7 +107,9 @@ export function findHolder(holders: Pick<HolderList, 'list' | 'get'>, peer: stri
 }
 
 /** Returns a lookup from a peer to its failure domain, which gives undefined for peers whose copies do not count. */
-export function createServingDomainLookup(holders: Pick<HolderList, 'domain' | 'list' | 'get'>): FailureDomainLookup {
+export function createServingFailureDomainLookup(
+  holders: Pick<HolderList, 'domain' | 'list' | 'get'>,
+): FailureDomainLookup {
   // This runs every second, so resolve peers lazily instead of scanning all members.
   const domains = new Map<string, string | undefined>();
   return (peer) => {
@@ -131,7 +133,7 @@ export function listLocalOnlyHolders(institution: string | undefined, holders: r
  * Returns a failure domain lookup for local-only data, in which only the institution's nodes count, each as its own
  * domain.
  */
-export function createLocalOnlyDomainLookup(
+export function createLocalOnlyFailureDomainLookup(
   holders: Pick<HolderList, 'domain' | 'list' | 'get'>,
   institution = holders.domain,
 ): FailureDomainLookup {
@@ -143,7 +145,7 @@ export function createLocalOnlyDomainLookup(
   };
 }
 
-export interface LogPush {
+export interface LogEntryPushBatch {
   writer: string;
   /** The journal position before the push's first one. The push covers `after` < position ≤ `through`. */
   after: number;
@@ -157,7 +159,7 @@ export interface JournalPushChannel {
   /**
    * Sends journal entries to a holder. Resolves after its fsync, with its highest contiguous position for that writer.
    */
-  push(peer: string, push: LogPush, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
+  push(peer: string, push: LogEntryPushBatch, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }>;
 }
 

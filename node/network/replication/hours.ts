@@ -18,7 +18,7 @@ export function isWithinTimeWindow(hours: string, time: Date): boolean {
  * Returns the elapsed time needed for `workMs` of work that starts at `time` and runs only inside the window. Ignores
  * daylight saving changes.
  */
-export function getWindowedDurationMs(hours: string, time: Date, workMs: number): number {
+export function getCompletionMsInDailyWindow(hours: string, time: Date, workMs: number): number {
   const [from = 0, to = 0] = hours.split('-').map((text) => parseMinuteOfDay(text) * MINUTE_MS);
   if (from === to || workMs === 0) return workMs;
   const openMs = (to - from + DAY_MS) % DAY_MS;

@@ -15,7 +15,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import {
   type BlobTransferChannel,
   findHolder,
@@ -158,7 +158,7 @@ export class HolderCopyAuditor implements LifecycleService {
     const { ledger, lane, clock, logger } = this.deps;
     for await (const slice of ledger.confirmedBy(peer, QUERY_BATCH_SIZE, progress.after)) {
       const blobs = slice.map(({ blob }) => blob);
-      const ask = () => within(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
+      const ask = () => runWithTimeout(clock, QUERY_TIMEOUT_MS, signal, (limit) => lane.have(peer, blobs, limit));
       const lapsed = await ledger.compare(peer, blobs, ask);
       if (lapsed > 0)
         logger.warn({ peer, lapsed }, 'a holder has lost blobs that it had confirmed; replicating them again');

@@ -9,7 +9,7 @@ import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.
 import type { SegmentEntryBatch } from '../../../protocol/log/segment.js';
 import { ENTRY_BATCHES_PER_MESSAGE_MAX, getBatchOverheadBytes } from '../../../protocol/log/short-runs.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
-import type { LogPush } from './holders.js';
+import type { LogEntryPushBatch } from './holders.js';
 
 const ITEMS_PER_PUSH = 2048;
 /** Maximum size of a push's entries and headers. Half the message limit, because base64 adds a third. */
@@ -36,7 +36,7 @@ export async function buildNextJournalPush(
   writer: string,
   after: number,
   width = 1,
-): Promise<LogPush | undefined> {
+): Promise<LogEntryPushBatch | undefined> {
   const bytesMax = Math.ceil(width * BYTES_PER_PUSH);
   const items = await log.journal(writer, after + 1, Math.ceil(width * ITEMS_PER_PUSH));
   const read = async (some: readonly JournalItem[], bytesFor: (entries: number) => number) => {
@@ -68,7 +68,7 @@ export async function buildLegacyJournalPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
-): Promise<LogPush | undefined> {
+): Promise<LogEntryPushBatch | undefined> {
   let first: JournalItem | undefined;
   for (let position = 1; first === undefined; position += ITEMS_PER_PUSH) {
     const items = await log.journal(writer, position, ITEMS_PER_PUSH);
@@ -133,12 +133,12 @@ const SHARED_PUSHES_MAX = 4;
  * much as accepting its changes did.
  */
 export class JournalPushCache {
-  private readonly cache = new Map<string, { push: Promise<LogPush | undefined>; takers: number }>();
+  private readonly cache = new Map<string, { push: Promise<LogEntryPushBatch | undefined>; takers: number }>();
 
   constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
 
   /** Returns the next push after journal position `after`. A cached push may not include the newest entries. */
-  next(writer: string, after: number, width: number): Promise<LogPush | undefined> {
+  next(writer: string, after: number, width: number): Promise<LogEntryPushBatch | undefined> {
     if (width < 1) return buildNextJournalPush(this.deps.log, writer, after, width);
     const name = `${writer}/${after}`;
     const shared = this.cache.get(name) ?? this.build(name, writer, after);

@@ -14,11 +14,11 @@ import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
-import { SharedLock } from '../../../protocol/runtime/shared-lock.js';
+import { ReadWriteLock } from '../../../protocol/runtime/shared-lock.js';
 import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import {
-  type IndexedBlob,
+  type LedgerBlobIndexEntry,
   type LedgerBlobRow,
   LedgerBlobTable,
   LOST_COPY_MARKER,
@@ -34,7 +34,7 @@ export interface BlobCopyConfirmation {
 }
 
 /** A blob that this node must replicate, because it is the home of an account that uses the blob. */
-export interface TrackedBlob {
+export interface LedgerTrackedBlob {
   size: number;
   /** When this node started tracking the blob, in ms since the Unix epoch. */
   since: number;
@@ -43,12 +43,12 @@ export interface TrackedBlob {
   hasLostCopy?: true;
 }
 
-export interface DurabilityCount {
+export interface SafeAndAtRiskCounts {
   safe: { blobs: number; bytes: number };
   atRisk: { blobs: number; bytes: number; oldestAgeMs: number };
 }
 
-export interface LogConfirmation {
+export interface LogCopyConfirmation {
   position: number;
   storeId: string;
   at: number;
@@ -75,7 +75,7 @@ const NS_CURSOR = 'ledger.cursor';
 const NS_OWN = 'ledger.own';
 
 /** A group of under-replicated blobs with the same holders, and the number of failure domains that have them. */
-export interface UnderReplicatedSet extends ConfirmedBlobHolders {
+export interface UnderReplicatedBlobGroup extends ConfirmedBlobHolders {
   name: string;
   domains: number;
   blobs: number;
@@ -85,7 +85,7 @@ export interface UnderReplicatedSet extends ConfirmedBlobHolders {
 export class Ledger implements LifecycleService {
   private readonly table: LedgerBlobTable;
   /** The confirmed journal positions, by writer and then by holder. */
-  private readonly logs = new Map<string, Map<string, LogConfirmation>>();
+  private readonly logs = new Map<string, Map<string, LogCopyConfirmation>>();
   /** The confirmations of segments written by other nodes, by holder and then by account. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
   private readonly cursors = new Map<string, number>();
@@ -96,7 +96,7 @@ export class Ledger implements LifecycleService {
   /** The holder queries in progress, each with the blobs that the holder has not confirmed since the query started. */
   private readonly queries = new Set<{ peer: string; doubted: Set<BlobId> }>();
   /** Prevents blobs from being tracked or confirmed while others are being released. */
-  private readonly lock = new SharedLock();
+  private readonly lock = new ReadWriteLock();
 
   constructor(
     private readonly deps: { store: Store; clock: Clock },
@@ -150,7 +150,10 @@ export class Ledger implements LifecycleService {
     return this.table.forgetHolders();
   }
 
-  /** Whether the writer's journal came from a backup. Its segments may then have later entries, which came back from holders. */
+  /**
+   * Whether the writer's journal came from a backup. Its segments may then have later entries, which came back from
+   * holders.
+   */
   isRestored(writer: string): boolean {
     return this.restoredWriters.has(writer);
   }
@@ -250,24 +253,24 @@ export class Ledger implements LifecycleService {
   }
 
   /** Returns a blob's ledger record, or undefined if this node does not track it. */
-  async blob(blob: BlobId): Promise<TrackedBlob | undefined> {
+  async blob(blob: BlobId): Promise<LedgerTrackedBlob | undefined> {
     return (await this.find([blob])).get(blob);
   }
 
   /** Returns the ledger records of the given blobs, omitting untracked ones. */
-  async find(blobs: Iterable<BlobId>): Promise<Map<BlobId, TrackedBlob>> {
-    const found = new Map<BlobId, TrackedBlob>();
+  async find(blobs: Iterable<BlobId>): Promise<Map<BlobId, LedgerTrackedBlob>> {
+    const found = new Map<BlobId, LedgerTrackedBlob>();
     for (const [blob, row] of await this.table.rows(blobs)) found.set(blob, this.read(row));
     return found;
   }
 
   /** Yields every tracked blob, reading from disk. */
-  async *tracked(): AsyncIterable<[BlobId, TrackedBlob]> {
+  async *tracked(): AsyncIterable<[BlobId, LedgerTrackedBlob]> {
     for await (const [blob, row] of this.table.all()) yield [blob, this.read(row)];
   }
 
   /** Returns the holder sets that span fewer than `copies` failure domains, those with the fewest first. */
-  lacking(copies: number, domainOf: FailureDomainLookup): UnderReplicatedSet[] {
+  lacking(copies: number, domainOf: FailureDomainLookup): UnderReplicatedBlobGroup[] {
     return [...this.table.sets.lacking(copies, domainOf)]
       .map(([name, domains]) => {
         const { blobs = 0, bytes = 0 } = this.table.sets.get(name) ?? {};
@@ -278,7 +281,7 @@ export class Ledger implements LifecycleService {
   }
 
   /** Returns one page of a holder set's blobs, oldest first. */
-  slice(set: string, limit: number, after?: string): Promise<IndexedBlob[]> {
+  slice(set: string, limit: number, after?: string): Promise<LedgerBlobIndexEntry[]> {
     return this.table.slice(set, limit, after);
   }
 
@@ -291,10 +294,14 @@ export class Ledger implements LifecycleService {
    * Yields the blobs that a holder has confirmed, in pages of `limit`, starting after the index key `after`. A blob
    * whose holders change during the scan may be skipped or repeated.
    */
-  async *confirmedBy(peer: string, limit: number, after?: string): AsyncGenerator<IndexedBlob[], void, undefined> {
+  async *confirmedBy(
+    peer: string,
+    limit: number,
+    after?: string,
+  ): AsyncGenerator<LedgerBlobIndexEntry[], void, undefined> {
     const first = after?.slice(0, after.indexOf('/')) ?? '';
     const sets = this.table.numbersOf(peer, undefined).flatMap((number) => this.table.sets.namesWith(number));
-    let found: IndexedBlob[] = [];
+    let found: LedgerBlobIndexEntry[] = [];
     for (const set of sets.filter((name) => name >= first).sort()) {
       let from = set === first ? after : undefined;
       while (true) {
@@ -308,7 +315,7 @@ export class Ledger implements LifecycleService {
     if (found.length > 0) yield found;
   }
 
-  logConfirmation(writer: string, peer: string): LogConfirmation | undefined {
+  logConfirmation(writer: string, peer: string): LogCopyConfirmation | undefined {
     return this.logs.get(writer)?.get(peer);
   }
 
@@ -317,7 +324,7 @@ export class Ledger implements LifecycleService {
     const known = this.logConfirmation(writer, peer);
     if (known?.position === position && known.storeId === storeId) return;
     await this.lapse(peer, storeId);
-    const confirmation: LogConfirmation = { position, storeId, at: this.deps.clock.now() };
+    const confirmation: LogCopyConfirmation = { position, storeId, at: this.deps.clock.now() };
     await this.deps.store.commit([json(NS_LOG, `${writer}/${peer}`, confirmation)]);
     this.recordStoreId(peer, storeId);
     getOrCreateMap(this.logs, writer).set(peer, confirmation);
@@ -369,7 +376,7 @@ export class Ledger implements LifecycleService {
   }
 
   /** Counts the safe and the at-risk blobs. The cost depends on the holders, not on the number of blobs. */
-  count(copies: number, domainOf: FailureDomainLookup): DurabilityCount {
+  count(copies: number, domainOf: FailureDomainLookup): SafeAndAtRiskCounts {
     const { safe, atRisk, oldest } = this.table.sets.count(copies, domainOf);
     const oldestAgeMs = oldest === undefined ? 0 : Math.max(0, this.deps.clock.now() - oldest);
     return { safe, atRisk: { ...atRisk, oldestAgeMs } };
@@ -428,7 +435,7 @@ export class Ledger implements LifecycleService {
     return lapsed.length;
   }
 
-  private read({ size, since, by }: LedgerBlobRow): TrackedBlob {
+  private read({ size, since, by }: LedgerBlobRow): LedgerTrackedBlob {
     const confirmations = by.flatMap(([number, at]) => {
       const holder = this.table.holder(number);
       return holder === undefined ? [] : [{ ...holder, at }];
@@ -448,7 +455,7 @@ export class Ledger implements LifecycleService {
 
 /** Returns the failure domains that have a confirmed copy of a blob. Revoked and draining peers are ignored. */
 export function getConfirmedFailureDomains(
-  tracked: TrackedBlob,
+  tracked: LedgerTrackedBlob,
   domainOf: (peer: string) => string | undefined,
 ): Set<string> {
   const domains = new Set<string>();
@@ -459,7 +466,7 @@ export function getConfirmedFailureDomains(
   return domains;
 }
 
-export function getConfirmedHolders({ confirmations, hasLostCopy }: TrackedBlob): ConfirmedBlobHolders {
+export function getConfirmedHolders({ confirmations, hasLostCopy }: LedgerTrackedBlob): ConfirmedBlobHolders {
   return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 

@@ -12,12 +12,12 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { PROTOCOL_LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
-import type { RestrictedLogReplicator } from '../placement/separate-logs.js';
+import type { PlacementRestrictedLogReplicator } from '../placement/separate-logs.js';
 import { LegacyPartnerLogChannel } from './deferring-lane.js';
 import { ForeignSegmentReplicator } from './foreign-segments.js';
 import {
@@ -26,7 +26,7 @@ import {
   type HolderList,
   isHolderReachable,
   type JournalPushChannel,
-  type LogPush,
+  type LogEntryPushBatch,
 } from './holders.js';
 import { buildLegacyJournalPush, buildNextJournalPush, JournalPushCache } from './journal-push.js';
 import type { Ledger } from './ledger.js';
@@ -88,7 +88,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
       ledger: Ledger;
       leases: Pick<HeldLeases, 'current' | 'onChange'>;
       lane: JournalPushChannel & AccountLogPushChannel;
-      separate?: RestrictedLogReplicator;
+      separate?: PlacementRestrictedLogReplicator;
       holders: HolderList;
       clock: Clock;
       random: Random;
@@ -405,7 +405,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
   }
 
   /** Sends a push without the entries that placement rules forbid the peer to hold. */
-  private async pushAllowed(peer: string, push: LogPush, last: number, width: number, signal: AbortSignal) {
+  private async pushAllowed(peer: string, push: LogEntryPushBatch, last: number, width: number, signal: AbortSignal) {
     const { separate, log } = this.deps;
     if (separate === undefined) return this.push(peer, push, log, last, signal);
     const rebuild = async (source: JournalSource) => {
@@ -427,7 +427,7 @@ export class LogReplicator implements LogPartners, LifecycleService {
 
   private async push(
     peer: string,
-    push: LogPush,
+    push: LogEntryPushBatch,
     log: JournalSource,
     last: number,
     signal: AbortSignal,
@@ -450,6 +450,6 @@ export class LogReplicator implements LogPartners, LifecycleService {
   }
 
   private withDeadline<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
-    return within(this.deps.clock, PROTOCOL_LIMITS.log.deadlineMs, signal, work);
+    return runWithTimeout(this.deps.clock, PROTOCOL_LIMITS.log.deadlineMs, signal, work);
   }
 }

@@ -9,7 +9,7 @@
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 
 const PROBE_AFTER_MS = 1000;
 const PROBE_DEADLINE_MS = 3500;
@@ -82,7 +82,7 @@ export class LogPartnerProgress {
   private async probeUntil(ended: AbortSignal): Promise<void> {
     const { clock, probe } = this.deps;
     while (!ended.aborted) {
-      const isAlive = await within(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
+      const isAlive = await runWithTimeout(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
       if (ended.aborted) return;
       if (isAlive) this.onResponse();
       else if (this.state !== 'failing') this.transition('silent');

@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { getHolderExclusionReason, type Holder, isHolderReachable } from './holders.js';
 
-export interface PlacementRequest {
+export interface ReplicaPlacementRequest {
   /** The rendezvous hashing key: a blob id, or a node's PeerId when choosing its log partners. */
   key: string;
   sizeBytes: number;
@@ -31,7 +31,7 @@ export interface HolderSelection {
   missing: number;
 }
 
-export function chooseHolders(request: PlacementRequest, candidates: readonly Holder[]): HolderSelection {
+export function chooseHolders(request: ReplicaPlacementRequest, candidates: readonly Holder[]): HolderSelection {
   const passedOver: HolderSelection['passedOver'] = [];
   const fit = candidates.filter((candidate) => {
     const reason = getRejectionReason(request, candidate);
@@ -80,7 +80,7 @@ export function chooseSameInstitutionHolders(
   return rankLikelyHolders(key, siblings, count);
 }
 
-function getRejectionReason(request: PlacementRequest, candidate: Holder): string | undefined {
+function getRejectionReason(request: ReplicaPlacementRequest, candidate: Holder): string | undefined {
   const reason = getHolderExclusionReason(candidate, request.ownDomain);
   if (reason) return reason;
   if (!isHolderReachable(candidate)) return 'not connected';

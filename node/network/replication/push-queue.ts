@@ -4,13 +4,13 @@
  */
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 
-export interface PushLimits {
+export interface BlobPushLimits {
   blobsMax: number;
   /** Maximum total size of one push. A larger blob is sent in a push of its own. */
   bytesMax: number;
 }
 
-export class PushQueue {
+export class BlobPushQueue {
   private readonly first = new Set<BlobId>();
   private readonly later = new Set<BlobId>();
 
@@ -38,7 +38,7 @@ export class PushQueue {
   }
 
   /** Removes and returns the blobs for the next push. Blobs for which `sizeOf` returns undefined are dropped. */
-  take(limits: PushLimits, sizeOf: (blob: BlobId) => number | undefined): { blobs: BlobId[]; bytes: number } {
+  take(limits: BlobPushLimits, sizeOf: (blob: BlobId) => number | undefined): { blobs: BlobId[]; bytes: number } {
     const blobs: BlobId[] = [];
     let bytes = 0;
     for (const blob of this) {

@@ -14,7 +14,7 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import { BLOB_OFFER_ITEMS_MAX } from '../../../protocol/wire/limits.js';
 import type { BlobTransferChannel, Holder, TransferRateLimiter } from './holders.js';
 import type { Ledger } from './ledger.js';
-import { type PushLimits, PushQueue } from './push-queue.js';
+import { type BlobPushLimits, BlobPushQueue } from './push-queue.js';
 
 /**
  * Maximum number of blobs per push: as many as one protocol message can list, because each push costs the same round
@@ -22,7 +22,7 @@ import { type PushLimits, PushQueue } from './push-queue.js';
  */
 export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BYTES_PER_PUSH = 64 * 2 ** 20;
-const PUSH: PushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
+const PUSH: BlobPushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
 /**
  * Maximum number of nodes pushed to concurrently. Each may need a dial, and enough bandwidth under a limit not to
  * appear stalled.
@@ -58,7 +58,7 @@ export interface BlobPushSchedulerDeps {
 export class BlobPushScheduler {
   /** The bytes that holders have confirmed and the number of failed pushes, since startup. */
   readonly sent = { bytes: 0, failures: 0 };
-  private readonly queues = new Map<string, PushQueue>();
+  private readonly queues = new Map<string, BlobPushQueue>();
   /** The blobs that are queued or in transfer, each with its size and target holders. */
   private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
   private readonly running = new Map<string, AbortController>();
@@ -105,7 +105,7 @@ export class BlobPushScheduler {
 
   add({ peer, kind }: Pick<Holder, 'peer' | 'kind'>, blob: BlobId, size: number, isRarest: boolean): void {
     if (kind === 'repository') this.repository = peer;
-    const queue = this.queues.get(peer) ?? new PushQueue();
+    const queue = this.queues.get(peer) ?? new BlobPushQueue();
     queue.add(blob, isRarest);
     this.queues.set(peer, queue);
     const placed = this.placed.get(blob) ?? { size, peers: new Set() };

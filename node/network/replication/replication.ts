@@ -15,8 +15,13 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { FailureDomainLookup } from './holder-sets.js';
-import { createLocalOnlyDomainLookup, createServingDomainLookup, findHolder, type HolderList } from './holders.js';
-import { type DurabilityCount, getConfirmedFailureDomains, type Ledger } from './ledger.js';
+import {
+  createLocalOnlyFailureDomainLookup,
+  createServingFailureDomainLookup,
+  findHolder,
+  type HolderList,
+} from './holders.js';
+import { getConfirmedFailureDomains, type Ledger, type SafeAndAtRiskCounts } from './ledger.js';
 
 export { getReferencedBlobs };
 
@@ -28,7 +33,7 @@ export interface DatasetDurability {
   copies: number;
 }
 
-export interface ReplicationStatus extends DurabilityCount {
+export interface ReplicationStatus extends SafeAndAtRiskCounts {
   copies: number;
   /**
    * Number of log entries of this node or its accounts that have fewer than `copies` confirmations, or whose blobs are
@@ -159,7 +164,7 @@ export class DurabilityTracker implements LifecycleService {
 
   /** Counts the changes and files that exist only on this node. Cheap enough to poll. */
   onlyHere(): { changes: number; objects: number; bytes: number } {
-    const domainOf = createServingDomainLookup(this.deps.holders);
+    const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
     return { changes: this.logAtRisk(1, domainOf), objects: blobs, bytes };
   }
@@ -170,13 +175,13 @@ export class DurabilityTracker implements LifecycleService {
    */
   private blobDomains(): FailureDomainLookup {
     const { holders, placement } = this.deps;
-    const [outside, inside] = [createServingDomainLookup(holders), createLocalOnlyDomainLookup(holders)];
+    const [outside, inside] = [createServingFailureDomainLookup(holders), createLocalOnlyFailureDomainLookup(holders)];
     return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
-  private countFor(copies: number): DurabilityCount & { logAtRisk: number } {
+  private countFor(copies: number): SafeAndAtRiskCounts & { logAtRisk: number } {
     const { ledger, holders } = this.deps;
-    const domainOf = createServingDomainLookup(holders);
+    const domainOf = createServingFailureDomainLookup(holders);
     return { ...ledger.count(copies, this.blobDomains()), logAtRisk: this.logAtRisk(copies, domainOf) };
   }
 
@@ -199,7 +204,7 @@ export class DurabilityTracker implements LifecycleService {
     const content = getDatasetContent(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
-    const domainOf = createServingDomainLookup(this.deps.holders);
+    const domainOf = createServingFailureDomainLookup(this.deps.holders);
     const found = await this.deps.ledger.find(content.files.map(({ blob }) => blob));
     let common: Map<string, number> | undefined;
     let safe = content.linked === undefined;

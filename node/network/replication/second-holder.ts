@@ -1,8 +1,8 @@
 /**
  * Delays a response until a second holder has the log entries that its request wrote
- * (docs/design/decisions/074-second-holder.md). A request waits once, at its end, for all entries that this node wrote while
- * it ran. These may include entries of other requests, which are sent in the same push. Waiting in `append` instead
- * would cost a round trip per append and slow down job dispatch.
+ * (docs/design/decisions/074-second-holder.md). A request waits once, at its end, for all entries that this node wrote
+ * while it ran. These may include entries of other requests, which are sent in the same push. Waiting in `append`
+ * instead would cost a round trip per append and slow down job dispatch.
  * A small upload also waits for its job and its files, because its record is useless without them.
  */
 import { getReferencedBlobs } from '../../../protocol/account/entries.js';

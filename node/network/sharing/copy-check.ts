@@ -5,15 +5,15 @@
  * current.
  */
 import type { AccountIdOrLogin, AccountLocationResponse } from '../../../protocol/calls/fallback-routing.js';
-import type { LogExtent } from '../../../protocol/calls/sharing.js';
+import type { ExpectedLogPositions } from '../../../protocol/calls/sharing.js';
 import type { VersionVector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { raceWithAbortSignal, waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
-import type { Directory } from '../../accounts/directory.js';
-import { type AccountSearchResult, findNewestHome } from '../failover/choose-route.js';
+import { raceWithAbortSignal, runWithTimeout, waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import type { UserDirectory } from '../../accounts/directory.js';
+import { type AccountLocationSearchResult, findNewestHome } from '../failover/choose-route.js';
 import { findUnregisteredAccountNode, isAccountLogGapFree, type LocalLogReader } from '../failover/held-log.js';
 import type { AccountLogTransport } from '../homes/log-collector.js';
 import { findHolder, type HolderList, isHolderReachable } from '../replication/holders.js';
@@ -24,11 +24,11 @@ export interface LogFreshnessCheckerDeps {
   self: string;
   coordinator: string;
   registration: { readonly registered: boolean };
-  directory: Pick<Directory, 'byId'>;
+  directory: Pick<UserDirectory, 'byId'>;
   /** Queries the members for an account's location. */
-  search(target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountSearchResult>;
+  search(target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationSearchResult>;
   whereabouts(peer: string, target: AccountIdOrLogin, signal: AbortSignal): Promise<AccountLocationResponse>;
-  extent(account: string, signal: AbortSignal): Promise<LogExtent>;
+  extent(account: string, signal: AbortSignal): Promise<ExpectedLogPositions>;
   /** Returns the log partners that the account's home last announced as up to date, or undefined if unknown. */
   followersOf(home: string, account: string): readonly string[] | undefined;
   courier: Pick<AccountLogTransport, 'pull'>;
@@ -68,7 +68,7 @@ export class LogFreshnessChecker implements LifecycleService {
 
   async check(account: string): Promise<boolean> {
     const ended = new AbortController();
-    const checked = within(this.deps.clock, CHECK_MS, this.background.signal, (limit) =>
+    const checked = runWithTimeout(this.deps.clock, CHECK_MS, this.background.signal, (limit) =>
       this.checkSources(account, AbortSignal.any([limit, ended.signal])),
     );
     const result = await this.attempt(checked);
@@ -103,7 +103,9 @@ export class LogFreshnessChecker implements LifecycleService {
     const { registration, directory, search, log, clock } = this.deps;
     if (registration.registered) {
       const listed = await this.attempt(
-        within(clock, FALLBACK_QUERY_DELAY_MS, signal, (limit) => raceWithAbortSignal(directory.byId(account), limit)),
+        runWithTimeout(clock, FALLBACK_QUERY_DELAY_MS, signal, (limit) =>
+          raceWithAbortSignal(directory.byId(account), limit),
+        ),
       );
       if (listed !== undefined) return { home: listed.home, writers: [listed.home], holders: [] };
     }
@@ -138,7 +140,7 @@ export class LogFreshnessChecker implements LifecycleService {
     const likely = this.likelyPartners(home);
     const peers = new Set([coordinator, ...(followers ?? []), ...likely, ...holders]);
     for (const writer of writers) peers.delete(writer);
-    let extent: LogExtent | undefined;
+    let extent: ExpectedLogPositions | undefined;
     const askCoordinator = async () => {
       if (registration.registered) extent = await this.attempt(this.deps.extent(account, signal));
     };

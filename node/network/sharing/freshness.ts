@@ -1,5 +1,5 @@
 /** Decides whether the local copy of an account log is current when the account's home does not respond. */
-import type { LogExtent } from '../../../protocol/calls/sharing.js';
+import type { ExpectedLogPositions } from '../../../protocol/calls/sharing.js';
 import type { VersionVector } from '../../../protocol/log/segment.js';
 
 export interface LogFreshnessEvidence {
@@ -8,7 +8,7 @@ export interface LogFreshnessEvidence {
   /** The version vector of each peer that responded. */
   theirs: ReadonlyMap<string, VersionVector>;
   /** How far the log extends according to the coordinator, if it responded. */
-  extent: LogExtent | undefined;
+  extent: ExpectedLogPositions | undefined;
   /** The partners that the home last announced as up to date. Undefined if no such announcement is known. */
   followers: readonly string[] | undefined;
   /** How many of the peers that the home would choose as holders did not answer, the repository included. */

@@ -3,11 +3,11 @@
  * lack.
  */
 
-import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { entityId } from '../../../protocol/calls/shapes.js';
 import type { SharedItemOwnerQuery } from '../../../protocol/calls/sharing.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getNodeNumberFromId } from '../../../protocol/wire/ids.js';
 import type { RemoteAccountReaderDeps } from '../homes/other-homes.js';
 import { type HolderList, isHolderReachable, listConnectedNodeIds } from '../replication/holders.js';
@@ -51,7 +51,7 @@ export class ItemOwnerSearch implements OwnerDirectory {
     const [owner] = [...responses.values()].flat();
     if (owner !== undefined || listed !== undefined || creator === self || !this.hasOtherNodes()) return owner;
     const isDenied = creator === undefined || informed.some((peer) => peer === self || responses.has(peer));
-    if (responses.size === 0 || !isDenied) throw directoryErrors('away');
+    if (responses.size === 0 || !isDenied) throw accountDirectoryErrors('away');
     return undefined;
   }
 
@@ -66,7 +66,7 @@ export class ItemOwnerSearch implements OwnerDirectory {
   private async list(query: SharedItemOwnerQuery, atDirectory: () => Promise<string[]>): Promise<string[]> {
     const listed = await this.askDirectory(atDirectory);
     const responses = await this.askMembers(query, listed !== undefined);
-    if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw directoryErrors('away');
+    if (listed === undefined && responses.size === 0 && this.hasOtherNodes()) throw accountDirectoryErrors('away');
     return [...new Set([listed ?? [], ...responses.values()].flat())];
   }
 
@@ -100,6 +100,6 @@ export class ItemOwnerSearch implements OwnerDirectory {
   }
 
   private withShortTimeout<T>(query: (limit: AbortSignal) => Promise<T>): Promise<T | undefined> {
-    return within(this.deps.clock, 2 * FALLBACK_QUERY_DELAY_MS, undefined, query).catch(() => undefined);
+    return runWithTimeout(this.deps.clock, 2 * FALLBACK_QUERY_DELAY_MS, undefined, query).catch(() => undefined);
   }
 }

@@ -13,13 +13,13 @@ import {
   checkIntegrity,
   findPackageProblem,
   installPackageArchive,
-  type PackageLayout,
-  type PackagePin,
+  type NpmPackageLayout,
+  type PinnedNpmPackage,
   withDownloadDeadline,
   withWorkFolder,
 } from './pinned-package.js';
 
-export const clientErrors = defineErrors('client', {
+export const webClientErrors = defineErrors('client', {
   'no-npm': {
     kind: 'unavailable',
     say: 'The Galaxy web client cannot be fetched: npm could not be run ({reason}).',
@@ -52,14 +52,14 @@ export const clientErrors = defineErrors('client', {
   },
 });
 
-export const CLIENT_ASSET = {
+export const WEB_CLIENT_PACKAGE = {
   name: '@galaxyproject/galaxy-client',
   version: '25.1.2',
   integrity: 'sha512-CoBG0kPqtBZElIe4EWkpYef1TpTP8lCsP1CPw9hvuf6WsGPzOCcO5WHsjHYLHTVHeDeBGE2UJ9I+rMEHFKurAg==',
   bytes: 48_507_640,
 } as const;
 
-export interface WebClientPackagePin extends PackagePin {
+export interface WebClientPackagePin extends PinnedNpmPackage {
   /** The package's unpacked size. Used only for progress reporting. */
   bytes?: number;
 }
@@ -72,7 +72,7 @@ export interface WebClientFetchProgress {
   bytesTotal: number;
 }
 
-export interface FetchClientOptions {
+export interface FetchWebClientOptions {
   folder: string;
   signal?: AbortSignal;
   /** Time limit for the download, excluding unpacking. */
@@ -84,20 +84,20 @@ export interface FetchClientOptions {
 }
 
 const DEADLINE_MS = 60_000;
-const SHAPE: PackageLayout = {
+const SHAPE: NpmPackageLayout = {
   kept: 'dist',
   // Files without which the client cannot load.
   needed: ['libs.bundled.js', 'analysis.bundled.js', 'base.css'],
-  errors: clientErrors,
+  errors: webClientErrors,
 };
 
 /** Returns the folder in which this installation caches the web client. */
-export function clientFolder(): string {
-  return join(packageRoot(), '.cache', 'galaxy-client', CLIENT_ASSET.version);
+export function getWebClientFolder(): string {
+  return join(packageRoot(), '.cache', 'galaxy-client', WEB_CLIENT_PACKAGE.version);
 }
 
 /** Whether `folder` contains a complete web client. A downloaded one is also checked against its manifest. */
-export async function hasClient(folder: string): Promise<boolean> {
+export async function hasWebClient(folder: string): Promise<boolean> {
   return (await findPackageProblem(folder, SHAPE)) === undefined;
 }
 
@@ -105,9 +105,9 @@ export async function hasClient(folder: string): Promise<boolean> {
  * Checks a client folder that the operator configured, without modifying it.
  * @throws `client/incomplete`
  */
-export async function requireClient(folder: string): Promise<void> {
+export async function assertWebClientComplete(folder: string): Promise<void> {
   const reason = await findPackageProblem(folder, SHAPE);
-  if (reason !== undefined) throw clientErrors('incomplete', { folder, reason });
+  if (reason !== undefined) throw webClientErrors('incomplete', { folder, reason });
 }
 
 /**
@@ -115,19 +115,19 @@ export async function requireClient(folder: string): Promise<void> {
  * @throws `client/no-npm`, `client/not-fetched`, `client/too-slow`, `client/wrong-hash`, `client/unwritable`,
  * `tar/unsafe`
  */
-export async function fetchClient(options: FetchClientOptions): Promise<{ version: string; fetched: boolean }> {
-  const pin = options.pin ?? CLIENT_ASSET;
+export async function fetchWebClient(options: FetchWebClientOptions): Promise<{ version: string; fetched: boolean }> {
+  const pin = options.pin ?? WEB_CLIENT_PACKAGE;
   const { folder, onProgress, signal } = options;
   if ((await findPackageProblem(folder, SHAPE, pin)) === undefined) return { version: pin.version, fetched: false };
   const bytesTotal = pin.bytes ?? 0;
-  await withWorkFolder(folder, clientErrors, async (work) => {
+  await withWorkFolder(folder, webClientErrors, async (work) => {
     onProgress?.({ step: 'fetch', bytes: 0, bytesTotal });
     const limitMs = options.deadlineMs ?? DEADLINE_MS;
-    const archive = await withDownloadDeadline(limitMs, signal, clientErrors, (deadline) =>
+    const archive = await withDownloadDeadline(limitMs, signal, webClientErrors, (deadline) =>
       (options.pack ?? packWithNpm)(pin, work, deadline),
     );
     onProgress?.({ step: 'check', bytes: 0, bytesTotal });
-    await checkIntegrity(archive, pin, clientErrors);
+    await checkIntegrity(archive, pin, webClientErrors);
     const onBytes = (bytes: number) => onProgress?.({ step: 'unpack', bytes, bytesTotal });
     await installPackageArchive(archive, folder, work, pin, SHAPE, { signal, onBytes });
   });
@@ -135,6 +135,6 @@ export async function fetchClient(options: FetchClientOptions): Promise<{ versio
 }
 
 async function packWithNpm(pin: WebClientPackagePin, folder: string, signal: AbortSignal): Promise<string> {
-  const [archive = ''] = await npmPack([pin], folder, signal, clientErrors);
+  const [archive = ''] = await npmPack([pin], folder, signal, webClientErrors);
   return archive;
 }

@@ -10,11 +10,15 @@ import { z } from 'zod';
 import type { DomainError, ErrorData } from '../../../protocol/runtime/errors.js';
 
 /** Error codes for pinned packages. Each kind of package defines its own messages for them. */
-export type PackageProblem = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
+export type NpmPackageErrorCode = 'no-npm' | 'not-fetched' | 'too-slow' | 'wrong-hash' | 'incomplete' | 'unwritable';
 
-export type PackageErrors = (name: PackageProblem, data?: ErrorData, options?: { cause?: unknown }) => DomainError;
+export type NpmPackageErrorFactory = (
+  name: NpmPackageErrorCode,
+  data?: ErrorData,
+  options?: { cause?: unknown },
+) => DomainError;
 
-export interface PackageName {
+export interface NpmPackageSpec {
   name: string;
   version: string;
 }
@@ -29,10 +33,10 @@ const packOutput = z.array(z.object({ filename: z.string().min(1).max(255) }));
  * Downloads the packages' archives into `folder` with one npm call, and returns their paths in the order of `wanted`.
  */
 export async function npmPack(
-  wanted: readonly PackageName[],
+  wanted: readonly NpmPackageSpec[],
   folder: string,
   signal: AbortSignal,
-  errors: PackageErrors,
+  errors: NpmPackageErrorFactory,
 ): Promise<string[]> {
   const names = wanted.map(({ name, version }) => `${name}@${version}`);
   const args = ['pack', ...names, '--fetch-retries=0', '--json', '--ignore-scripts', '--silent'];
@@ -67,7 +71,7 @@ function run(
   args: string[],
   cwd: string,
   signal: AbortSignal,
-  errors: PackageErrors,
+  errors: NpmPackageErrorFactory,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd, signal, killSignal: 'SIGKILL', stdio: ['ignore', 'pipe', 'pipe'] });
@@ -92,7 +96,13 @@ function run(
 }
 
 /** Builds an error from npm's output: JSON on stdout, or else an error line on stderr. */
-function npmError(out: string, err: string, status: number | null, folder: string, errors: PackageErrors): Error {
+function npmError(
+  out: string,
+  err: string,
+  status: number | null,
+  folder: string,
+  errors: NpmPackageErrorFactory,
+): Error {
   const errorSchema = z.object({ error: z.object({ summary: z.string().optional(), code: z.string().optional() }) });
   const parsed = errorSchema.safeParse(parseJson(out));
   const { summary, code } = parsed.success ? parsed.data.error : {};

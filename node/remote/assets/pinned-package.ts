@@ -14,27 +14,27 @@ import { z } from 'zod';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
-import type { PackageErrors } from './npm-pack.js';
+import type { NpmPackageErrorFactory } from './npm-pack.js';
 import { readTar } from './tar.js';
 
-export interface PackagePin {
+export interface PinnedNpmPackage {
   name: string;
   version: string;
   integrity: string;
 }
 
 /** Which part of a package to install, and which files it must contain. */
-export interface PackageLayout {
+export interface NpmPackageLayout {
   /** The package's folder to install, under the same name. */
   kept: string;
   /** Whether to install the whole package, into the folder named by `kept`. */
   isWhole?: boolean;
   fileBytesMax?: number;
   needed: readonly string[];
-  errors: PackageErrors;
+  errors: NpmPackageErrorFactory;
 }
 
-export interface UnpackOptions {
+export interface NpmPackageUnpackOptions {
   signal?: AbortSignal | undefined;
   /** Called with the number of bytes unpacked so far. */
   onBytes?: (bytes: number) => void;
@@ -58,7 +58,7 @@ const manifestSchema = z.object({ version: z.string(), integrity: z.string(), fi
  */
 export async function withWorkFolder<T>(
   folder: string,
-  errors: PackageErrors,
+  errors: NpmPackageErrorFactory,
   work: (place: string) => Promise<T>,
 ): Promise<T> {
   const place = await wrapWriteErrors(folder, errors, () => makeWorkFolder(dirname(folder)));
@@ -88,7 +88,7 @@ async function makeWorkFolder(parent: string): Promise<string> {
 export async function withDownloadDeadline<T>(
   limitMs: number,
   signal: AbortSignal | undefined,
-  errors: PackageErrors,
+  errors: NpmPackageErrorFactory,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = startDeadline(systemClock, limitMs, signal);
@@ -108,7 +108,11 @@ export async function withDownloadDeadline<T>(
  * Verifies an archive against its pinned hash.
  * @throws `wrong-hash`, or `not-fetched` if the archive is missing
  */
-export async function checkIntegrity(archive: string, pin: PackagePin, errors: PackageErrors): Promise<void> {
+export async function checkIntegrity(
+  archive: string,
+  pin: PinnedNpmPackage,
+  errors: NpmPackageErrorFactory,
+): Promise<void> {
   const { size } = await stat(archive).catch((cause: Error) => {
     throw errors('not-fetched', { reason: cause.message }, { cause });
   });
@@ -129,9 +133,9 @@ export async function installPackageArchive(
   archive: string,
   folder: string,
   work: string,
-  pin: PackagePin,
-  shape: PackageLayout,
-  options: UnpackOptions = {},
+  pin: PinnedNpmPackage,
+  shape: NpmPackageLayout,
+  options: NpmPackageUnpackOptions = {},
 ): Promise<void> {
   const built = await mkdtemp(join(work, 'built-'));
   // `mkdtemp` creates a private folder, but the service's user must be able to read files that root downloaded.
@@ -143,9 +147,9 @@ export async function installPackageArchive(
 async function unpack(
   archive: string,
   target: string,
-  pin: PackagePin,
-  shape: PackageLayout,
-  options: UnpackOptions,
+  pin: PinnedNpmPackage,
+  shape: NpmPackageLayout,
+  options: NpmPackageUnpackOptions,
 ): Promise<void> {
   const contentFolder = join(target, shape.kept);
   await mkdir(contentFolder, { recursive: true });
@@ -182,8 +186,8 @@ async function putInPlace(
   built: string,
   folder: string,
   work: string,
-  pin: PackagePin,
-  shape: PackageLayout,
+  pin: PinnedNpmPackage,
+  shape: NpmPackageLayout,
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -205,8 +209,8 @@ async function putInPlace(
 /** Describes why an installed package is incomplete, or returns undefined. Without a `pin`, any version is accepted. */
 export async function findPackageProblem(
   folder: string,
-  shape: Pick<PackageLayout, 'kept' | 'needed'>,
-  pin?: PackagePin,
+  shape: Pick<NpmPackageLayout, 'kept' | 'needed'>,
+  pin?: PinnedNpmPackage,
 ): Promise<string | undefined> {
   const contentFolder = join(folder, shape.kept);
   for (const name of shape.needed) {
@@ -239,7 +243,7 @@ async function measure(contentFolder: string): Promise<{ files: number; bytes: n
   return { files, bytes };
 }
 
-async function wrapWriteErrors<T>(folder: string, errors: PackageErrors, work: () => Promise<T>): Promise<T> {
+async function wrapWriteErrors<T>(folder: string, errors: NpmPackageErrorFactory, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {

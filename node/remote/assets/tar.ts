@@ -19,7 +19,7 @@ const tarErrors = defineErrors('tar', {
   },
 });
 
-export interface TarFile {
+export interface TarFileEntry {
   /** The file's relative path, separated by `/` and without `.` or `..` segments. */
   path: string;
   bytes: Buffer;
@@ -35,7 +35,7 @@ export interface TarLimits {
  * Yields the regular files of a tar stream.
  * @throws `tar/unsafe`, or the errors of `source`
  */
-export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLimits): AsyncGenerator<TarFile> {
+export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLimits): AsyncGenerator<TarFileEntry> {
   const reader = new ByteReader(source);
   const take = async (length: number) => {
     const bytes = await reader.read(length);

@@ -11,7 +11,7 @@ import {
   checkIntegrity,
   findPackageProblem,
   installPackageArchive,
-  type PackagePin,
+  type PinnedNpmPackage,
   withDownloadDeadline,
   withWorkFolder,
 } from './pinned-package.js';
@@ -49,7 +49,7 @@ export const visualizationErrors = defineErrors('visualizations', {
   },
 });
 
-export interface VisualizationPin extends PackagePin {
+export interface PinnedVisualizationPackage extends PinnedNpmPackage {
   /** The visualisation's name in Galaxy, which is also the name of its XML file. */
   id: string;
 }
@@ -89,7 +89,7 @@ const PINS = [
   ['vitessce', '0.0.5', 'qs3LCMrQSYPLXt0V/4LRMkBfazzdIst3XSVLfQnjtUXODuQeN9W+J3dRs1ZHFx8JzYpxSJGbjhzo2tN0K2IGsA=='],
 ] as const;
 
-export const VISUALIZATION_ASSETS: readonly VisualizationPin[] = PINS.map(([id, version, hash]) => ({
+export const VISUALIZATION_ASSETS: readonly PinnedVisualizationPackage[] = PINS.map(([id, version, hash]) => ({
   id,
   name: `@galaxyproject/${id}`,
   version,
@@ -103,8 +103,8 @@ export interface FetchVisualizationsOptions {
   /** Time limit for the download, excluding unpacking. */
   deadlineMs?: number;
   /** Overrides the pinned packages in tests. `pack` likewise replaces npm. */
-  pins?: readonly VisualizationPin[];
-  pack?: (pins: readonly VisualizationPin[], folder: string, signal: AbortSignal) => Promise<string[]>;
+  pins?: readonly PinnedVisualizationPackage[];
+  pack?: (pins: readonly PinnedVisualizationPackage[], folder: string, signal: AbortSignal) => Promise<string[]>;
 }
 
 const DEADLINE_MS = 60_000;
@@ -116,11 +116,11 @@ export function visualizationsFolder(): string {
   return join(packageRoot(), '.cache', 'visualizations');
 }
 
-export function folderOfVisualization(folder: string, { id, version }: VisualizationPin): string {
+export function folderOfVisualization(folder: string, { id, version }: PinnedVisualizationPackage): string {
   return join(folder, `${id}-${version}`);
 }
 
-export async function hasVisualization(folder: string, pin: VisualizationPin): Promise<boolean> {
+export async function hasVisualization(folder: string, pin: PinnedVisualizationPackage): Promise<boolean> {
   return (await findPackageProblem(folderOfVisualization(folder, pin), shapeOf(pin), pin)) === undefined;
 }
 
@@ -130,7 +130,7 @@ export async function hasVisualization(folder: string, pin: VisualizationPin): P
  * @throws `visualizations/…`, `tar/unsafe`
  */
 export async function fetchVisualizations(options: FetchVisualizationsOptions): Promise<{ fetched: number }> {
-  const wanted: VisualizationPin[] = [];
+  const wanted: PinnedVisualizationPackage[] = [];
   for (const pin of options.pins ?? VISUALIZATION_ASSETS) {
     if (!(await hasVisualization(options.folder, pin))) wanted.push(pin);
   }
@@ -146,7 +146,7 @@ export async function fetchVisualizations(options: FetchVisualizationsOptions): 
 
 /** Downloads the packages individually, skipping those that the registry does not have. */
 async function fetchOneByOne(
-  wanted: readonly VisualizationPin[],
+  wanted: readonly PinnedVisualizationPackage[],
   options: FetchVisualizationsOptions,
 ): Promise<{ fetched: number }> {
   let fetched = 0;
@@ -164,7 +164,10 @@ async function fetchOneByOne(
   return { fetched };
 }
 
-async function fetchTogether(pins: readonly VisualizationPin[], options: FetchVisualizationsOptions): Promise<void> {
+async function fetchTogether(
+  pins: readonly PinnedVisualizationPackage[],
+  options: FetchVisualizationsOptions,
+): Promise<void> {
   const { folder, signal, deadlineMs = DEADLINE_MS, pack = packWithNpm } = options;
   await withWorkFolder(join(folder, 'new'), visualizationErrors, async (work) => {
     const archives = await withDownloadDeadline(deadlineMs, signal, visualizationErrors, (deadline) =>
@@ -178,10 +181,14 @@ async function fetchTogether(pins: readonly VisualizationPin[], options: FetchVi
   });
 }
 
-function packWithNpm(pins: readonly VisualizationPin[], folder: string, signal: AbortSignal): Promise<string[]> {
+function packWithNpm(
+  pins: readonly PinnedVisualizationPackage[],
+  folder: string,
+  signal: AbortSignal,
+): Promise<string[]> {
   return npmPack(pins, folder, signal, visualizationErrors);
 }
 
-function shapeOf({ id }: VisualizationPin) {
+function shapeOf({ id }: PinnedVisualizationPackage) {
   return { kept: 'static', needed: [`${id}.xml`], errors: visualizationErrors };
 }

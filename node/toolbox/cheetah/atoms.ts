@@ -2,25 +2,25 @@
  * Parses the atoms of expressions (names, literals, brackets) and their postfix operators. `$name.a.b(…)[…]` follows
  * Cheetah: dots also look up dictionary keys, functions are auto-called, and only a dot may follow a call.
  */
-import type { ParseContext } from './context.js';
+import type { TemplateParseContext } from './context.js';
 import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { Lexer, type Token } from './lexer.js';
+import { PythonLexer, type PythonToken } from './lexer.js';
 import type { FStringFieldRange } from './literals.js';
 import { OPERATOR_METHODS } from './operator-methods.js';
-import type { Argument, ComprehensionClause, Expression, FormatField } from './syntax.js';
+import type { CallArgumentNode, ComprehensionClause, FStringFieldNode, PythonExpressionNode } from './syntax.js';
 import type { PyValue } from './values.js';
 
 /** The methods of the expression parser that the atom parser calls back into. */
-export interface AtomParserHost {
-  readonly lexer: Lexer;
-  readonly context: ParseContext;
-  expression(): Expression;
-  starred(): Expression;
-  tupleFrom(first: Expression): Expression;
-  parse(): Expression;
+export interface ExpressionAtomParserHost {
+  readonly lexer: PythonLexer;
+  readonly context: TemplateParseContext;
+  expression(): PythonExpressionNode;
+  starred(): PythonExpressionNode;
+  tupleFrom(first: PythonExpressionNode): PythonExpressionNode;
+  parse(): PythonExpressionNode;
   clauses(): ComprehensionClause[];
   /** Creates a parser for another range of the same template. */
-  over(lexer: Lexer): { parse(): Expression };
+  over(lexer: PythonLexer): { parse(): PythonExpressionNode };
 }
 
 const CHAIN_MAX = 500;
@@ -37,14 +37,14 @@ const CONSTANTS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['False', false],
 ]);
 
-export class AtomParser {
+export class ExpressionAtomParser {
   /** Offset of a name that has an implicit `$`: the first name in `${…}`. */
   dollarAt = -1;
   private plain = false;
 
-  constructor(private readonly host: AtomParserHost) {}
+  constructor(private readonly host: ExpressionAtomParserHost) {}
 
-  private get lexer(): Lexer {
+  private get lexer(): PythonLexer {
     return this.host.lexer;
   }
 
@@ -57,7 +57,7 @@ export class AtomParser {
     return result;
   }
 
-  atom(): Expression {
+  atom(): PythonExpressionNode {
     const token = this.lexer.peek();
     if (token.kind === 'string') return this.string();
     if (token.kind === 'number') {
@@ -89,7 +89,7 @@ export class AtomParser {
   }
 
   /** Parses Python postfix operators (`.name`, `(…)`, `[…]`), which may be separated by spaces. */
-  postfix(start: Expression): Expression {
+  postfix(start: PythonExpressionNode): PythonExpressionNode {
     let value = start;
     for (let count = 0; ; count++) {
       const token = this.lexer.peek();
@@ -114,7 +114,7 @@ export class AtomParser {
   }
 
   /** Parses `$name` and the attributes, calls and indexes that follow it without a space. */
-  chain(token: Token): Expression {
+  chain(token: PythonToken): PythonExpressionNode {
     if (token.kind !== 'name') throw templateSyntaxError('expected a name', token.start);
     const { source, limit } = this.lexer;
     const { search } = this.host.context;
@@ -122,7 +122,7 @@ export class AtomParser {
     if (called) this.host.context.call(token.name, token.start);
     this.host.context.use(token.name);
     const at = token.start;
-    let value: Expression = { kind: 'name', name: token.name, search, auto: search && !called, at };
+    let value: PythonExpressionNode = { kind: 'name', name: token.name, search, auto: search && !called, at };
     value = this.brackets(value);
     for (let count = 0; ; count++) {
       const dot = this.lexer.position;
@@ -145,7 +145,7 @@ export class AtomParser {
   }
 
   /** Parses the brackets after a name: a single call, or any sequence of brackets that starts with an index. */
-  private brackets(start: Expression): Expression {
+  private brackets(start: PythonExpressionNode): PythonExpressionNode {
     const { source, limit } = this.lexer;
     const next = () => (this.lexer.position < limit ? (source[this.lexer.position] ?? '') : '');
     if (next() === '(') return this.call(start);
@@ -172,13 +172,13 @@ export class AtomParser {
     return result;
   }
 
-  private call(callee: Expression): Expression {
+  private call(callee: PythonExpressionNode): PythonExpressionNode {
     const at = this.lexer.peek().start;
     return { kind: 'call', callee, args: this.bracketed('(', () => this.argumentList(')')), at };
   }
 
-  argumentList(close: string): Argument[] {
-    const args: Argument[] = [];
+  argumentList(close: string): CallArgumentNode[] {
+    const args: CallArgumentNode[] = [];
     while (!this.lexer.isOperator(close) && this.lexer.peek().kind !== 'end') {
       args.push(this.argument(args));
       if (!this.lexer.accept(',')) break;
@@ -186,7 +186,7 @@ export class AtomParser {
     return args;
   }
 
-  private argument(before: readonly Argument[]): Argument {
+  private argument(before: readonly CallArgumentNode[]): CallArgumentNode {
     if (this.lexer.accept('**')) return { value: this.host.expression(), spread: 2 };
     if (this.lexer.accept('*')) return { value: this.host.expression(), spread: 1 };
     const token = this.lexer.peek();
@@ -212,15 +212,15 @@ export class AtomParser {
     return { value };
   }
 
-  private index(object: Expression): Expression {
+  private index(object: PythonExpressionNode): PythonExpressionNode {
     const at = this.lexer.peek().start;
-    return this.bracketed('[', (): Expression => {
+    return this.bracketed('[', (): PythonExpressionNode => {
       const first = this.lexer.isOperator(':') ? undefined : this.host.starred();
       if (!this.lexer.isOperator(':')) {
         if (!first) throw templateSyntaxError('an empty index', at);
         return { kind: 'index', object, index: this.host.tupleFrom(first), at };
       }
-      const bounds: (Expression | undefined)[] = [first];
+      const bounds: (PythonExpressionNode | undefined)[] = [first];
       while (bounds.length < 3 && this.lexer.accept(':')) {
         const empty = this.lexer.isOperator(':') || this.lexer.isOperator(']');
         bounds.push(empty ? undefined : this.host.expression());
@@ -229,9 +229,9 @@ export class AtomParser {
     });
   }
 
-  private parenthesis(): Expression {
+  private parenthesis(): PythonExpressionNode {
     const at = this.lexer.peek().start;
-    return this.bracketed('(', (): Expression => {
+    return this.bracketed('(', (): PythonExpressionNode => {
       if (this.lexer.isOperator(')')) return { kind: 'tuple', items: [], at };
       const first = this.host.starred();
       if (this.lexer.isWord('for')) {
@@ -241,9 +241,9 @@ export class AtomParser {
     });
   }
 
-  private list(): Expression {
+  private list(): PythonExpressionNode {
     const at = this.lexer.peek().start;
-    return this.bracketed('[', (): Expression => {
+    return this.bracketed('[', (): PythonExpressionNode => {
       if (this.lexer.isOperator(']')) return { kind: 'list', items: [], at };
       const first = this.host.starred();
       if (this.lexer.isWord('for')) {
@@ -253,7 +253,7 @@ export class AtomParser {
     });
   }
 
-  private items(first: Expression, close: string): Expression[] {
+  private items(first: PythonExpressionNode, close: string): PythonExpressionNode[] {
     const items = [first];
     while (this.lexer.accept(',')) {
       if (this.lexer.isOperator(close)) break;
@@ -262,9 +262,9 @@ export class AtomParser {
     return items;
   }
 
-  private dictOrSet(): Expression {
+  private dictOrSet(): PythonExpressionNode {
     const at = this.lexer.peek().start;
-    return this.bracketed('{', (): Expression => {
+    return this.bracketed('{', (): PythonExpressionNode => {
       if (this.lexer.isOperator('}')) return { kind: 'dict', entries: [], at };
       if (!this.lexer.isOperator('**')) {
         const first = this.host.starred();
@@ -285,7 +285,7 @@ export class AtomParser {
     });
   }
 
-  private entries(entries: { key: Expression | undefined; value: Expression }[]) {
+  private entries(entries: { key: PythonExpressionNode | undefined; value: PythonExpressionNode }[]) {
     while (entries.length === 0 || this.lexer.accept(',')) {
       if (this.lexer.isOperator('}')) break;
       if (this.lexer.accept('**')) entries.push({ key: undefined, value: this.host.expression() });
@@ -299,18 +299,18 @@ export class AtomParser {
   }
 
   /** Parses Python 2's backtick syntax for `repr`. */
-  private backticks(): Expression {
+  private backticks(): PythonExpressionNode {
     const at = this.lexer.take().start;
     const value = this.host.parse();
     this.lexer.expect('`', 'after the expression');
-    const callee: Expression = { kind: 'name', name: 'repr', search: false, auto: false, at };
+    const callee: PythonExpressionNode = { kind: 'name', name: 'repr', search: false, auto: false, at };
     return { kind: 'call', callee, args: [{ value }], at };
   }
 
   /** Parses a string literal, concatenating adjacent literals. */
-  private string(): Expression {
+  private string(): PythonExpressionNode {
     const at = this.lexer.peek().start;
-    const parts: (string | FormatField)[] = [];
+    const parts: (string | FStringFieldNode)[] = [];
     let isFormat = false;
     for (let token = this.lexer.peek(); token.kind === 'string'; token = this.lexer.peek()) {
       this.lexer.take();
@@ -324,9 +324,9 @@ export class AtomParser {
     return { kind: 'literal', value: parts.join(''), at };
   }
 
-  private field(part: string | FStringFieldRange): string | FormatField {
+  private field(part: string | FStringFieldRange): string | FStringFieldNode {
     if (typeof part === 'string') return part;
-    const lexer = new Lexer(this.lexer.source, part.start, part.end, this.lexer.python);
+    const lexer = new PythonLexer(this.lexer.source, part.start, part.end, this.lexer.python);
     lexer.enter();
     const value = this.host.over(lexer).parse();
     const rest = lexer.peek();

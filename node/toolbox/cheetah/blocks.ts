@@ -3,14 +3,14 @@
  * nested by the rules that Cheetah uses to indent its generated Python.
  */
 import { interpreterLimitError, templateSyntaxError } from './errors.js';
-import type { ExceptClause, Expression, FunctionDefinition, TemplateNode } from './syntax.js';
+import type { ExceptClause, FunctionDefinitionNode, PythonExpressionNode, TemplateNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 
-export type BlockName = 'if' | 'unless' | 'for' | 'while' | 'repeat' | 'try' | 'def';
+export type CheetahBlockKeyword = 'if' | 'unless' | 'for' | 'while' | 'repeat' | 'try' | 'def';
 
 interface Block {
-  name: BlockName;
+  name: CheetahBlockKeyword;
   at: number;
   /** The list that the block's statements are currently appended to. */
   body: TemplateNode[];
@@ -23,7 +23,7 @@ interface Block {
 }
 
 export class TemplateTreeBuilder {
-  readonly definitions: FunctionDefinition[] = [];
+  readonly definitions: FunctionDefinitionNode[] = [];
   private readonly root: TemplateNode[] = [];
   private readonly stack: Block[] = [];
   private pending: string[] = [];
@@ -65,13 +65,13 @@ export class TemplateTreeBuilder {
     this.body.push(node);
   }
 
-  open(name: BlockName, node: TemplateNode, body: TemplateNode[]): void {
+  open(name: CheetahBlockKeyword, node: TemplateNode, body: TemplateNode[]): void {
     this.push(node);
     this.enter({ name, at: node.at, body, node, outside: [], ended: false });
   }
 
   /** Opens a `#def`. A top-level one is hoisted; a nested one becomes a statement of the enclosing function. */
-  openDefinition(definition: FunctionDefinition): void {
+  openDefinition(definition: FunctionDefinitionNode): void {
     const { at, body } = definition;
     if (this.definitionDepth > 0) {
       this.open('def', { kind: 'def', definition, at }, body);
@@ -112,7 +112,7 @@ export class TemplateTreeBuilder {
     word: string,
     at: number,
     short: boolean,
-    details: { test?: Expression | undefined; handler?: ExceptClause },
+    details: { test?: PythonExpressionNode | undefined; handler?: ExceptClause },
   ): void {
     this.commit();
     const block = short ? undefined : this.stack.at(-1);
@@ -137,7 +137,7 @@ export class TemplateTreeBuilder {
 function continuation(
   word: string,
   node: TemplateNode,
-  { test, handler }: { test?: Expression | undefined; handler?: ExceptClause },
+  { test, handler }: { test?: PythonExpressionNode | undefined; handler?: ExceptClause },
   ended: boolean,
 ): TemplateNode[] | undefined {
   if (node.kind === 'try') {

@@ -6,8 +6,8 @@ import { checkFormatWidth, formatFloatByType } from './percent.js';
 import { charFromCodePoint, repr, str } from './text.js';
 import {
   type EvaluationMeter,
-  Float,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyFloat,
   PyObject,
   type PyValue,
   toJsNumber,
@@ -84,7 +84,7 @@ export function formatBraces(
       if (!parts) throw valueError('invalid format field');
       const value = applyFormatConversion(field(parts[1] ?? ''), parts[2], meter);
       out += formatValue(value, expand(parts[3] ?? '', depth + 1), meter);
-      meter.size(out.length, MEMORY_WEIGHT.character);
+      meter.size(out.length, PY_VALUE_MEMORY_WEIGHTS.character);
       at = close + 1;
     }
     return out;
@@ -123,7 +123,7 @@ export function formatValue(given: PyValue, text: string, meter: EvaluationMeter
   const [, fill, align, sign = '-', , alternate, zero, width, comma, precision, type] = found;
   const wide = checkFormatWidth(Number(width ?? 0));
   const digits = precision === undefined ? undefined : checkFormatWidth(Number(precision));
-  meter.size(wide, MEMORY_WEIGHT.character);
+  meter.size(wide, PY_VALUE_MEMORY_WEIGHTS.character);
   if (number === undefined || (typeof value === 'boolean' && type === 's')) {
     if (typeof value !== 'string' && !(typeof value === 'boolean')) {
       throw typeError(`unsupported format string passed to ${typeName(value)}.__format__`);
@@ -134,7 +134,7 @@ export function formatValue(given: PyValue, text: string, meter: EvaluationMeter
     const body = digits === undefined ? full : Array.from(full).slice(0, digits).join('');
     return padded(body, wide, fill ?? (zero ? '0' : ' '), align ?? '<');
   }
-  const isFloat = value instanceof Float;
+  const isFloat = value instanceof PyFloat;
   const body =
     isFloat || (type !== undefined && 'eEfFgG%'.includes(type))
       ? floatBody(Number(number), type, digits, alternate !== undefined, value)
@@ -194,7 +194,7 @@ function floatBody(
   value: PyValue,
 ): string {
   if (type === undefined) {
-    if (precision === undefined) return str(new Float(number));
+    if (precision === undefined) return str(new PyFloat(number));
     const text = formatFloatByType(number, 'g', Math.max(1, precision), alternate);
     // Without a presentation type, Python always prints a digit after the decimal point.
     if (/[.einf]/.test(text)) return text;

@@ -3,7 +3,7 @@ import { formatValue } from './brace-format.js';
 import { compare, sorted } from './compare.js';
 import { formatFloatFixed, scaleAndRoundHalfEven } from './decimal.js';
 import { attributeError, PythonError, typeError, valueError } from './errors.js';
-import { EXCEPTIONS } from './exceptions.js';
+import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { type BuiltinImplementation, call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { collectIterable, type IteratorNextFunction, iterator, toIteratorOrPy2List } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
@@ -12,30 +12,30 @@ import { pyLen } from './string-methods.js';
 import { charFromCodePoint, repr } from './text.js';
 import { BASESTRING_TYPE, INT_TYPE, isInstance, PYTHON_TYPES, STR_TYPE, typeOf } from './types.js';
 import {
-  Callable,
-  Dict,
   type EvaluationMeter,
-  Float,
   firstDefined,
   getObjectId,
   isTruthy,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyDict,
+  PyFloat,
   PyIterator,
+  PyTuple,
   type PyValue,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toJsNumber,
   toPlainValue,
   typeName,
 } from './values.js';
 
 /** A Python built-in. If `python` is set, it exists only in that major version. */
-export interface Builtin {
+export interface PythonBuiltin {
   value: PyValue;
   python?: 2 | 3;
 }
 
-const table = new Map<string, Builtin>();
+const table = new Map<string, PythonBuiltin>();
 
 function add(name: string, signature: string, body: BuiltinImplementation, python?: 2 | 3): void {
   table.set(name, { value: defineBuiltin(name, signature, body), ...(python ? { python } : {}) });
@@ -46,7 +46,7 @@ function addVariadic(
   name: string,
   body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
 ): void {
-  const value = new Callable(name, ({ positional, named }, meter) => {
+  const value = new PyCallable(name, ({ positional, named }, meter) => {
     meter.step(1 + positional.length);
     return body(positional, named, meter);
   });
@@ -82,19 +82,19 @@ function extreme(name: string, sign: number) {
 function rounded(value: PyValue, digits: PyValue, python: 2 | 3): PyValue {
   const number = toJsNumber(toPlainValue(value, 0));
   if (number === undefined) throw typeError(`type ${typeName(value)} doesn't define __round__ method`);
-  const isFloat = toPlainValue(value) instanceof Float || python === 2;
+  const isFloat = toPlainValue(value) instanceof PyFloat || python === 2;
   const places = digits === null ? 0 : expectPyInt(digits, 'round()');
   if (!isFloat && places >= 0) return number;
   const x = Number(number);
   if (!Number.isFinite(x)) {
-    if (digits !== null || python === 2) return new Float(x);
+    if (digits !== null || python === 2) return new PyFloat(x);
     throw valueError(`cannot convert float ${Number.isNaN(x) ? 'NaN' : 'infinity'} to integer`);
   }
   const size = Math.abs(x);
   if (python === 2 || (isFloat && digits !== null)) {
-    if (places > 400 || (places > 0 && size >= 2 ** 53)) return new Float(x);
+    if (places > 400 || (places > 0 && size >= 2 ** 53)) return new PyFloat(x);
     const result = python === 2 ? halfUp(size, places) : decimalRound(size, places);
-    return new Float(x < 0 || Object.is(x, -0) ? -result : result);
+    return new PyFloat(x < 0 || Object.is(x, -0) ? -result : result);
   }
   if (places < -4300) return 0;
   const result = scaleAndRoundHalfEven(size, places) * 10n ** BigInt(-places);
@@ -119,14 +119,14 @@ function absolute(given: PyValue): PyValue {
   const value = toPlainValue(given, 0);
   const number = toJsNumber(value);
   if (number === undefined) throw typeError(`bad operand type for abs(): '${typeName(value)}'`);
-  if (value instanceof Float) return new Float(Math.abs(value.value));
+  if (value instanceof PyFloat) return new PyFloat(Math.abs(value.value));
   return normalizePyInt(number < 0 ? -number : number);
 }
 
 function addRadixFormatter(name: string, radix: number, prefix: string): void {
   add(name, 'number', ([given], meter) => {
     const value = toPlainValue(given ?? null, 0);
-    const number = value instanceof Float ? undefined : toJsNumber(value);
+    const number = value instanceof PyFloat ? undefined : toJsNumber(value);
     if (number === undefined) throw typeError(`'${typeName(value)}' object cannot be interpreted as an integer`);
     const lead = name === 'oct' && meter.python === 2 ? '0' : prefix;
     return `${number < 0 ? '-' : ''}${lead}${(number < 0 ? -number : number).toString(radix)}`;
@@ -169,7 +169,7 @@ function mapped([callee = null, ...sources]: PyValue[], meter: EvaluationMeter):
     const items = next();
     if (!items) return undefined;
     meter.step();
-    if (callee === null && meter.python === 2) return items.length === 1 ? items[0] : new Tuple(items);
+    if (callee === null && meter.python === 2) return items.length === 1 ? items[0] : new PyTuple(items);
     return call(callee, items, meter);
   });
 }
@@ -187,7 +187,7 @@ function filtered(callee: PyValue, source: PyValue, meter: EvaluationMeter): PyV
   // In Python 2, filtering a string or tuple returns the same type.
   const unwrapped = toPlainValue(source);
   if (Array.isArray(found) && typeof unwrapped === 'string') return found.map(String).join('');
-  return Array.isArray(found) && unwrapped instanceof Tuple ? new Tuple(found) : found;
+  return Array.isArray(found) && unwrapped instanceof PyTuple ? new PyTuple(found) : found;
 }
 
 export function reduceIterable(
@@ -223,7 +223,7 @@ add('any', 'iterable', ([items = null], meter) => {
 addRadixFormatter('bin', 2, '0b');
 addRadixFormatter('hex', 16, '0x');
 addRadixFormatter('oct', 8, '0o');
-add('callable', 'object', ([value]) => value instanceof Callable);
+add('callable', 'object', ([value]) => value instanceof PyCallable);
 add('chr', 'i', ([code]) => character(code));
 add('unichr', 'i', ([code]) => character(code), 2);
 add('cmp', 'a b', ([a = null, b = null], meter) => Math.sign(compare(a, b, meter)), 2);
@@ -231,7 +231,7 @@ add(
   'divmod',
   'a b',
   ([a = null, b = null], meter) =>
-    new Tuple([applyBinaryOperator('//', a, b, meter), applyBinaryOperator('%', a, b, meter)]),
+    new PyTuple([applyBinaryOperator('//', a, b, meter), applyBinaryOperator('%', a, b, meter)]),
 );
 add('enumerate', 'iterable start?', ([items = null, start], meter) => {
   const next = iterator(items);
@@ -239,7 +239,7 @@ add('enumerate', 'iterable start?', ([items = null, start], meter) => {
   return new PyIterator('enumerate', () => {
     const item = next();
     if (item !== undefined) meter.step();
-    return item === undefined ? undefined : new Tuple([index++, item]);
+    return item === undefined ? undefined : new PyTuple([index++, item]);
   });
 });
 add('filter', 'function iterable', ([callee = null, items = null], meter) => filtered(callee, items, meter));
@@ -259,7 +259,7 @@ add(
 add('id', 'object', ([value = null]) => (typeof value === 'object' && value !== null ? getObjectId(value) : 0));
 add('isinstance', 'object classinfo', ([value = null, types = null]) => isInstance(value, types));
 add('issubclass', 'class classinfo', ([one = null, other = null]) => {
-  if (!(one instanceof Callable) || !one.isType) throw typeError('issubclass() arg 1 must be a class');
+  if (!(one instanceof PyCallable) || !one.isType) throw typeError('issubclass() arg 1 must be a class');
   return one === other;
 });
 add('iter', 'object', ([value = null]) =>
@@ -292,13 +292,13 @@ add(
 );
 add('repr', 'object', ([value = null], meter) => {
   const text = repr(value);
-  meter.size(text.length, MEMORY_WEIGHT.character);
+  meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
   return text;
 });
 add('reversed', 'sequence', ([given = null], meter) => {
-  const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
+  const value = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain()) : given;
   const isOrdered =
-    typeof value === 'string' || Array.isArray(value) || value instanceof Tuple || value instanceof Dict;
+    typeof value === 'string' || Array.isArray(value) || value instanceof PyTuple || value instanceof PyDict;
   if (!isOrdered && typeName(value) !== 'range' && !typeName(value).startsWith('dict_')) {
     throw typeError(`'${typeName(given)}' object is not reversible`);
   }
@@ -306,7 +306,7 @@ add('reversed', 'sequence', ([given = null], meter) => {
 });
 add('round', 'number ndigits?', ([value = null, digits = null], meter) => rounded(value, digits, meter.python));
 table.set('sorted', {
-  value: new Callable('sorted', ({ positional, named }, meter) => {
+  value: new PyCallable('sorted', ({ positional, named }, meter) => {
     const [items = null, ...old] = positional;
     if (positional.length === 0 || (old.length > 0 && meter.python === 3)) {
       throw typeError(`sorted expected 1 argument, got ${positional.length}`);
@@ -342,16 +342,17 @@ addVariadic('zip', (sources, _, meter) => {
   return toIteratorOrPy2List('zip', meter, () => {
     const items = next();
     if (items) meter.step();
-    return items && new Tuple(items);
+    return items && new PyTuple(items);
   });
 });
 
-for (const [name, value] of [...PYTHON_TYPES, ...EXCEPTIONS]) {
+for (const [name, value] of [...PYTHON_TYPES, ...PYTHON_EXCEPTION_CLASSES]) {
   if (['OrderedDict', 'Counter', 'defaultdict', 'error', 'JSONDecodeError'].includes(name)) continue;
   if (!table.has(name)) table.set(name, { value });
 }
-for (const name of ['IOError', 'EnvironmentError']) table.set(name, { value: EXCEPTIONS.get('OSError') ?? null });
-table.set('StandardError', { value: EXCEPTIONS.get('Exception') ?? null, python: 2 });
+for (const name of ['IOError', 'EnvironmentError'])
+  table.set(name, { value: PYTHON_EXCEPTION_CLASSES.get('OSError') ?? null });
+table.set('StandardError', { value: PYTHON_EXCEPTION_CLASSES.get('Exception') ?? null, python: 2 });
 // Cheetah imports `unicode` itself, so templates have it under Python 3 too.
 table.set('unicode', { value: STR_TYPE });
 table.set('basestring', { value: BASESTRING_TYPE, python: 2 });
@@ -365,9 +366,9 @@ for (const [name, value] of [
   table.set(name, { value });
 }
 
-export const BUILTINS: ReadonlyMap<string, Builtin> = table;
+export const PYTHON_BUILTINS: ReadonlyMap<string, PythonBuiltin> = table;
 
 /** Whether the name is a Python built-in that templates can use. */
-export function isBuiltin(name: string): boolean {
-  return BUILTINS.has(name);
+export function isPythonBuiltin(name: string): boolean {
+  return PYTHON_BUILTINS.has(name);
 }

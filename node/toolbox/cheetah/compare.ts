@@ -4,19 +4,19 @@ import { collectIterable, iterator } from './iterate.js';
 import type { ComparisonOperator } from './syntax.js';
 import {
   chargeStringSteps,
-  Dict,
-  DictView,
   type EvaluationMeter,
-  Float,
   isSequence,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
+  PyDictView,
+  PyFloat,
   PyObject,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
   sequenceItems,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toJsNumber,
   toPlainValue,
   typeName,
@@ -48,7 +48,7 @@ export function equal(givenLeft: PyValue, givenRight: PyValue, meter: Evaluation
     meter.step(Math.floor(x.length / 100));
     return x.every((item, i) => equal(item, y[i] ?? null, meter, depth + 1));
   }
-  if (left instanceof Dict && right instanceof Dict) {
+  if (left instanceof PyDict && right instanceof PyDict) {
     if (left.size !== right.size) return false;
     meter.step(Math.floor(left.size / 20));
     for (const [key, [, value]] of left.entries) {
@@ -59,7 +59,7 @@ export function equal(givenLeft: PyValue, givenRight: PyValue, meter: Evaluation
   }
   const [x, y] = [asSet(left, meter), asSet(right, meter)];
   if (x && y) return x.items.size === y.items.size && isSubset(x, y, meter);
-  if (left instanceof Range && right instanceof Range) {
+  if (left instanceof PyRange && right instanceof PyRange) {
     if (left.length !== right.length) return false;
     return left.length === 0 || (left.start === right.start && (left.length === 1 || left.step === right.step));
   }
@@ -73,8 +73,8 @@ function sameNumber(a: number | bigint, b: number | bigint): boolean {
 /** Converts a set, or a dictionary's keys or items view, to a `PySet`. Undefined for other values. */
 export function asSet(value: PyValue, meter: EvaluationMeter): PySet | undefined {
   if (value instanceof PySet) return value;
-  if (!(value instanceof DictView) || value.kind === 'values') return undefined;
-  meter.size(value.dict.size, MEMORY_WEIGHT.entry);
+  if (!(value instanceof PyDictView) || value.kind === 'values') return undefined;
+  meter.size(value.dict.size, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(value.list());
 }
 
@@ -145,13 +145,13 @@ const isHighSurrogate = (unit: number) => unit >= 0xd800 && unit <= 0xdbff;
 /** Orders values of different types as Python 2 does: None, then numbers, then by type name. */
 function compareMixedTypes(left: PyValue, right: PyValue): number {
   const rank = (value: PyValue) =>
-    value === null ? '' : toJsNumber(value) !== undefined ? ' ' : value instanceof Float ? ' ' : typeName(value);
+    value === null ? '' : toJsNumber(value) !== undefined ? ' ' : value instanceof PyFloat ? ' ' : typeName(value);
   const [x, y] = [rank(left), rank(right)];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
 export function contains(container: PyValue, item: PyValue, meter: EvaluationMeter): boolean {
-  const target = container instanceof TemplateObject ? (container.iterate() ?? container.plain(item)) : container;
+  const target = container instanceof TemplateHostObject ? (container.iterate() ?? container.plain(item)) : container;
   if (typeof target === 'string') {
     const part = toPlainValue(item, target);
     if (typeof part !== 'string') {
@@ -161,10 +161,10 @@ export function contains(container: PyValue, item: PyValue, meter: EvaluationMet
     return target.includes(part);
   }
   chargeKeySteps(item, meter);
-  if (target instanceof Dict) return target.has(item);
+  if (target instanceof PyDict) return target.has(item);
   if (target instanceof PySet) return target.has(item);
-  if (target instanceof DictView && target.kind === 'keys') return target.dict.has(item);
-  if (target instanceof Range) {
+  if (target instanceof PyDictView && target.kind === 'keys') return target.dict.has(item);
+  if (target instanceof PyRange) {
     const number = toJsNumber(toPlainValue(item));
     if (typeof number !== 'number' || !Number.isInteger(number)) return false;
     const index = (number - target.start) / target.step;
@@ -227,7 +227,7 @@ function setOrder(operator: '<' | '<=' | '>' | '>=', left: PySet, right: PySet, 
 /** Charges the step cost of hashing a key, in proportion to the length of the string or tuple. */
 export function chargeKeySteps(key: PyValue, meter: EvaluationMeter): void {
   if (typeof key === 'string') chargeStringSteps(key.length, meter);
-  else if (key instanceof Tuple) meter.step(1 + Math.floor(key.items.length / 10));
+  else if (key instanceof PyTuple) meter.step(1 + Math.floor(key.items.length / 10));
 }
 
 /** A sorted copy: stable, and equal keys stay in order when reversed, as in Python. */

@@ -1,11 +1,11 @@
 /** Compiles comprehensions to closures. Each runs in its own frame, as in Python 3. */
-import type { AssignmentClosure, ExpressionClosure, ExpressionCompiler } from './compile-expression.js';
+import type { AssignmentClosure, ExpressionClosure, PythonExpressionCompiler } from './compile-expression.js';
 import { templateSyntaxError } from './errors.js';
 import { generatorToIterator, iterator } from './iterate.js';
-import type { Frame } from './machine.js';
+import type { InterpreterFrame } from './machine.js';
 import { storeItem } from './subscript.js';
-import type { Expression } from './syntax.js';
-import { Dict, isTruthy, PyIterator, PySet, type PyValue } from './values.js';
+import type { PythonExpressionNode } from './syntax.js';
+import { isTruthy, PyDict, PyIterator, PySet, type PyValue } from './values.js';
 
 interface CompiledClause {
   target: AssignmentClosure;
@@ -14,8 +14,8 @@ interface CompiledClause {
 }
 
 export function compileComprehension(
-  e: Extract<Expression, { kind: 'comprehension' }>,
-  compiler: ExpressionCompiler,
+  e: Extract<PythonExpressionNode, { kind: 'comprehension' }>,
+  compiler: PythonExpressionCompiler,
   python: 2 | 3,
 ): ExpressionClosure {
   const [first] = e.clauses;
@@ -42,7 +42,7 @@ export function compileComprehension(
     if (e.of === 'generator')
       return new PyIterator('generator', generatorToIterator(generate(clauses, inner, item, next)));
     if (e.of === 'dict') {
-      const dict = new Dict();
+      const dict = new PyDict();
       each(clauses, 0, inner, next, () => {
         const key = item(inner);
         storeItem(dict, key, value ? value(inner) : null, machine);
@@ -61,7 +61,7 @@ export function compileComprehension(
 function each(
   clauses: readonly CompiledClause[],
   depth: number,
-  frame: Frame,
+  frame: InterpreterFrame,
   next: () => PyValue | undefined,
   work: () => void,
 ): void {
@@ -80,7 +80,7 @@ function each(
 
 function* generate(
   clauses: readonly CompiledClause[],
-  frame: Frame,
+  frame: InterpreterFrame,
   item: ExpressionClosure,
   next: () => PyValue | undefined,
   depth = 0,

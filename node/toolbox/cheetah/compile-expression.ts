@@ -7,27 +7,33 @@ import { compileTarget } from './compile-target.js';
 import { templateSyntaxError, typeError, unsupportedConstructError } from './errors.js';
 import { bindArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
-import type { Frame } from './machine.js';
-import { ModuleValue } from './modules.js';
+import type { InterpreterFrame } from './machine.js';
+import { PyModule } from './modules.js';
 import { autocall, getKeyOrAttribute, getPythonAttribute, resolvePlaceholderName, resolvePythonName } from './names.js';
 import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getPySlice, getSubscript } from './subscript.js';
-import type { Argument, AssignmentTarget, Expression, FormatField, Parameter } from './syntax.js';
-import { type CallArguments, Callable, Dict, isTruthy, PySet, type PyValue, Tuple, typeName } from './values.js';
+import type {
+  AssignmentTarget,
+  CallArgumentNode,
+  FStringFieldNode,
+  FunctionParameterNode,
+  PythonExpressionNode,
+} from './syntax.js';
+import { type CallArguments, isTruthy, PyCallable, PyDict, PySet, PyTuple, type PyValue, typeName } from './values.js';
 
-export type ExpressionClosure = (frame: Frame) => PyValue;
-export type AssignmentClosure = (frame: Frame, value: PyValue) => void;
+export type ExpressionClosure = (frame: InterpreterFrame) => PyValue;
+export type AssignmentClosure = (frame: InterpreterFrame, value: PyValue) => void;
 
 const NO_NAMES: ReadonlyMap<string, PyValue> = new Map();
 
-export class ExpressionCompiler {
+export class PythonExpressionCompiler {
   constructor(
     private readonly python: 2 | 3,
     /** Modules by the names under which the template imports them. */
     private readonly modules: ReadonlyMap<string, PyValue>,
   ) {}
 
-  compile(e: Expression): ExpressionClosure {
+  compile(e: PythonExpressionNode): ExpressionClosure {
     const { at } = e;
     switch (e.kind) {
       case 'literal': {
@@ -63,7 +69,7 @@ export class ExpressionCompiler {
       case 'list':
         return this.items(e.items, (items) => items);
       case 'tuple':
-        return this.items(e.items, (items) => new Tuple(items));
+        return this.items(e.items, (items) => new PyTuple(items));
       case 'set':
         return this.items(e.items, (items) => new PySet(items));
       case 'star':
@@ -103,10 +109,10 @@ export class ExpressionCompiler {
     }
   }
 
-  private attribute(e: Extract<Expression, { kind: 'attribute' }>): ExpressionClosure {
+  private attribute(e: Extract<PythonExpressionNode, { kind: 'attribute' }>): ExpressionClosure {
     const { name: attribute, mapped, auto, at } = e;
     const module = e.object.kind === 'name' ? this.modules.get(e.object.name) : undefined;
-    if (module instanceof ModuleValue && module.attribute(attribute) === undefined) {
+    if (module instanceof PyModule && module.attribute(attribute) === undefined) {
       throw unsupportedConstructError(`${module.name}.${attribute}`, at);
     }
     const object = this.compile(e.object);
@@ -121,7 +127,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private call(e: Extract<Expression, { kind: 'call' }>): ExpressionClosure {
+  private call(e: Extract<PythonExpressionNode, { kind: 'call' }>): ExpressionClosure {
     const { at } = e;
     const callee = this.compile(e.callee);
     const args = this.args(e.args);
@@ -131,12 +137,12 @@ export class ExpressionCompiler {
       const given = args(frame);
       machine.step();
       machine.at = at;
-      if (!(called instanceof Callable)) throw typeError(`'${typeName(called)}' object is not callable`);
+      if (!(called instanceof PyCallable)) throw typeError(`'${typeName(called)}' object is not callable`);
       return called.call(given, machine);
     };
   }
 
-  args(args: readonly Argument[]): (frame: Frame) => CallArguments {
+  args(args: readonly CallArgumentNode[]): (frame: InterpreterFrame) => CallArguments {
     if (args.every(({ name: key, spread }) => key === undefined && spread === undefined)) {
       const values = args.map(({ value }) => this.compile(value));
       return (frame) => ({ positional: values.map((value) => value(frame)), named: NO_NAMES as Map<string, PyValue> });
@@ -155,7 +161,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private items(expressions: readonly Expression[], make: (items: PyValue[]) => PyValue): ExpressionClosure {
+  private items(expressions: readonly PythonExpressionNode[], make: (items: PyValue[]) => PyValue): ExpressionClosure {
     if (!expressions.some(({ kind }) => kind === 'star')) {
       const runs = expressions.map((one) => this.compile(one));
       return (frame) => {
@@ -179,10 +185,13 @@ export class ExpressionCompiler {
     };
   }
 
-  private dict(entries: readonly { key: Expression | undefined; value: Expression }[], at: number): ExpressionClosure {
+  private dict(
+    entries: readonly { key: PythonExpressionNode | undefined; value: PythonExpressionNode }[],
+    at: number,
+  ): ExpressionClosure {
     const runs = entries.map(({ key, value }) => ({ key: key && this.compile(key), value: this.compile(value) }));
     return (frame) => {
-      const dict = new Dict();
+      const dict = new PyDict();
       for (const { key, value } of runs) {
         frame.machine.step();
         if (key) {
@@ -192,7 +201,7 @@ export class ExpressionCompiler {
           dict.set(operand, item);
         } else {
           const more = value(frame);
-          if (!(more instanceof Dict)) throw typeError(`'${typeName(more)}' object is not a mapping`);
+          if (!(more instanceof PyDict)) throw typeError(`'${typeName(more)}' object is not a mapping`);
           for (const [operand, item] of more.entries.values()) dict.set(operand, item);
         }
       }
@@ -200,15 +209,15 @@ export class ExpressionCompiler {
     };
   }
 
-  private lambda(parameters: readonly Parameter[], body: ExpressionClosure): ExpressionClosure {
+  private lambda(parameters: readonly FunctionParameterNode[], body: ExpressionClosure): ExpressionClosure {
     const bound = this.parameters(parameters);
     return (frame) => {
       const given = bound(frame);
-      return new Callable('<lambda>', (args, meter) => {
+      return new PyCallable('<lambda>', (args, meter) => {
         const { machine } = frame;
         machine.enter();
         meter.step();
-        const inner: Frame = {
+        const inner: InterpreterFrame = {
           machine,
           locals: bindArguments('<lambda>', given, args, false),
           parent: frame,
@@ -225,12 +234,12 @@ export class ExpressionCompiler {
   }
 
   /** Compiles function parameters. Their defaults are evaluated when the function is defined. */
-  parameters(parameters: readonly Parameter[]) {
+  parameters(parameters: readonly FunctionParameterNode[]) {
     const runs = parameters.map(({ initial, ...rest }) => ({ ...rest, run: initial && this.compile(initial) }));
-    return (frame: Frame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
+    return (frame: InterpreterFrame) => runs.map(({ run, ...rest }) => ({ ...rest, initial: run?.(frame) }));
   }
 
-  private logical(items: readonly Expression[], stopAt: boolean): ExpressionClosure {
+  private logical(items: readonly PythonExpressionNode[], stopAt: boolean): ExpressionClosure {
     const runs = items.map((item) => this.compile(item));
     const last = runs.pop() as ExpressionClosure;
     return (frame) => {
@@ -242,7 +251,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private comparison(e: Extract<Expression, { kind: 'compare' }>): ExpressionClosure {
+  private comparison(e: Extract<PythonExpressionNode, { kind: 'compare' }>): ExpressionClosure {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right }) => ({ operator, right: this.compile(right) }));
     const { at } = e;
@@ -260,7 +269,7 @@ export class ExpressionCompiler {
     };
   }
 
-  private binary(e: Extract<Expression, { kind: 'binary' }>): ExpressionClosure {
+  private binary(e: Extract<PythonExpressionNode, { kind: 'binary' }>): ExpressionClosure {
     const first = this.compile(e.first);
     const rest = e.rest.map(({ operator, right, at }) => ({ operator, right: this.compile(right), at }));
     return (frame) => {
@@ -276,11 +285,11 @@ export class ExpressionCompiler {
     };
   }
 
-  private format(parts: readonly (string | FormatField)[], at: number): (frame: Frame) => string {
+  private format(parts: readonly (string | FStringFieldNode)[], at: number): (frame: InterpreterFrame) => string {
     const runs = parts.map((part) => {
       if (typeof part === 'string') return () => part;
       const [value, spec] = [this.compile(part.value), this.format(part.spec, at)];
-      return (frame: Frame) => {
+      return (frame: InterpreterFrame) => {
         const { machine } = frame;
         const operand = applyFormatConversion(value(frame), part.conversion, machine);
         const how = spec(frame);
@@ -324,7 +333,7 @@ function name(key: string, search: boolean, auto: boolean, at: number): Expressi
 }
 
 function spreadNames(value: PyValue, named: Map<string, PyValue>): void {
-  if (!(value instanceof Dict)) throw typeError(`argument after ** must be a mapping, not ${typeName(value)}`);
+  if (!(value instanceof PyDict)) throw typeError(`argument after ** must be a mapping, not ${typeName(value)}`);
   for (const [key, operand] of value.entries.values()) {
     if (typeof key !== 'string') throw typeError('keywords must be strings');
     named.set(key, operand);

@@ -1,26 +1,26 @@
 /** Compiles statements to closures that return their control flow outcome. */
-import type { AssignmentClosure, ExpressionClosure, ExpressionCompiler } from './compile-expression.js';
+import type { AssignmentClosure, ExpressionClosure, PythonExpressionCompiler } from './compile-expression.js';
 import { InterpreterError, PythonError, templateSyntaxError, unsupportedConstructError } from './errors.js';
 import { getExceptionValue, keyError, matchesExceptClause, toRaisedError } from './exceptions.js';
 import { bindArguments, expectPyInt } from './functions.js';
 import { collectIterable, iterator } from './iterate.js';
-import type { Frame, InterpreterState } from './machine.js';
+import type { InterpreterFrame, InterpreterState } from './machine.js';
 import { resolvePythonName } from './names.js';
 import { applyAugmentedAssignment } from './operators.js';
 import { deleteItem, getSubscript } from './subscript.js';
-import type { AssignmentTarget, FunctionDefinition, TemplateNode } from './syntax.js';
+import type { AssignmentTarget, FunctionDefinitionNode, TemplateNode } from './syntax.js';
 import { str, toPlaceholderText } from './text.js';
-import { Callable, isTruthy, type PyValue } from './values.js';
+import { isTruthy, PyCallable, type PyValue } from './values.js';
 
 /**
  * How a statement finished. For `return`, the value is in the frame; `stop` exits the function with its output so far.
  */
 export type ControlFlow = 'next' | 'break' | 'continue' | 'return' | 'stop';
-export type StatementClosure = (frame: Frame) => ControlFlow;
+export type StatementClosure = (frame: InterpreterFrame) => ControlFlow;
 
-export class StatementCompiler {
+export class TemplateStatementCompiler {
   constructor(
-    private readonly expressions: ExpressionCompiler,
+    private readonly expressions: PythonExpressionCompiler,
     private readonly include?: (source: string, machine: InterpreterState) => string,
   ) {}
 
@@ -261,7 +261,7 @@ export class StatementCompiler {
       name,
       body: this.body(inner, inLoop),
     }));
-    const guarded = (frame: Frame): ControlFlow => {
+    const guarded = (frame: InterpreterFrame): ControlFlow => {
       const { machine } = frame;
       try {
         const flow = body(frame);
@@ -310,7 +310,7 @@ export class StatementCompiler {
     return (frame) => {
       const { machine } = frame;
       let evaluated = value?.(frame);
-      if (message && evaluated instanceof Callable)
+      if (message && evaluated instanceof PyCallable)
         evaluated = evaluated.call({ positional: [message(frame)], named: new Map() }, machine);
       machine.at = at;
       if (evaluated !== undefined) throw toRaisedError(evaluated);
@@ -322,16 +322,16 @@ export class StatementCompiler {
   }
 
   /** Compiles a top-level `#def`, which has its own variables and by default returns the text that it writes. */
-  method(definition: FunctionDefinition): (frame: Frame) => Callable {
+  method(definition: FunctionDefinitionNode): (frame: InterpreterFrame) => PyCallable {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
     return (outer) => {
       const bound = parameters(outer);
       const { machine } = outer;
-      return new Callable(name, (args) => {
+      return new PyCallable(name, (args) => {
         machine.enter();
-        const frame: Frame = {
+        const frame: InterpreterFrame = {
           machine,
           locals: bindArguments(name, bound, args, true),
           parent: undefined,
@@ -348,16 +348,16 @@ export class StatementCompiler {
   }
 
   /** Compiles a nested `#def`, which shares the variables and output of the enclosing function. */
-  private closure(definition: FunctionDefinition): StatementClosure {
+  private closure(definition: FunctionDefinitionNode): StatementClosure {
     const { name } = definition;
     const body = this.body(definition.body);
     const parameters = this.expressions.parameters(definition.parameters);
     return (outer) => {
       const bound = parameters(outer);
       const { machine, out } = outer;
-      const callable = new Callable(name, (args) => {
+      const callable = new PyCallable(name, (args) => {
         machine.enter();
-        const frame: Frame = {
+        const frame: InterpreterFrame = {
           machine,
           locals: bindArguments(name, bound, args, false),
           parent: outer,
@@ -384,7 +384,7 @@ function globalTarget(target: AssignmentTarget): AssignmentTarget {
 }
 
 /** Reads the target of an augmented assignment, which must be a local variable, as in Python. */
-function localName(frame: Frame, name: string, at: number): PyValue {
+function localName(frame: InterpreterFrame, name: string, at: number): PyValue {
   const evaluated = frame.locals.get(name);
   if (evaluated !== undefined) return evaluated;
   frame.machine.at = at;

@@ -1,13 +1,13 @@
 /** Compiles assignment targets: names, items, attributes and unpacking. */
 
-import type { AssignmentClosure, ExpressionCompiler } from './compile-expression.js';
+import type { AssignmentClosure, PythonExpressionCompiler } from './compile-expression.js';
 import { unsupportedConstructError, valueError } from './errors.js';
 import { collectIterable } from './iterate.js';
 import { storeItem } from './subscript.js';
 import type { AssignmentTarget } from './syntax.js';
-import { TemplateObject, typeName } from './values.js';
+import { TemplateHostObject, typeName } from './values.js';
 
-export function compileTarget(target: AssignmentTarget, compiler: ExpressionCompiler): AssignmentClosure {
+export function compileTarget(target: AssignmentTarget, compiler: PythonExpressionCompiler): AssignmentClosure {
   const { at } = target;
   switch (target.kind) {
     case 'name': {
@@ -30,7 +30,7 @@ export function compileTarget(target: AssignmentTarget, compiler: ExpressionComp
       return (frame, value) => {
         const container = object(frame);
         frame.machine.at = at;
-        if (container instanceof TemplateObject && container.assign(target.name, value)) return;
+        if (container instanceof TemplateHostObject && container.assign(target.name, value)) return;
         throw unsupportedConstructError(`setting the attribute '${target.name}' of a ${typeName(container)}`);
       };
     }
@@ -43,7 +43,7 @@ export function compileTarget(target: AssignmentTarget, compiler: ExpressionComp
 
 function unpack(
   { targets, at }: Extract<AssignmentTarget, { kind: 'unpack' }>,
-  compiler: ExpressionCompiler,
+  compiler: PythonExpressionCompiler,
 ): AssignmentClosure {
   const stores = targets.map((target) => compileTarget(target, compiler));
   const star = targets.findIndex(({ kind }) => kind === 'star');

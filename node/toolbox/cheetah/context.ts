@@ -41,7 +41,7 @@ const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set([
   'vars',
 ]);
 
-export class ParseContext {
+export class TemplateParseContext {
   private readonly defined = new Set<string>();
   private readonly used = new Set<string>();
   private readonly called: { name: string; at: number }[] = [];

@@ -2,35 +2,39 @@
 import { chargeKeySteps, compare } from './compare.js';
 import { typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { createMethodRegistrar, expectPyInt, type Method, type PyMethodTable } from './functions.js';
+import { createMethodRegistrar, expectPyInt, type PyMethod, type PyMethodTable } from './functions.js';
 import { collectIterable, iterator } from './iterate.js';
 import {
   type CallArguments,
-  Dict,
-  DictView,
   type EvaluationMeter,
   firstDefined,
   isTruthy,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
+  PyDictView,
   PyIterator,
   type PyValue,
   toPlainValue,
 } from './values.js';
 
-const table = new Map<string, Method<Dict>>();
+const table = new Map<string, PyMethod<PyDict>>();
 const method = createMethodRegistrar(table);
 
 /** Returns a dictionary's keys, values or items: a view in Python 3, a list in Python 2. */
-function view(self: Dict, kind: 'keys' | 'values' | 'items', meter: EvaluationMeter): PyValue {
-  if (meter.python === 3) return new DictView(kind, self);
+function view(self: PyDict, kind: 'keys' | 'values' | 'items', meter: EvaluationMeter): PyValue {
+  if (meter.python === 3) return new PyDictView(kind, self);
   meter.size(self.size);
   return self[kind]();
 }
 
 for (const kind of ['keys', 'values', 'items'] as const) {
   method(kind, '', (self, _, meter) => view(self, kind, meter));
-  method(`iter${kind}`, '', (self) => new PyIterator(`dictionary-${kind}iterator`, iterator(new DictView(kind, self))));
-  method(`view${kind}`, '', (self) => new DictView(kind, self));
+  method(
+    `iter${kind}`,
+    '',
+    (self) => new PyIterator(`dictionary-${kind}iterator`, iterator(new PyDictView(kind, self))),
+  );
+  method(`view${kind}`, '', (self) => new PyDictView(kind, self));
 }
 method('get', 'key default?', (self, [key = null, otherwise = null], meter) => {
   chargeKeySteps(key, meter);
@@ -41,8 +45,8 @@ method('has_key', 'key', (self, [key = null], meter) => {
   return self.has(key);
 });
 method('copy', '', (self, _, meter) => {
-  meter.size(self.size, MEMORY_WEIGHT.entry);
-  const copy = new Dict(self.entries.values());
+  meter.size(self.size, PY_VALUE_MEMORY_WEIGHTS.entry);
+  const copy = new PyDict(self.entries.values());
   copy.kind = self.kind;
   copy.missing = self.missing;
   return copy;
@@ -89,7 +93,7 @@ table.set('update', (self, args, meter) => {
   return null;
 });
 method('most_common', 'n?', (self, [count], meter) => {
-  meter.size(self.size, MEMORY_WEIGHT.entry);
+  meter.size(self.size, PY_VALUE_MEMORY_WEIGHTS.entry);
   meter.step(Math.ceil(self.size * Math.log2(self.size + 1)));
   const items = self.items();
   items.sort((a, b) => compare(b.items[1] ?? null, a.items[1] ?? null, meter));
@@ -106,13 +110,13 @@ method('elements', '', (self, _, meter) => {
 });
 
 /** Implements `dict(…)` and `update(…)`: adds a mapping or pairs, then the keyword arguments. */
-export function updateDict(self: Dict, { positional, named }: CallArguments, meter: EvaluationMeter): void {
+export function updateDict(self: PyDict, { positional, named }: CallArguments, meter: EvaluationMeter): void {
   if (positional.length > 1) throw typeError(`expected at most 1 argument, got ${positional.length}`);
   const source = positional[0] === undefined ? null : toPlainValue(positional[0]);
-  if (self.kind === 'Counter' && !(source instanceof Dict) && source !== null) {
+  if (self.kind === 'Counter' && !(source instanceof PyDict) && source !== null) {
     for (const item of collectIterable(source, meter)) self.set(item, expectPyInt(self.get(item) ?? 0, 'Counter') + 1);
-  } else if (source instanceof Dict) {
-    meter.size(self.size + source.size, MEMORY_WEIGHT.entry);
+  } else if (source instanceof PyDict) {
+    meter.size(self.size + source.size, PY_VALUE_MEMORY_WEIGHTS.entry);
     for (const [key, value] of source.entries.values()) self.set(key, value);
   } else if (positional[0] !== undefined) {
     for (const [index, pair] of collectIterable(source, meter).entries()) {

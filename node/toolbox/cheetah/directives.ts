@@ -1,12 +1,18 @@
 /** Parses Cheetah's `#directives` and adds their nodes to the syntax tree. */
-import type { BlockName } from './blocks.js';
+import type { CheetahBlockKeyword } from './blocks.js';
 import { templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { ExpressionParser } from './expression.js';
+import { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
-import { Lexer } from './lexer.js';
+import { PythonLexer } from './lexer.js';
 import type { TemplateParser } from './parser.js';
 import { readAssignment, readStatement } from './simple-statement.js';
-import type { ExceptClause, Expression, FunctionDefinition, Import, TemplateNode } from './syntax.js';
+import type {
+  ExceptClause,
+  FunctionDefinitionNode,
+  PythonExpressionNode,
+  PythonImport,
+  TemplateNode,
+} from './syntax.js';
 
 const UNSUPPORTED: ReadonlySet<string> = new Set([
   ...['@', 'arg', 'attr', 'block', 'breakpoint', 'cache', 'call', 'capture', 'closure', 'compiler'],
@@ -33,11 +39,11 @@ const KNOWN: ReadonlySet<string> = new Set([
   ],
   ...['try', 'unless', 'while'],
 ]);
-export const DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...UNSUPPORTED]);
+export const CHEETAH_DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...UNSUPPORTED]);
 const ENDINGS = ['def', 'while', 'for', 'if', 'try', 'repeat', 'unless'] as const;
 
-export class DirectiveParser {
-  readonly imports: Import[] = [];
+export class CheetahDirectiveParser {
+  readonly imports: PythonImport[] = [];
   /**
    * Offset of the current directive. `clear` is whether only whitespace precedes it; `firstLineEnd` is the end of its
    * line.
@@ -85,16 +91,18 @@ export class DirectiveParser {
   }
 
   /** Reads an expression at the current position and moves past it. */
-  private expression<T>(read: (parser: ExpressionParser, lexer: Lexer) => T): T {
+  private expression<T>(read: (parser: PythonExpressionParser, lexer: PythonLexer) => T): T {
     const { template } = this;
-    const lexer = new Lexer(template.source, template.position, template.limit, template.context.python);
-    const result = read(new ExpressionParser(lexer, template.context), lexer);
+    const lexer = new PythonLexer(template.source, template.position, template.limit, template.context.python);
+    const result = read(new PythonExpressionParser(lexer, template.context), lexer);
     template.position = lexer.position;
     template.skipBlanks();
     return result;
   }
 
-  private optional(read: (parser: ExpressionParser, lexer: Lexer) => Expression): Expression | undefined {
+  private optional(
+    read: (parser: PythonExpressionParser, lexer: PythonLexer) => PythonExpressionNode,
+  ): PythonExpressionNode | undefined {
     return this.expression((parser, lexer) => {
       const token = lexer.peek();
       return token.kind === 'end' || lexer.isOperator(':') ? undefined : read(parser, lexer);
@@ -146,7 +154,7 @@ export class DirectiveParser {
   private ifDirective(): void {
     const { at } = this;
     const test = this.expression((parser) => parser.parse());
-    const ternary = this.expression((parser, lexer): Expression | undefined => {
+    const ternary = this.expression((parser, lexer): PythonExpressionNode | undefined => {
       if (!lexer.acceptWord('then')) return undefined;
       const then = parser.or();
       lexer.expectWord('else');
@@ -163,7 +171,7 @@ export class DirectiveParser {
     this.branch('unless', { kind: 'not', operand, at: this.at });
   }
 
-  private branch(name: BlockName, test: Expression): void {
+  private branch(name: CheetahBlockKeyword, test: PythonExpressionNode): void {
     const body: TemplateNode[] = [];
     const node: TemplateNode = { kind: 'if', branches: [{ test, body }], otherwise: [], at: this.at };
     this.block(() => this.template.blocks.open(name, node, body));
@@ -192,7 +200,7 @@ export class DirectiveParser {
 
   private continuation(word: 'else' | 'elif' | 'except' | 'finally'): void {
     const { template, at } = this;
-    let test: Expression | undefined;
+    let test: PythonExpressionNode | undefined;
     let handler: ExceptClause | undefined;
     template.skipBlanks();
     if (word === 'elif') test = this.expression((parser) => parser.parse());
@@ -248,7 +256,7 @@ export class DirectiveParser {
   private definition(): void {
     const { template, at } = this;
     const { blocks, context } = template;
-    const head = this.expression((parser, lexer): FunctionDefinition => {
+    const head = this.expression((parser, lexer): FunctionDefinitionNode => {
       const name = lexer.takeName('the name of the function');
       context.make(name);
       if (!lexer.isOperator('(')) return { name, parameters: [], body: [], at };
@@ -303,7 +311,7 @@ export class DirectiveParser {
   }
 
   /** Registers imports, which are hoisted to the top of the template. */
-  bring(imports: readonly Import[]): void {
+  bring(imports: readonly PythonImport[]): void {
     for (const one of imports) {
       this.template.context.make(one.name);
       this.imports.push(one);
@@ -392,7 +400,7 @@ export class DirectiveParser {
       case 'return':
         return { kind: 'return', value: this.optional((parser) => parser.parse()), at };
       case 'raise': {
-        let message: Expression | undefined;
+        let message: PythonExpressionNode | undefined;
         const value = this.optional((parser, lexer) => {
           const raised = parser.expression();
           if (lexer.acceptWord('from')) parser.expression();

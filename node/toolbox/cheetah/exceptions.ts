@@ -1,7 +1,7 @@
 /** Python's exceptions: their classes, the objects, and how the interpreter's own errors become them. */
 import { PythonError, typeError } from './errors.js';
 import { repr, str } from './text.js';
-import { Callable, PyObject, type PyValue, Tuple, toPlainValue } from './values.js';
+import { PyCallable, PyObject, PyTuple, type PyValue, toPlainValue } from './values.js';
 
 /** Maps each exception class to its base class. */
 const PARENTS: ReadonlyMap<string, string> = new Map([
@@ -56,22 +56,22 @@ export class ExceptionValue extends PyObject {
   override text(): string {
     const [first] = this.args;
     if (first === undefined) return '';
-    if (this.args.length > 1) return repr(new Tuple(this.args));
+    if (this.args.length > 1) return repr(new PyTuple(this.args));
     return this.typeName === 'KeyError' ? repr(first) : str(first);
   }
   override repr(): string {
     return `${this.typeName}(${this.args.map((arg) => repr(arg)).join(', ')})`;
   }
   attribute(name: string): PyValue | undefined {
-    if (name === 'args') return new Tuple(this.args);
+    if (name === 'args') return new PyTuple(this.args);
     return name === 'message' ? (this.args[0] ?? '') : undefined;
   }
 }
 
-export const EXCEPTIONS: ReadonlyMap<string, Callable> = new Map(
+export const PYTHON_EXCEPTION_CLASSES: ReadonlyMap<string, PyCallable> = new Map(
   ['BaseException', ...PARENTS.keys()].map((name) => [
     name,
-    new Callable(name, ({ positional }) => new ExceptionValue(name, positional), true),
+    new PyCallable(name, ({ positional }) => new ExceptionValue(name, positional), true),
   ]),
 );
 
@@ -92,16 +92,18 @@ export function getExceptionValue(error: PythonError): ExceptionValue {
 /** Converts the operand of `#raise` into the error to throw. */
 export function toRaisedError(value: PyValue): PythonError {
   const exception =
-    value instanceof Callable && EXCEPTIONS.get(value.name) === value ? new ExceptionValue(value.name, []) : value;
+    value instanceof PyCallable && PYTHON_EXCEPTION_CLASSES.get(value.name) === value
+      ? new ExceptionValue(value.name, [])
+      : value;
   if (!(exception instanceof ExceptionValue)) throw typeError('exceptions must derive from BaseException');
   return new PythonError(exception.typeName, exception.text(), exception, 'raised');
 }
 
 /** Whether `#except types` catches the error. */
 export function matchesExceptClause(types: PyValue, error: PythonError): boolean {
-  const all = types instanceof Tuple ? types.items : [types];
+  const all = types instanceof PyTuple ? types.items : [types];
   return all.some((one) => {
-    if (!(one instanceof Callable) || EXCEPTIONS.get(one.name) !== one) {
+    if (!(one instanceof PyCallable) || PYTHON_EXCEPTION_CLASSES.get(one.name) !== one) {
       throw typeError('catching classes that do not inherit from BaseException is not allowed');
     }
     return isExceptionSubclass(error.type, one.name);

@@ -2,18 +2,18 @@
  * Parses Python expressions, allowing `$name` wherever a name is valid. Unsupported syntax is rejected at compile time.
  * Atoms are parsed in atoms.ts.
  */
-import { AtomParser, type AtomParserHost } from './atoms.js';
-import type { ParseContext } from './context.js';
+import { ExpressionAtomParser, type ExpressionAtomParserHost } from './atoms.js';
+import type { TemplateParseContext } from './context.js';
 import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
-import type { Lexer } from './lexer.js';
+import type { PythonLexer } from './lexer.js';
 import type {
-  Argument,
   AssignmentTarget,
   BinaryOperator,
+  CallArgumentNode,
   ComparisonOperator,
   ComprehensionClause,
-  Expression,
-  Parameter,
+  FunctionParameterNode,
+  PythonExpressionNode,
 } from './syntax.js';
 
 const DEPTH_MAX = 100;
@@ -34,27 +34,27 @@ const PRECEDENCE: ReadonlyMap<string, number> = new Map([
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=']);
 const CLOSERS: ReadonlySet<string> = new Set([')', ']', '}', ':', '=', ';']);
 
-export class ExpressionParser implements AtomParserHost {
+export class PythonExpressionParser implements ExpressionAtomParserHost {
   private depth = 0;
-  private readonly atoms: AtomParser;
+  private readonly atoms: ExpressionAtomParser;
 
   constructor(
-    readonly lexer: Lexer,
-    readonly context: ParseContext,
+    readonly lexer: PythonLexer,
+    readonly context: TemplateParseContext,
   ) {
-    this.atoms = new AtomParser(this);
+    this.atoms = new ExpressionAtomParser(this);
   }
 
-  over(lexer: Lexer): ExpressionParser {
-    return new ExpressionParser(lexer, this.context);
+  over(lexer: PythonLexer): PythonExpressionParser {
+    return new PythonExpressionParser(lexer, this.context);
   }
 
   /** Parses a complete expression. A top-level comma creates a tuple. */
-  parse(): Expression {
+  parse(): PythonExpressionNode {
     return this.tupleFrom(this.starred());
   }
 
-  tupleFrom(first: Expression): Expression {
+  tupleFrom(first: PythonExpressionNode): PythonExpressionNode {
     if (!this.lexer.isOperator(',')) {
       if (first.kind === 'star') throw templateSyntaxError("can't use a starred expression here", first.at);
       return first;
@@ -68,18 +68,18 @@ export class ExpressionParser implements AtomParserHost {
   }
 
   /** Parses a `$name` placeholder in text, with its attributes, calls and indexes, up to the first space. */
-  parsePlaceholder(): Expression {
+  parsePlaceholder(): PythonExpressionNode {
     return this.atoms.chain(this.lexer.take());
   }
 
   /** Parses `${…}`, `$(…)` or `$[…]` after the opening bracket. A leading name has an implicit `$`. */
-  parseEnclosed(close: string): { value: Expression; extra: Argument[] } {
+  parseEnclosed(close: string): { value: PythonExpressionNode; extra: CallArgumentNode[] } {
     this.lexer.enter();
     const token = this.lexer.peek();
     if (token.kind === 'name' && !token.dollar) this.atoms.dollarAt = token.start;
     const first = this.expression();
     let value = first;
-    const extra: Argument[] = [];
+    const extra: CallArgumentNode[] = [];
     if (token.kind === 'name' && !token.dollar && first.at === token.start && this.lexer.isOperator(',')) {
       this.lexer.take();
       if (!this.lexer.isOperator(close)) extra.push(...this.atoms.argumentList(close));
@@ -89,7 +89,7 @@ export class ExpressionParser implements AtomParserHost {
     return { value, extra };
   }
 
-  starred(): Expression {
+  starred(): PythonExpressionNode {
     const token = this.lexer.peek();
     if (!this.lexer.isOperator('*')) return this.expression();
     this.lexer.take();
@@ -154,7 +154,7 @@ export class ExpressionParser implements AtomParserHost {
   }
 
   /** Parses a single expression, including conditionals and lambdas but not a bare tuple. */
-  expression(): Expression {
+  expression(): PythonExpressionNode {
     const at = this.lexer.peek().start;
     return this.deeper(at, () => {
       if (this.lexer.acceptWord('lambda')) return this.lambda(at);
@@ -166,16 +166,16 @@ export class ExpressionParser implements AtomParserHost {
     });
   }
 
-  private lambda(at: number): Expression {
+  private lambda(at: number): PythonExpressionNode {
     const parameters = this.parameters(':');
     this.lexer.expect(':', 'after the parameters of a lambda');
     return { kind: 'lambda', parameters, body: this.expression(), at };
   }
 
   /** Parses a parameter list up to, but not including, `close`. If `plain` is set, `$` in defaults is ignored. */
-  parameters(close: string, plain = false): Parameter[] {
+  parameters(close: string, plain = false): FunctionParameterNode[] {
     const initialValue = () => (plain ? this.atoms.plainly(() => this.expression()) : this.expression());
-    const parameters: Parameter[] = [];
+    const parameters: FunctionParameterNode[] = [];
     while (!this.lexer.isOperator(close)) {
       const at = this.lexer.peek().start;
       const spread = this.lexer.accept('**') ? 2 : this.lexer.accept('*') ? 1 : 0;
@@ -196,7 +196,7 @@ export class ExpressionParser implements AtomParserHost {
     return parameters;
   }
 
-  or(): Expression {
+  or(): PythonExpressionNode {
     const first = this.and();
     if (!this.lexer.isWord('or')) return first;
     const items = [first];
@@ -204,7 +204,7 @@ export class ExpressionParser implements AtomParserHost {
     return { kind: 'or', items, at: first.at };
   }
 
-  private and(): Expression {
+  private and(): PythonExpressionNode {
     const first = this.not();
     if (!this.lexer.isWord('and')) return first;
     const items = [first];
@@ -212,15 +212,15 @@ export class ExpressionParser implements AtomParserHost {
     return { kind: 'and', items, at: first.at };
   }
 
-  private not(): Expression {
+  private not(): PythonExpressionNode {
     const at = this.lexer.peek().start;
     if (!this.lexer.acceptWord('not')) return this.comparison();
     return { kind: 'not', operand: this.deeper(at, () => this.not()), at };
   }
 
-  private comparison(): Expression {
+  private comparison(): PythonExpressionNode {
     const first = this.binary(1);
-    const rest: { operator: ComparisonOperator; right: Expression }[] = [];
+    const rest: { operator: ComparisonOperator; right: PythonExpressionNode }[] = [];
     for (let operator = this.comparisonOperator(); operator; operator = this.comparisonOperator()) {
       rest.push({ operator, right: this.binary(1) });
     }
@@ -246,7 +246,7 @@ export class ExpressionParser implements AtomParserHost {
     return 'not in';
   }
 
-  binary(least: number): Expression {
+  binary(least: number): PythonExpressionNode {
     let left = this.unary();
     while (true) {
       const token = this.lexer.peek();
@@ -264,7 +264,7 @@ export class ExpressionParser implements AtomParserHost {
     }
   }
 
-  private unary(): Expression {
+  private unary(): PythonExpressionNode {
     const token = this.lexer.peek();
     if (token.kind === 'operator' && (token.text === '-' || token.text === '+' || token.text === '~')) {
       this.lexer.take();
@@ -287,7 +287,7 @@ export class ExpressionParser implements AtomParserHost {
       const target = this.parseTarget();
       this.lexer.expectWord('in');
       const source = this.or();
-      const tests: Expression[] = [];
+      const tests: PythonExpressionNode[] = [];
       while (this.lexer.acceptWord('if')) tests.push(this.or());
       clauses.push({ target, source, tests });
     }

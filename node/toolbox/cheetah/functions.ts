@@ -2,17 +2,17 @@
 import { typeError } from './errors.js';
 import {
   type CallArguments,
-  Callable,
-  Dict,
   type EvaluationMeter,
   firstDefined,
+  PyCallable,
+  PyDict,
+  PyTuple,
   type PyValue,
-  Tuple,
   toPlainValue,
   typeName,
 } from './values.js';
 
-export interface BoundParameter {
+export interface PyFunctionParameter {
   name: string;
   /** The default value. Undefined if the argument is required. */
   initial: PyValue | undefined;
@@ -23,7 +23,7 @@ export interface BoundParameter {
 /** Binds a call's arguments to local variables. `loose` ignores unknown keywords, as Cheetah's `#def` functions do. */
 export function bindArguments(
   name: string,
-  parameters: readonly BoundParameter[],
+  parameters: readonly PyFunctionParameter[],
   { positional, named }: CallArguments,
   loose: boolean,
 ): Map<string, PyValue> {
@@ -34,7 +34,7 @@ export function bindArguments(
   let gathering = false;
   for (const parameter of parameters) {
     if (parameter.spread === 1) {
-      locals.set(parameter.name, new Tuple(positional.slice(used)));
+      locals.set(parameter.name, new PyTuple(positional.slice(used)));
       used = positional.length;
       gathering = true;
     } else if (parameter.spread === 0) {
@@ -57,7 +57,7 @@ export function bindArguments(
     throw typeError(`${name}() takes ${used} positional arguments but ${positional.length} were given`);
   }
   const last = parameters.find(({ spread }) => spread === 2);
-  if (last) locals.set(last.name, new Dict(rest));
+  if (last) locals.set(last.name, new PyDict(rest));
   else if (!loose && rest.size > 0) {
     throw typeError(`${name}() got an unexpected keyword argument '${[...rest.keys()][0]}'`);
   }
@@ -87,7 +87,7 @@ export function unpackArguments(
 export type BuiltinImplementation = (args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
 
 /** Parses a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
-export function readSignature(signature: string): { names: string[]; required: number } {
+export function parseBuiltinSignature(signature: string): { names: string[]; required: number } {
   const words = signature.split(' ').filter((word) => word !== '');
   return {
     names: words.map((word) => word.replace('?', '')),
@@ -96,11 +96,11 @@ export function readSignature(signature: string): { names: string[]; required: n
 }
 
 /**
- * Returns a function that adds methods to a type's table, with signatures as in `defineBuiltin`. `before` charges each call's
- * cost.
+ * Returns a function that adds methods to a type's table, with signatures as in `defineBuiltin`. `before` charges each
+ * call's cost.
  */
 export function createMethodRegistrar<T>(
-  table: Map<string, Method<T>>,
+  table: Map<string, PyMethod<T>>,
   before?: (self: T, name: string, meter: EvaluationMeter) => void,
 ) {
   return (
@@ -108,7 +108,7 @@ export function createMethodRegistrar<T>(
     signature: string,
     body: (self: T, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue,
   ): void => {
-    const { names, required } = readSignature(signature);
+    const { names, required } = parseBuiltinSignature(signature);
     table.set(name, (self, args, meter) => {
       before?.(self, name, meter);
       return body(self, unpackArguments(name, args, names, required), meter);
@@ -117,9 +117,14 @@ export function createMethodRegistrar<T>(
 }
 
 /** Defines a built-in function with a signature such as `'a b? c?'`, in which `?` marks optional parameters. */
-export function defineBuiltin(name: string, signature: string, body: BuiltinImplementation, isType = false): Callable {
-  const { names, required } = readSignature(signature);
-  return new Callable(
+export function defineBuiltin(
+  name: string,
+  signature: string,
+  body: BuiltinImplementation,
+  isType = false,
+): PyCallable {
+  const { names, required } = parseBuiltinSignature(signature);
+  return new PyCallable(
     name,
     (args, meter) => {
       meter.step();
@@ -130,7 +135,7 @@ export function defineBuiltin(name: string, signature: string, body: BuiltinImpl
 }
 
 export function call(callee: PyValue, positional: PyValue[], meter: EvaluationMeter): PyValue {
-  if (!(callee instanceof Callable)) throw typeError(`'${typeName(callee)}' object is not callable`);
+  if (!(callee instanceof PyCallable)) throw typeError(`'${typeName(callee)}' object is not callable`);
   meter.step();
   return callee.call({ positional, named: new Map() }, meter);
 }
@@ -151,6 +156,6 @@ export function expectPyInt(given: PyValue | undefined, what: string): number {
   return value;
 }
 
-export type Method<T> = (self: T, args: CallArguments, meter: EvaluationMeter) => PyValue;
+export type PyMethod<T> = (self: T, args: CallArguments, meter: EvaluationMeter) => PyValue;
 
-export type PyMethodTable<T> = ReadonlyMap<string, Method<T>>;
+export type PyMethodTable<T> = ReadonlyMap<string, PyMethod<T>>;

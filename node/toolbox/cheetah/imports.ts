@@ -1,24 +1,24 @@
 /** Parses `import a.b as c, d` and `from a.b import c as d, e`, starting after the first keyword. */
 import { unsupportedConstructError } from './errors.js';
-import type { Lexer } from './lexer.js';
-import type { Import } from './syntax.js';
+import type { PythonLexer } from './lexer.js';
+import type { PythonImport } from './syntax.js';
 
-export function readImports(word: 'import' | 'from', lexer: Lexer, at: number): Import[] {
+export function readImports(word: 'import' | 'from', lexer: PythonLexer, at: number): PythonImport[] {
   return word === 'import' ? modules(lexer, at) : members(lexer, at);
 }
 
-function dotted(lexer: Lexer): string {
+function dotted(lexer: PythonLexer): string {
   let name = lexer.takeName('the name of a module');
   while (lexer.accept('.')) name += `.${lexer.takeName('the name of a module')}`;
   return name;
 }
 
-function alias(lexer: Lexer): string | undefined {
+function alias(lexer: PythonLexer): string | undefined {
   return lexer.acceptWord('as') ? lexer.takeName('a name') : undefined;
 }
 
-function modules(lexer: Lexer, at: number): Import[] {
-  const found: Import[] = [];
+function modules(lexer: PythonLexer, at: number): PythonImport[] {
+  const found: PythonImport[] = [];
   do {
     const module = dotted(lexer);
     const name = alias(lexer);
@@ -30,12 +30,12 @@ function modules(lexer: Lexer, at: number): Import[] {
   return found;
 }
 
-function members(lexer: Lexer, at: number): Import[] {
+function members(lexer: PythonLexer, at: number): PythonImport[] {
   if (lexer.isOperator('.')) throw unsupportedConstructError('a relative import', at);
   const module = dotted(lexer);
   lexer.expectWord('import');
   if (lexer.isOperator('*')) throw unsupportedConstructError(`from ${module} import *`, at);
-  const found: Import[] = [];
+  const found: PythonImport[] = [];
   const bracket = lexer.accept('(');
   if (bracket) lexer.enter();
   do {

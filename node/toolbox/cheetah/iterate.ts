@@ -2,17 +2,17 @@
 import { PythonError, typeError, valueError } from './errors.js';
 import { indexByCodePoint } from './text.js';
 import {
-  Dict,
-  DictView,
   type EvaluationMeter,
   isSequence,
+  PyDict,
+  PyDictView,
   PyIterator,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
   sequenceItems,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   typeName,
 } from './values.js';
 
@@ -23,18 +23,18 @@ export function iterator(value: PyValue): IteratorNextFunction {
   if (typeof value === 'string') return over(indexByCodePoint(value));
   if (isSequence(value)) return over(sequenceItems(value));
   if (value instanceof PyIterator) return value.next;
-  if (value instanceof Range) {
+  if (value instanceof PyRange) {
     let i = 0;
     return () => (i < value.length ? value.at(i++) : undefined);
   }
-  if (value instanceof Dict) return overDict(value, 'keys');
-  if (value instanceof DictView) return overDict(value.dict, value.kind);
+  if (value instanceof PyDict) return overDict(value, 'keys');
+  if (value instanceof PyDictView) return overDict(value.dict, value.kind);
   if (value instanceof PySet) return over([...value.items.values()]);
-  if (value instanceof TemplateObject) {
+  if (value instanceof TemplateHostObject) {
     const items = value.iterate();
     if (items) return over(items);
     const unwrapped = value.plain();
-    if (!(unwrapped instanceof TemplateObject) && unwrapped !== null) return iterator(unwrapped);
+    if (!(unwrapped instanceof TemplateHostObject) && unwrapped !== null) return iterator(unwrapped);
   }
   throw typeError(`'${typeName(value)}' object is not iterable`);
 }
@@ -44,14 +44,14 @@ function over(items: readonly PyValue[] | string): IteratorNextFunction {
   return () => (i < items.length ? items[i++] : undefined);
 }
 
-function overDict(dict: Dict, kind: 'keys' | 'values' | 'items'): IteratorNextFunction {
+function overDict(dict: PyDict, kind: 'keys' | 'values' | 'items'): IteratorNextFunction {
   const inner = dict.entries.values();
   const { size } = dict;
   return () => {
     if (dict.size !== size) throw new PythonError('RuntimeError', 'dictionary changed size during iteration');
     const { done, value } = inner.next();
     if (done) return undefined;
-    return kind === 'keys' ? value[0] : kind === 'values' ? value[1] : new Tuple(value);
+    return kind === 'keys' ? value[0] : kind === 'values' ? value[1] : new PyTuple(value);
   };
 }
 
@@ -67,7 +67,7 @@ export function collectIterable(value: PyValue, meter: EvaluationMeter): readonl
     meter.size(items.length);
     return items;
   }
-  if (value instanceof Range) meter.fits(value.length);
+  if (value instanceof PyRange) meter.fits(value.length);
   const next = iterator(value);
   const items: PyValue[] = [];
   for (let item = next(); item !== undefined; item = next()) {

@@ -3,15 +3,15 @@
  * ends. Outside brackets, an expression ends at a newline or `#`.
  */
 import { templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { readStringBody, type StringBody } from './literals.js';
+import { readStringBody, type StringLiteralContent } from './literals.js';
 import { parseInteger } from './numbers.js';
-import { Float, type PyValue } from './values.js';
+import { PyFloat, type PyValue } from './values.js';
 
-export type Token = { start: number; end: number } & (
+export type PythonToken = { start: number; end: number } & (
   | { kind: 'end' }
   | { kind: 'name'; name: string; dollar: boolean }
   | { kind: 'number'; value: PyValue }
-  | { kind: 'string'; body: StringBody }
+  | { kind: 'string'; body: StringLiteralContent }
   | { kind: 'operator'; text: string }
 );
 
@@ -21,8 +21,8 @@ const NUMBER =
   /0[xX](?:_?[0-9a-fA-F])+|0[oO](?:_?[0-7])+|0[bB](?:_?[01])+|(?:\d(?:_?\d)*\.?(?:\d(?:_?\d)*)?|\.\d(?:_?\d)*)(?:[eE][+-]?\d(?:_?\d)*)?/y;
 const STRING_START = /([A-Za-z]{0,2})("""|'''|"|')/y;
 
-export class Lexer {
-  private ahead: Token | undefined;
+export class PythonLexer {
+  private ahead: PythonToken | undefined;
   private depth = 0;
   /** Offset after the last consumed token, where template parsing resumes. */
   position: number;
@@ -38,12 +38,12 @@ export class Lexer {
     this.position = start;
   }
 
-  peek(): Token {
+  peek(): PythonToken {
     this.ahead ??= this.read();
     return this.ahead;
   }
 
-  take(): Token {
+  take(): PythonToken {
     const token = this.peek();
     this.ahead = undefined;
     this.position = token.end;
@@ -89,7 +89,7 @@ export class Lexer {
     return true;
   }
 
-  expect(text: string, why: string): Token {
+  expect(text: string, why: string): PythonToken {
     const token = this.peek();
     if (!this.isOperator(text))
       throw templateSyntaxError(`expected '${text}' ${why}, found ${this.found()}`, token.start);
@@ -134,7 +134,7 @@ export class Lexer {
     return `'${text.length > 40 ? `${text.slice(0, 40)}…` : text}'`;
   }
 
-  private read(): Token {
+  private read(): PythonToken {
     const start = this.skipSpace(this.position);
     const char = this.source[start] ?? '';
     if (start >= this.limit || (this.depth === 0 && (char === '\n' || char === '\r' || char === '#'))) {
@@ -152,7 +152,7 @@ export class Lexer {
     return { kind: 'operator', text: operator, start, end: start + operator.length };
   }
 
-  private readDollar(start: number): Token {
+  private readDollar(start: number): PythonToken {
     const name = this.match(NAME, start + 1)?.[0];
     if (name !== undefined) return { kind: 'name', name, dollar: true, start, end: start + 1 + name.length };
     const bracket = this.source[start + 1] ?? '';
@@ -182,7 +182,7 @@ export class Lexer {
     return at;
   }
 
-  private readNumber(start: number, digits: string): Token {
+  private readNumber(start: number, digits: string): PythonToken {
     let end = start + digits.length;
     const isFloat = !/^0[xXoObB]/.test(digits) && /[.eE]/.test(digits);
     const old = this.python === 2;
@@ -191,7 +191,7 @@ export class Lexer {
       if (/[jJ]/.test(this.source[end] ?? '')) throw unsupportedConstructError('complex numbers', start);
       throw templateSyntaxError(`'${digits}${this.source[end]}…' is not a valid number`, start);
     }
-    if (isFloat) return { kind: 'number', value: new Float(Number(digits.replace(/_/g, ''))), start, end };
+    if (isFloat) return { kind: 'number', value: new PyFloat(Number(digits.replace(/_/g, ''))), start, end };
     const isOctal = /^0[0-7]+$/.test(digits) && /[1-7]/.test(digits);
     if (isOctal && !old)
       throw unsupportedConstructError(`the octal number ${digits} (write 0o${digits.slice(1)})`, start);
@@ -200,7 +200,7 @@ export class Lexer {
     return { kind: 'number', value, start, end };
   }
 
-  private readString(start: number, opening: RegExpExecArray): Token {
+  private readString(start: number, opening: RegExpExecArray): PythonToken {
     const prefix = (opening[1] ?? '').toLowerCase();
     if (!['', 'r', 'u', 'ur', 'f', 'rf', 'fr', 'b', 'br', 'rb'].includes(prefix))
       throw unsupportedConstructError(`${prefix}-strings`, start);

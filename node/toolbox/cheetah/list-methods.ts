@@ -5,7 +5,7 @@ import {
   call,
   createMethodRegistrar,
   expectPyInt,
-  type Method,
+  type PyMethod,
   type PyMethodTable,
   unpackArguments,
 } from './functions.js';
@@ -13,7 +13,7 @@ import { collectIterable } from './iterate.js';
 import { repr } from './text.js';
 import { type EvaluationMeter, isTruthy, type PyValue, toPlainValue } from './values.js';
 
-const table = new Map<string, Method<PyValue[]>>();
+const table = new Map<string, PyMethod<PyValue[]>>();
 const method = createMethodRegistrar(table);
 
 function position(

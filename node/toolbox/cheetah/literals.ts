@@ -2,7 +2,7 @@
 import { templateSyntaxError, unsupportedConstructError } from './errors.js';
 
 /** A plain string, or an f-string's pieces; a field is kept as the range of its source. */
-export type StringBody = string | (string | FStringFieldRange)[];
+export type StringLiteralContent = string | (string | FStringFieldRange)[];
 
 export interface FStringFieldRange {
   start: number;
@@ -32,7 +32,7 @@ export function readStringBody(
   prefix: string,
   quote: string,
   start: number,
-): { body: StringBody; end: number } {
+): { body: StringLiteralContent; end: number } {
   const close = closingQuote(source, from, limit, quote, start);
   const raw = prefix.includes('r');
   const body = prefix.includes('f')

@@ -5,7 +5,7 @@
 import { interpreterLimitError } from './errors.js';
 import { findAttribute } from './names.js';
 import { TemplateScratchSpace } from './scratch.js';
-import type { Callable, EvaluationMeter, PyValue, TemplateFileAccess } from './values.js';
+import type { EvaluationMeter, PyCallable, PyValue, TemplateFileAccess } from './values.js';
 
 export type TemplateVariables = ReadonlyMap<string, PyValue>;
 
@@ -41,11 +41,11 @@ export class TemplateOutputBuffer {
 }
 
 /** The variables of a function, a comprehension or the template itself. */
-export interface Frame {
+export interface InterpreterFrame {
   readonly machine: InterpreterState;
   readonly locals: Map<string, PyValue>;
   /** The enclosing frame, whose variables are also in scope. */
-  readonly parent: Frame | undefined;
+  readonly parent: InterpreterFrame | undefined;
   readonly out: TemplateOutputBuffer;
   returned: PyValue;
 }
@@ -59,10 +59,10 @@ export interface InterpreterOptions {
   bareNames: boolean;
   includes?: readonly string[] | undefined;
   /** A step budget shared by several renderings. */
-  effort?: SharedStepBudget | undefined;
+  effort?: SharedInterpreterBudget | undefined;
 }
 
-export interface SharedStepBudget {
+export interface SharedInterpreterBudget {
   readonly left: number;
   step(count: number): void;
 }
@@ -78,7 +78,7 @@ export class InterpreterState implements EvaluationMeter {
   /** Variables assigned with `#set global`. */
   readonly globals = new Map<string, PyValue>();
   /** The template's functions. */
-  functions = new Map<string, Callable>();
+  functions = new Map<string, PyCallable>();
   /** The template's imports, by bound name. */
   modules = new Map<string, PyValue>();
   /** The exceptions that are being handled, innermost last: what a bare `#raise` raises. */
@@ -87,7 +87,7 @@ export class InterpreterState implements EvaluationMeter {
   private steps = 0;
   private built = 0;
   private calls = 0;
-  private readonly effort: SharedStepBudget | undefined;
+  private readonly effort: SharedInterpreterBudget | undefined;
 
   constructor(
     readonly names: TemplateVariables,
@@ -149,7 +149,7 @@ export class InterpreterState implements EvaluationMeter {
     return new TemplateOutputBuffer(this.limits.outputCharsMax);
   }
 
-  frame(parent?: Frame): Frame {
+  frame(parent?: InterpreterFrame): InterpreterFrame {
     return { machine: this, locals: new Map(), parent, out: parent?.out ?? this.output(), returned: null };
   }
 }

@@ -1,22 +1,24 @@
-/** The methods of Python's types, bound to a value or taken from the type: `"a".upper()` and `map(str.upper, names)`. */
+/**
+ * The methods of Python's types, bound to a value or taken from the type: `"a".upper()` and `map(str.upper, names)`.
+ */
 import { DICT_METHODS } from './dict-methods.js';
 import { typeError } from './errors.js';
-import { type Method, type PyMethodTable, unpackArguments } from './functions.js';
+import { type PyMethod, type PyMethodTable, unpackArguments } from './functions.js';
 import { LIST_METHODS } from './list-methods.js';
 import { NUMBER_METHODS } from './number-methods.js';
 import { SET_METHODS } from './set-methods.js';
 import { STRING_METHODS } from './string-methods.js';
 import {
   type CallArguments,
-  Callable,
-  Dict,
   type EvaluationMeter,
-  Float,
+  PyCallable,
+  PyDict,
+  PyFloat,
   PyIterator,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
-  Tuple,
   toPlainValue,
   typeName,
 } from './values.js';
@@ -25,19 +27,19 @@ import {
 function methodsOf(value: PyValue): PyMethodTable<never> | undefined {
   if (typeof value === 'string') return STRING_METHODS;
   if (Array.isArray(value)) return LIST_METHODS;
-  if (value instanceof Dict) return DICT_METHODS;
+  if (value instanceof PyDict) return DICT_METHODS;
   if (value instanceof PySet) return SET_METHODS;
-  if (value instanceof Tuple || value instanceof Range) return SEQUENCE_METHODS;
-  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof Float) return NUMBER_METHODS;
+  if (value instanceof PyTuple || value instanceof PyRange) return SEQUENCE_METHODS;
+  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof PyFloat) return NUMBER_METHODS;
   if (value instanceof PyIterator) return ITERATOR_METHODS;
   return undefined;
 }
 
 /** The bound method, or undefined when the type has none of that name. */
-export function getBoundMethod(value: PyValue, name: string, meter: EvaluationMeter): Callable | undefined {
+export function getBoundMethod(value: PyValue, name: string, meter: EvaluationMeter): PyCallable | undefined {
   const method = methodsOf(value)?.get(name);
   if (!method || !existsInVersion(name, meter.python)) return undefined;
-  return new Callable(name, (args, inner) => {
+  return new PyCallable(name, (args, inner) => {
     inner.step();
     return method(value as never, args, inner);
   });
@@ -59,10 +61,10 @@ function existsInVersion(name: string, python: 2 | 3): boolean {
 }
 
 /** Returns an unbound method such as `str.upper`, which takes its receiver as the first argument. */
-export function unboundMethod(type: string, methods: PyMethodTable<never>, name: string): Callable | undefined {
+export function unboundMethod(type: string, methods: PyMethodTable<never>, name: string): PyCallable | undefined {
   const method = methods.get(name);
   if (!method) return undefined;
-  return new Callable(name, ({ positional: [given, ...positional], named }, meter) => {
+  return new PyCallable(name, ({ positional: [given, ...positional], named }, meter) => {
     const self = toPlainValue(given ?? null);
     if (given === undefined || (methodsOf(self) as PyMethodTable<never> | undefined) !== methods) {
       throw typeError(`descriptor '${name}' for '${type}' objects doesn't apply to a '${typeName(self)}' object`);
@@ -72,24 +74,24 @@ export function unboundMethod(type: string, methods: PyMethodTable<never>, name:
   });
 }
 
-const SEQUENCE_METHODS: PyMethodTable<never> = new Map<string, Method<never>>(
-  ['index', 'count'].map((name): [string, Method<Tuple | Range>] => [
+const SEQUENCE_METHODS: PyMethodTable<never> = new Map<string, PyMethod<never>>(
+  ['index', 'count'].map((name): [string, PyMethod<PyTuple | PyRange>] => [
     name,
     (self, args, meter) => {
       const items =
-        self instanceof Tuple ? [...self.items] : Array.from({ length: self.length }, (_, i): PyValue => self.at(i));
+        self instanceof PyTuple ? [...self.items] : Array.from({ length: self.length }, (_, i): PyValue => self.at(i));
       meter.step(items.length);
       return (LIST_METHODS as PyMethodTable<PyValue[]>).get(name)?.(items, args, meter) ?? null;
     },
-  ]) as [string, Method<never>][],
+  ]) as [string, PyMethod<never>][],
 );
 
-const ITERATOR_METHODS: PyMethodTable<never> = new Map<string, Method<never>>([
+const ITERATOR_METHODS: PyMethodTable<never> = new Map<string, PyMethod<never>>([
   [
     'next',
     ((self: PyIterator, args: CallArguments) => {
       unpackArguments('next', args, [], 0);
       return self.next() ?? null;
-    }) as Method<never>,
+    }) as PyMethod<never>,
   ],
 ]);

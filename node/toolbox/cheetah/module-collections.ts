@@ -8,7 +8,16 @@ import { applyBinaryOperator, applyUnaryOperator } from './operators.js';
 import { getSubscript } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
 import { COUNTER_TYPE, DEFAULT_DICT_TYPE, ORDERED_DICT_TYPE } from './types.js';
-import { Callable, Dict, type EvaluationMeter, isTruthy, PySet, type PyValue, Tuple, typeName } from './values.js';
+import {
+  type EvaluationMeter,
+  isTruthy,
+  PyCallable,
+  PyDict,
+  PySet,
+  PyTuple,
+  type PyValue,
+  typeName,
+} from './values.js';
 
 export const COLLECTIONS_MODULE: readonly [string, PyValue][] = [
   ['OrderedDict', ORDERED_DICT_TYPE],
@@ -24,11 +33,11 @@ function copied(value: PyValue, depth: number, meter: EvaluationMeter): PyValue 
     meter.size(value.length);
     return value.map(inner);
   }
-  if (value instanceof Tuple) return new Tuple(value.items.map(inner));
+  if (value instanceof PyTuple) return new PyTuple(value.items.map(inner));
   if (value instanceof PySet) return new PySet(value.items.values(), value.frozen);
-  if (!(value instanceof Dict)) return value;
+  if (!(value instanceof PyDict)) return value;
   meter.size(value.size);
-  const copy = new Dict([...value.entries.values()].map(([key, item]): [PyValue, PyValue] => [key, inner(item)]));
+  const copy = new PyDict([...value.entries.values()].map(([key, item]): [PyValue, PyValue] => [key, inner(item)]));
   copy.kind = value.kind;
   copy.missing = value.missing;
   return copy;
@@ -48,9 +57,9 @@ export const FUNCTOOLS_MODULE: readonly [string, PyValue][] = [
   ],
   [
     'partial',
-    new Callable('partial', ({ positional: [callee = null, ...before], named }) => {
-      if (!(callee instanceof Callable)) throw typeError('the first argument must be callable');
-      return new Callable('partial', (args, meter) =>
+    new PyCallable('partial', ({ positional: [callee = null, ...before], named }) => {
+      if (!(callee instanceof PyCallable)) throw typeError('the first argument must be callable');
+      return new PyCallable('partial', (args, meter) =>
         callee.call({ positional: [...before, ...args.positional], named: new Map([...named, ...args.named]) }, meter),
       );
     }),
@@ -63,11 +72,11 @@ function getter(
 ): [string, PyValue] {
   return [
     name,
-    new Callable(name, ({ positional: keys }) => {
+    new PyCallable(name, ({ positional: keys }) => {
       if (keys.length === 0) throw typeError(`${name} expected 1 argument, got 0`);
       return defineBuiltin(`operator.${name}`, 'object', ([object = null], meter) => {
         const found = keys.map((key) => one(object, key, meter));
-        return found.length === 1 ? (found[0] ?? null) : new Tuple(found);
+        return found.length === 1 ? (found[0] ?? null) : new PyTuple(found);
       });
     }),
   ];
@@ -110,7 +119,7 @@ export const OPERATOR_MODULE: readonly [string, PyValue][] = [
   }),
   [
     'methodcaller',
-    new Callable('methodcaller', ({ positional: [name = null, ...args] }) =>
+    new PyCallable('methodcaller', ({ positional: [name = null, ...args] }) =>
       defineBuiltin('operator.methodcaller', 'object', ([object = null], meter) =>
         call(meter.attribute(object, String(name)) ?? null, args, meter),
       ),

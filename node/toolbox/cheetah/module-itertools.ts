@@ -4,7 +4,7 @@ import { valueError } from './errors.js';
 import { call, defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable, generatorToIterator, type IteratorNextFunction, iterator } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
-import { Callable, type EvaluationMeter, isTruthy, PyIterator, type PyValue, Tuple } from './values.js';
+import { type EvaluationMeter, isTruthy, PyCallable, PyIterator, PyTuple, type PyValue } from './values.js';
 
 const createIterator = (kind: string, next: IteratorNextFunction) => new PyIterator(`itertools.${kind}`, next);
 
@@ -30,7 +30,7 @@ function* product(pools: readonly (readonly PyValue[])[]): Generator<PyValue, un
   if (pools.some((pool) => pool.length === 0)) return;
   const at = pools.map(() => 0);
   while (true) {
-    yield new Tuple(pools.map((pool, i) => pool[at[i] ?? 0] ?? null));
+    yield new PyTuple(pools.map((pool, i) => pool[at[i] ?? 0] ?? null));
     let i = pools.length - 1;
     for (; i >= 0; i--) {
       at[i] = (at[i] ?? 0) + 1;
@@ -51,7 +51,7 @@ function* choices(
   taken: number[] = [],
 ): Generator<PyValue, undefined> {
   if (taken.length === size) {
-    yield new Tuple(taken.map((index) => items[index] ?? null));
+    yield new PyTuple(taken.map((index) => items[index] ?? null));
     return;
   }
   const last = taken.at(-1) ?? -1;
@@ -78,14 +78,14 @@ function chooser(name: string, ordered: boolean, withReplacement: boolean): [str
 function variadic(
   name: string,
   body: (values: PyValue[], named: ReadonlyMap<string, PyValue>, meter: EvaluationMeter) => PyValue,
-): Callable {
-  return new Callable(name, ({ positional, named }, meter) => {
+): PyCallable {
+  return new PyCallable(name, ({ positional, named }, meter) => {
     meter.step();
     return body(positional, named, meter);
   });
 }
 
-const chain = new Callable(
+const chain = new PyCallable(
   'chain',
   ({ positional }, meter) => fromGenerator('chain', flat(iterator(positional)), meter),
   false,
@@ -109,7 +109,7 @@ function zipLongest(name: string): [string, PyValue] {
           const items = nexts.map((next) => next());
           return items.every((item) => item === undefined)
             ? undefined
-            : new Tuple(items.map((item) => (item === undefined ? fill : item)));
+            : new PyTuple(items.map((item) => (item === undefined ? fill : item)));
         }),
       );
     }),
@@ -145,14 +145,14 @@ function* grouped(next: IteratorNextFunction, key: PyValue, meter: EvaluationMet
   for (let item = next(); item !== undefined; item = next()) {
     const itemKey = keyOf(item);
     if (current !== undefined && !equal(current, itemKey, meter)) {
-      yield new Tuple([current, new PyIterator('itertools._grouper', iterator(items))]);
+      yield new PyTuple([current, new PyIterator('itertools._grouper', iterator(items))]);
       items = [];
     }
     current = itemKey;
     meter.fits(items.length + 1);
     items.push(item);
   }
-  if (current !== undefined) yield new Tuple([current, new PyIterator('itertools._grouper', iterator(items))]);
+  if (current !== undefined) yield new PyTuple([current, new PyIterator('itertools._grouper', iterator(items))]);
 }
 
 function lazily(name: string): [string, PyValue] {
@@ -170,7 +170,7 @@ function lazily(name: string): [string, PyValue] {
             const items = nexts.map((next) => next());
             if (items.length === 0 || items.some((item) => item === undefined)) return undefined;
             const all = items as PyValue[];
-            if (old === 'zip') return new Tuple(all);
+            if (old === 'zip') return new PyTuple(all);
             if (old === 'map') return call(callee, all, meter);
             const [item = null] = all;
             if (isTruthy(callee === null ? item : call(callee, [item], meter))) return item;

@@ -5,16 +5,16 @@ import { interpreterLimitError, PythonError, typeError, unsupportedConstructErro
 import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
-  Callable,
-  Dict,
   type EvaluationMeter,
-  Float,
   isSequence,
   isTruthy,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyDict,
+  PyFloat,
   type PyValue,
   sequenceItems,
-  TemplateObject,
+  TemplateHostObject,
   toJsNumber,
   toPlainValue,
   typeName,
@@ -55,12 +55,12 @@ class Writer {
   }
 
   private one(given: PyValue, depth: number): string {
-    const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
+    const value = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain()) : given;
     if (value === null) return 'null';
     if (typeof value === 'string') return quoted(value, this.style.ascii);
     if (typeof value === 'boolean') return String(value);
     if (typeof value === 'number' || typeof value === 'bigint') return String(value);
-    if (value instanceof Float) return floatJson(value.value);
+    if (value instanceof PyFloat) return floatJson(value.value);
     if (isSequence(value)) {
       return this.wrapped(
         '[',
@@ -69,11 +69,11 @@ class Writer {
         depth,
       );
     }
-    if (value instanceof Dict) return this.wrapped('{', '}', this.pairs(value, depth), depth);
+    if (value instanceof PyDict) return this.wrapped('{', '}', this.pairs(value, depth), depth);
     throw typeError(`Object of type ${typeName(given)} is not JSON serializable`);
   }
 
-  private pairs(dict: Dict, depth: number): string[] {
+  private pairs(dict: PyDict, depth: number): string[] {
     const entries = [...dict.entries.values()].map(([key, value]) => ({ key: keyText(key), value }));
     if (this.style.sort) entries.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
     return entries.map(
@@ -101,7 +101,7 @@ function keyText(given: PyValue): string {
   if (typeof key === 'string') return key;
   if (key === null) return 'null';
   if (typeof key === 'boolean') return String(key);
-  if (key instanceof Float) return floatJson(key.value);
+  if (key instanceof PyFloat) return floatJson(key.value);
   if (toJsNumber(key) !== undefined) return String(key);
   throw typeError(`keys must be str, int, float, bool or None, not ${typeName(key)}`);
 }
@@ -129,7 +129,7 @@ const dumps = defineBuiltin(
       sort: isTruthy(sort ?? false),
     };
     const out = new Writer(style, meter).write(value, 0);
-    meter.size(out.length, MEMORY_WEIGHT.character);
+    meter.size(out.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return out;
   },
 );
@@ -143,9 +143,9 @@ const WORDS: ReadonlyMap<string, PyValue> = new Map<string, PyValue>([
   ['null', null],
   ['true', true],
   ['false', false],
-  ['NaN', new Float(Number.NaN)],
-  ['Infinity', new Float(Number.POSITIVE_INFINITY)],
-  ['-Infinity', new Float(Number.NEGATIVE_INFINITY)],
+  ['NaN', new PyFloat(Number.NaN)],
+  ['Infinity', new PyFloat(Number.POSITIVE_INFINITY)],
+  ['-Infinity', new PyFloat(Number.NEGATIVE_INFINITY)],
 ]);
 
 class Reader {
@@ -203,7 +203,7 @@ class Reader {
     const number = this.match(NUMBER);
     if (!number) throw this.error('Expecting value');
     if (number[1] === undefined && number[2] === undefined) return parseInteger(number[0], 10) ?? null;
-    return new Float(Number(number[0]));
+    return new PyFloat(Number(number[0]));
   }
 
   private list(depth: number): PyValue {
@@ -218,7 +218,7 @@ class Reader {
 
   private dict(depth: number): PyValue {
     this.at++;
-    const dict = new Dict();
+    const dict = new PyDict();
     if (this.accept('}')) return dict;
     do {
       const key = this.string('Expecting property name enclosed in double quotes');
@@ -235,11 +235,11 @@ const loads = defineBuiltin('loads', 's encoding?', ([given], meter) => {
   if (typeof text !== 'string') {
     throw typeError(`the JSON object must be str, bytes or bytearray, not ${typeName(given ?? null)}`);
   }
-  meter.size(text.length, MEMORY_WEIGHT.character);
+  meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
   return new Reader(text, meter).all();
 });
 
-const dump = new Callable('dump', ({ positional, named }, meter) => {
+const dump = new PyCallable('dump', ({ positional, named }, meter) => {
   const options = new Map(named);
   const file = positional[1] ?? options.get('fp');
   if (file === undefined) throw typeError("dump() missing 1 required positional argument: 'fp'");

@@ -5,19 +5,19 @@ import { collectIterable } from './iterate.js';
 import { normalizePyInt } from './numbers.js';
 import { applyBinaryOperator } from './operators.js';
 import { exp, log, log10, pow } from './rounded-math.js';
-import { type EvaluationMeter, Float, type PyValue, toJsNumber, toPlainValue, typeName } from './values.js';
+import { type EvaluationMeter, PyFloat, type PyValue, toJsNumber, toPlainValue, typeName } from './values.js';
 
 function real(given: PyValue | undefined): number {
-  const value = toPlainValue(given ?? null, new Float(0));
+  const value = toPlainValue(given ?? null, new PyFloat(0));
   const number = toJsNumber(value);
   if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
   return Number(number);
 }
 
-function checked(result: number, ...args: number[]): Float {
+function checked(result: number, ...args: number[]): PyFloat {
   if (Number.isNaN(result) && !args.some(Number.isNaN)) throw valueError('math domain error');
   if (!Number.isFinite(result) && args.every(Number.isFinite)) throw overflowError('math range error');
-  return new Float(result);
+  return new PyFloat(result);
 }
 
 function simple(name: string, body: (x: number) => number): [string, PyValue] {
@@ -35,9 +35,9 @@ function whole(name: string, body: (x: number) => number): [string, PyValue] {
   return [
     name,
     defineBuiltin(name, 'x', ([given], meter) => {
-      const value = toPlainValue(given ?? null, new Float(0));
+      const value = toPlainValue(given ?? null, new PyFloat(0));
       const exact = typeof value === 'number' || typeof value === 'bigint';
-      if (meter.python === 2 && name !== 'trunc') return new Float(body(real(value)));
+      if (meter.python === 2 && name !== 'trunc') return new PyFloat(body(real(value)));
       return exact ? value : normalizePyInt(body(real(value)));
     }),
   ];
@@ -98,11 +98,11 @@ function closeEnough([a, b, relative, absolute]: (PyValue | undefined)[]): boole
 }
 
 export const MATH_MODULE: readonly [string, PyValue][] = [
-  ['pi', new Float(Math.PI)],
-  ['e', new Float(Math.E)],
-  ['tau', new Float(Math.PI * 2)],
-  ['inf', new Float(Number.POSITIVE_INFINITY)],
-  ['nan', new Float(Number.NaN)],
+  ['pi', new PyFloat(Math.PI)],
+  ['e', new PyFloat(Math.E)],
+  ['tau', new PyFloat(Math.PI * 2)],
+  ['inf', new PyFloat(Number.POSITIVE_INFINITY)],
+  ['nan', new PyFloat(Number.NaN)],
   whole('ceil', Math.ceil),
   whole('floor', Math.floor),
   whole('trunc', Math.trunc),
@@ -122,7 +122,7 @@ export const MATH_MODULE: readonly [string, PyValue][] = [
     'log',
     defineBuiltin('log', 'x base?', ([given, base]) => {
       const x = logarithm(real(given));
-      return new Float(base === undefined ? x : x / logarithm(real(base)));
+      return new PyFloat(base === undefined ? x : x / logarithm(real(base)));
     }),
   ],
   [
@@ -133,12 +133,12 @@ export const MATH_MODULE: readonly [string, PyValue][] = [
     }),
   ],
   ['fmod', defineBuiltin('fmod', 'x y', ([a, b]) => checked(real(a) % real(b), real(a), real(b)))],
-  ['hypot', defineBuiltin('hypot', 'x y', ([a, b]) => new Float(Math.hypot(real(a), real(b))))],
+  ['hypot', defineBuiltin('hypot', 'x y', ([a, b]) => new PyFloat(Math.hypot(real(a), real(b))))],
   [
     'copysign',
     defineBuiltin('copysign', 'x y', ([a, b]) => {
       const y = real(b);
-      return new Float(Math.abs(real(a)) * (y < 0 || Object.is(y, -0) ? -1 : 1));
+      return new PyFloat(Math.abs(real(a)) * (y < 0 || Object.is(y, -0) ? -1 : 1));
     }),
   ],
   ['isnan', defineBuiltin('isnan', 'x', ([x]) => Number.isNaN(real(x)))],
@@ -173,7 +173,7 @@ export const MATH_MODULE: readonly [string, PyValue][] = [
     defineBuiltin(
       'fsum',
       'iterable',
-      ([items = null], meter) => new Float(exactSum(collectIterable(items, meter).map(real))),
+      ([items = null], meter) => new PyFloat(exactSum(collectIterable(items, meter).map(real))),
     ),
   ],
 ];

@@ -1,9 +1,18 @@
-/** Python's `os.path` for POSIX paths. It never accesses the disk: file queries go to the caller's `TemplateFileAccess`. */
+/**
+ * Python's `os.path` for POSIX paths. It never accesses the disk: file queries go to the caller's `TemplateFileAccess`.
+ */
 import { typeError } from './errors.js';
 import { defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { getTemplateFileSize } from './module-system.js';
-import { Callable, type EvaluationMeter, MEMORY_WEIGHT, type PyValue, Tuple, toPlainValue } from './values.js';
+import {
+  type EvaluationMeter,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyTuple,
+  type PyValue,
+  toPlainValue,
+} from './values.js';
 
 const pathText = (given: PyValue | undefined) =>
   expectPyString(given, 'expected str, bytes or os.PathLike object; the path');
@@ -73,18 +82,18 @@ function path(name: string, body: (path: string, meter: EvaluationMeter) => PyVa
 export const OS_PATH_MODULE: readonly [string, PyValue][] = [
   [
     'join',
-    new Callable('join', ({ positional }, meter) => {
+    new PyCallable('join', ({ positional }, meter) => {
       meter.step(1 + positional.length);
       if (positional.length === 0) throw typeError("join() missing 1 required positional argument: 'a'");
       const path = joined(positional);
-      meter.size(path.length, MEMORY_WEIGHT.character);
+      meter.size(path.length, PY_VALUE_MEMORY_WEIGHTS.character);
       return path;
     }),
   ],
   path('basename', (given) => split(given)[1]),
   path('dirname', (given) => split(given)[0]),
-  path('split', (given) => new Tuple(split(given))),
-  path('splitext', (given) => new Tuple(splitExtension(given))),
+  path('split', (given) => new PyTuple(split(given))),
+  path('splitext', (given) => new PyTuple(splitExtension(given))),
   path('normpath', normal),
   path('abspath', absolute),
   path('realpath', absolute),

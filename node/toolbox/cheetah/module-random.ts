@@ -7,7 +7,7 @@ import { defineBuiltin, expectPyInt } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
 import { str } from './text.js';
-import { type EvaluationMeter, Float, PyObject, type PyValue, toJsNumber, toPlainValue } from './values.js';
+import { type EvaluationMeter, PyFloat, PyObject, type PyValue, toJsNumber, toPlainValue } from './values.js';
 
 function below(count: number, meter: EvaluationMeter): number {
   return Math.floor(meter.scratch.next() * count);
@@ -33,7 +33,7 @@ const itemsOf = (given: PyValue | undefined, meter: EvaluationMeter) =>
   collectIterable(toPlainValue(given ?? null), meter);
 
 export const RANDOM_MODULE: readonly [string, PyValue][] = [
-  ['random', defineBuiltin('random', '', (_, { scratch }) => new Float(scratch.next()))],
+  ['random', defineBuiltin('random', '', (_, { scratch }) => new PyFloat(scratch.next()))],
   [
     'seed',
     defineBuiltin('seed', 'a? version?', ([text], { scratch }) => {
@@ -47,7 +47,7 @@ export const RANDOM_MODULE: readonly [string, PyValue][] = [
       const span = applyBinaryOperator(
         '*',
         applyBinaryOperator('-', b, a, meter),
-        new Float(meter.scratch.next()),
+        new PyFloat(meter.scratch.next()),
         meter,
       );
       return applyBinaryOperator('+', a, span, meter);

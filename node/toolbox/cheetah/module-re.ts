@@ -2,25 +2,25 @@
 import { indexError, PythonError, typeError } from './errors.js';
 import { call, defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { toIteratorOrPy2List } from './iterate.js';
-import { type MatchMode, RegexInput, runRegex } from './regex-machine.js';
+import { RegexInput, type RegexMatchMode, runRegex } from './regex-machine.js';
 import { compileRegexCached, type RegexProgram } from './regex-program.js';
 import { REGEX_FLAGS, regexError } from './regex-syntax.js';
 import { codePointLength, quotePythonString } from './text.js';
 import {
-  Callable,
-  Dict,
   type EvaluationMeter,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyDict,
   PyObject,
+  PyTuple,
   type PyValue,
-  Tuple,
   toPlainValue,
 } from './values.js';
 
 class MatchValue extends PyObject {
   readonly typeName = 're.Match';
   constructor(
-    readonly pattern: PatternValue,
+    readonly pattern: PyRegexPattern,
     readonly input: RegexInput,
     readonly slots: readonly number[],
   ) {
@@ -48,32 +48,32 @@ class MatchValue extends PyObject {
     return this.part(this.indexOf(key)) ?? null;
   }
 
-  groups(otherwise: PyValue): Tuple {
+  groups(otherwise: PyValue): PyTuple {
     const { groups } = this.pattern.program;
-    return new Tuple(Array.from({ length: groups }, (_, i) => this.part(i + 1) ?? otherwise));
+    return new PyTuple(Array.from({ length: groups }, (_, i) => this.part(i + 1) ?? otherwise));
   }
 
   attribute(name: string): PyValue | undefined {
     const at = (which: 0 | 1) => (given: PyValue | undefined) => this.slots[this.indexOf(given ?? 0) * 2 + which] ?? -1;
     switch (name) {
       case 'group':
-        return new Callable('group', ({ positional }) => {
+        return new PyCallable('group', ({ positional }) => {
           if (positional.length <= 1) return this.item(positional[0] ?? 0);
-          return new Tuple(positional.map((one) => this.item(one)));
+          return new PyTuple(positional.map((one) => this.item(one)));
         });
       case 'groups':
         return defineBuiltin('groups', 'default?', ([otherwise = null]) => this.groups(otherwise));
       case 'groupdict':
         return defineBuiltin('groupdict', 'default?', ([otherwise = null]) => {
           const pairs = [...this.pattern.program.names];
-          return new Dict(pairs.map(([key, index]): [PyValue, PyValue] => [key, this.part(index) ?? otherwise]));
+          return new PyDict(pairs.map(([key, index]): [PyValue, PyValue] => [key, this.part(index) ?? otherwise]));
         });
       case 'start':
         return defineBuiltin('start', 'group?', ([group]) => at(0)(group));
       case 'end':
         return defineBuiltin('end', 'group?', ([group]) => at(1)(group));
       case 'span':
-        return defineBuiltin('span', 'group?', ([group]) => new Tuple([at(0)(group), at(1)(group)]));
+        return defineBuiltin('span', 'group?', ([group]) => new PyTuple([at(0)(group), at(1)(group)]));
       case 'expand':
         return defineBuiltin('expand', 'template', ([template]) =>
           expander(expectPyString(template, 'template'), this.pattern.program)(this),
@@ -96,7 +96,7 @@ class MatchValue extends PyObject {
   }
 }
 
-export class PatternValue extends PyObject {
+export class PyRegexPattern extends PyObject {
   readonly typeName = 're.Pattern';
   constructor(readonly program: RegexProgram) {
     super();
@@ -106,7 +106,13 @@ export class PatternValue extends PyObject {
     return `re.compile(${quotePythonString(this.program.pattern)})`;
   }
 
-  match(text: string, start: number, search: boolean, mode: MatchMode, meter: EvaluationMeter): MatchValue | undefined {
+  match(
+    text: string,
+    start: number,
+    search: boolean,
+    mode: RegexMatchMode,
+    meter: EvaluationMeter,
+  ): MatchValue | undefined {
     return this.from(new RegexInput(text), start, search, mode, meter);
   }
 
@@ -114,7 +120,7 @@ export class PatternValue extends PyObject {
     input: RegexInput,
     start: number,
     search: boolean,
-    mode: MatchMode,
+    mode: RegexMatchMode,
     meter: EvaluationMeter,
   ): MatchValue | undefined {
     const slots = runRegex(this.program, input, start, search, mode, meter);
@@ -123,7 +129,7 @@ export class PatternValue extends PyObject {
 
   /** Yields up to `most` non-overlapping matches; 0 means no limit. */
   *all(input: RegexInput, most: number, meter: EvaluationMeter): Generator<MatchValue> {
-    meter.size(input.codes.length, MEMORY_WEIGHT.character);
+    meter.size(input.codes.length, PY_VALUE_MEMORY_WEIGHTS.character);
     let at = 0;
     let advance = false;
     for (let count = 0; at <= input.codes.length && (most === 0 || count < most); count++) {
@@ -139,7 +145,7 @@ export class PatternValue extends PyObject {
     if (name === 'pattern') return this.program.pattern;
     if (name === 'flags') return this.program.flags | REGEX_FLAGS.U;
     if (name === 'groups') return this.program.groups;
-    if (name === 'groupindex') return new Dict(this.program.names);
+    if (name === 'groupindex') return new PyDict(this.program.names);
     const method = METHODS.get(name);
     if (!method) return undefined;
     return defineBuiltin(name, method.signature, (args, meter) => method.body(this, args, meter));
@@ -148,7 +154,7 @@ export class PatternValue extends PyObject {
 
 interface PatternMethod {
   signature: string;
-  body: (pattern: PatternValue, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
+  body: (pattern: PyRegexPattern, args: (PyValue | undefined)[], meter: EvaluationMeter) => PyValue;
 }
 
 function matcher(search: boolean, full: boolean): PatternMethod['body'] {
@@ -156,7 +162,7 @@ function matcher(search: boolean, full: boolean): PatternMethod['body'] {
     const whole = expectPyString(given, 'expected string or bytes-like object: the input');
     const text = to === undefined ? whole : Array.from(whole).slice(0, expectPyInt(to, 'endpos')).join('');
     const start = Math.min(codePointLength(text), Math.max(0, from === undefined ? 0 : expectPyInt(from, 'pos')));
-    meter.size(text.length, MEMORY_WEIGHT.character);
+    meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return pattern.match(text, start, search, { full }, meter) ?? null;
   };
 }
@@ -202,7 +208,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
       signature: 'repl string count?',
       body: (pattern, args, meter) => {
         const { text, count } = substituted(pattern, args, meter);
-        return new Tuple([text, count]);
+        return new PyTuple([text, count]);
       },
     },
   ],
@@ -227,7 +233,7 @@ const METHODS: ReadonlyMap<string, PatternMethod> = new Map([
 ]);
 
 function substituted(
-  pattern: PatternValue,
+  pattern: PyRegexPattern,
   [by, given, count]: (PyValue | undefined)[],
   meter: EvaluationMeter,
 ): { text: string; count: number } {
@@ -291,15 +297,15 @@ function escapeOf(char: string): string {
   return `\\${char}`;
 }
 
-function patternOf(given: PyValue | undefined, flags: PyValue | undefined): PatternValue {
+function patternOf(given: PyValue | undefined, flags: PyValue | undefined): PyRegexPattern {
   const number = flags === undefined ? 0 : expectPyInt(flags, 'flags');
-  if (given instanceof PatternValue) {
+  if (given instanceof PyRegexPattern) {
     if (number !== 0) throw new PythonError('ValueError', 'cannot process flags argument with a compiled pattern');
     return given;
   }
   const pattern = toPlainValue(given ?? null);
   if (typeof pattern !== 'string') throw typeError('first argument must be string or compiled pattern');
-  return new PatternValue(compileRegexCached(pattern, number));
+  return new PyRegexPattern(compileRegexCached(pattern, number));
 }
 
 function functions(): [string, PyValue][] {
@@ -328,7 +334,7 @@ const LETTERS = {
  */
 const escapeText = defineBuiltin('escape', 'pattern', ([given], meter) => {
   const text = expectPyString(given, 'the text');
-  meter.size(text.length * 2, MEMORY_WEIGHT.character);
+  meter.size(text.length * 2, PY_VALUE_MEMORY_WEIGHTS.character);
   const special = meter.python === 2 ? /[^A-Za-z0-9]/g : /[()[\]{}?*+\-|^$\\.&~# \t\n\r\v\f]/g;
   return text.replace(special, (char) => `\\${char}`);
 });

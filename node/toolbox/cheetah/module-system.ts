@@ -8,7 +8,7 @@ import { keyError } from './exceptions.js';
 import { defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { str } from './text.js';
-import { Dict, type EvaluationMeter, MEMORY_WEIGHT, PyObject, type PyValue, Tuple } from './values.js';
+import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PyDict, PyObject, PyTuple, type PyValue } from './values.js';
 
 /** A writable file object: a temporary file, or a stream such as `sys.stderr` that discards its input. */
 class Stream extends PyObject {
@@ -78,7 +78,7 @@ export function openScratchFile(path: string, { scratch }: EvaluationMeter): Str
     read: () => scratch.files.get(path) ?? '',
     write: (text, meter) => {
       const whole = (scratch.files.get(path) ?? '') + text;
-      meter.size(whole.length, MEMORY_WEIGHT.character);
+      meter.size(whole.length, PY_VALUE_MEMORY_WEIGHTS.character);
       scratch.files.set(path, whole);
     },
   });
@@ -104,7 +104,7 @@ export const TEMPFILE_MODULE: readonly [string, PyValue][] = [
     defineBuiltin(
       'mkstemp',
       'suffix? prefix? dir? text?',
-      ([suffix, prefix], meter) => new Tuple([3, newFile(meter, prefix, suffix)]),
+      ([suffix, prefix], meter) => new PyTuple([3, newFile(meter, prefix, suffix)]),
     ),
   ],
   [
@@ -139,7 +139,7 @@ export const GLOB_MODULE: readonly [string, PyValue][] = [
 /** Encodes a string as UTF-8. Templates have no separate bytes type. */
 function bytesOf(given: PyValue | undefined, meter: EvaluationMeter): Uint8Array {
   const text = expectPyString(given, 'the data');
-  meter.size(text.length * 2, MEMORY_WEIGHT.character);
+  meter.size(text.length * 2, PY_VALUE_MEMORY_WEIGHTS.character);
   return new TextEncoder().encode(text);
 }
 
@@ -148,7 +148,7 @@ const hexOf = defineBuiltin('hexlify', 'data sep? bytes_per_sep?', ([data], mete
 );
 const textOfHex = defineBuiltin('unhexlify', 'hexstr', ([given], meter) => {
   const hex = expectPyString(given, 'hexstr');
-  meter.size(hex.length, MEMORY_WEIGHT.character);
+  meter.size(hex.length, PY_VALUE_MEMORY_WEIGHTS.character);
   if (hex.length % 2 !== 0) throw valueError('Odd-length string');
   if (!/^[0-9a-fA-F]*$/.test(hex)) throw valueError('Non-hexadecimal digit found');
   const bytes = Uint8Array.from({ length: hex.length / 2 }, (_, i) => Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16));
@@ -207,7 +207,7 @@ class Environment extends PyObject {
   }
   attribute(name: string): PyValue | undefined {
     if (name === 'get') return defineBuiltin('get', 'key default?', ([, otherwise = null]) => otherwise);
-    if (name === 'copy') return defineBuiltin('copy', '', () => new Dict());
+    if (name === 'copy') return defineBuiltin('copy', '', () => new PyDict());
     return ['keys', 'values', 'items'].includes(name) ? defineBuiltin(name, '', () => []) : undefined;
   }
 }

@@ -3,7 +3,14 @@ import { valueError } from './errors.js';
 import { call, defineBuiltin, expectPyString } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { createTranslationTable } from './string-methods.js';
-import { Callable, type EvaluationMeter, MEMORY_WEIGHT, type PyValue, Tuple, toPlainValue } from './values.js';
+import {
+  type EvaluationMeter,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyTuple,
+  type PyValue,
+  toPlainValue,
+} from './values.js';
 
 const LOWER = 'abcdefghijklmnopqrstuvwxyz';
 const UPPER = LOWER.toUpperCase();
@@ -15,7 +22,7 @@ const WHITESPACE = ' \t\n\r\v\f';
 function old(name: string): [string, PyValue] {
   return [
     name,
-    new Callable(name, ({ positional: [self = null, ...args] }, meter) =>
+    new PyCallable(name, ({ positional: [self = null, ...args] }, meter) =>
       call(meter.attribute(toPlainValue(self), name) ?? null, args, meter),
     ),
   ];
@@ -40,11 +47,11 @@ export const STRING_MODULE: readonly [string, PyValue][] = [
       const text = expectPyString(given, 'the text');
       const separator = by === undefined || by === null ? undefined : expectPyString(by, 'sep');
       const words = separator === undefined ? text.trim().split(/\s+/) : text.split(separator);
-      meter.size(text.length, MEMORY_WEIGHT.character);
+      meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
       return words.map((word) => word.slice(0, 1).toUpperCase() + word.slice(1).toLowerCase()).join(separator ?? ' ');
     }),
   ],
-  ['maketrans', new Callable('maketrans', ({ positional }) => createTranslationTable(positional))],
+  ['maketrans', new PyCallable('maketrans', ({ positional }) => createTranslationTable(positional))],
   [
     'join',
     defineBuiltin('join', 'words sep?', ([words = null, by = ' '], meter) =>
@@ -63,7 +70,7 @@ function quoted(text: string): string {
 
 /** Splits text into words like a POSIX shell. */
 function words(text: string, comments: boolean, meter: EvaluationMeter): string[] {
-  meter.size(text.length, MEMORY_WEIGHT.character);
+  meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
   const found: string[] = [];
   let word: string | undefined;
   for (let at = 0; at < text.length; at++) {
@@ -124,7 +131,7 @@ export const TEXTWRAP_MODULE: readonly [string, PyValue][] = [
     defineBuiltin('indent', 'text prefix', ([text, prefix], meter) => {
       const lines = expectPyString(text, 'the text').split(/(?<=\n)/);
       const lead = expectPyString(prefix, 'the prefix');
-      meter.size(lines.length * lead.length, MEMORY_WEIGHT.character);
+      meter.size(lines.length * lead.length, PY_VALUE_MEMORY_WEIGHTS.character);
       return lines.map((line) => (line.trim() === '' ? line : lead + line)).join('');
     }),
   ],
@@ -135,5 +142,5 @@ export const SYS_MODULE: readonly [string, PyValue][] = [
   ['maxint', 9223372036854775807n],
   ['byteorder', 'little'],
   ['platform', 'linux'],
-  ['version_info', new Tuple([3, 11, 0, 'final', 0])],
+  ['version_info', new PyTuple([3, 11, 0, 'final', 0])],
 ];

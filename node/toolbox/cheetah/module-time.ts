@@ -4,7 +4,15 @@
  */
 import { overflowError, typeError, unsupportedConstructError, valueError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
-import { Callable, type EvaluationMeter, Float, PyObject, type PyValue, toJsNumber, toPlainValue } from './values.js';
+import {
+  type EvaluationMeter,
+  PyCallable,
+  PyFloat,
+  PyObject,
+  type PyValue,
+  toJsNumber,
+  toPlainValue,
+} from './values.js';
 
 const DAY_MS = 86_400_000;
 const UTC = 'UTC';
@@ -65,7 +73,7 @@ export class PyDateTime extends PyObject {
       case 'date':
         return defineBuiltin(name, '', () => dayOf(this.ms));
       case 'timestamp':
-        return defineBuiltin(name, '', () => new Float(this.ms / 1000));
+        return defineBuiltin(name, '', () => new PyFloat(this.ms / 1000));
       case 'weekday':
         return defineBuiltin(name, '', () => (Number(this.format('%w')) + 6) % 7);
       default:
@@ -170,12 +178,12 @@ class Duration extends PyObject {
   attribute(name: string): PyValue | undefined {
     if (name === 'days') return this.days;
     if (name === 'seconds') return Math.floor((this.ms - this.days * DAY_MS) / 1000);
-    return name === 'total_seconds' ? defineBuiltin(name, '', () => new Float(this.ms / 1000)) : undefined;
+    return name === 'total_seconds' ? defineBuiltin(name, '', () => new PyFloat(this.ms / 1000)) : undefined;
   }
 }
 
 function secondsOf(given: PyValue, unitSeconds = 1): number {
-  const amount = toJsNumber(toPlainValue(given, new Float(0)));
+  const amount = toJsNumber(toPlainValue(given, new PyFloat(0)));
   if (amount === undefined) throw typeError('an amount of time must be a number');
   return Number(amount) * unitSeconds;
 }
@@ -201,18 +209,18 @@ function dayOf(ms: number): PyDateTime {
   return new PyDateTime('date', Math.floor(ms / DAY_MS) * DAY_MS);
 }
 
-function dateType(name: 'date' | 'datetime', signature: string, members: Record<string, PyValue>): Callable {
+function dateType(name: 'date' | 'datetime', signature: string, members: Record<string, PyValue>): PyCallable {
   const { call } = defineBuiltin(name, signature, (given) => {
     const [year = 0, month = 0, day = 0, ...time] = given.map((one) => expectPyInt(one ?? 0, name));
     const date = new Date(Date.UTC(year, month - 1, day, ...time));
     if (date.getUTCFullYear() !== year || date.getUTCDate() !== day) throw valueError('the date is out of range');
     return new PyDateTime(name, date.getTime());
   });
-  return new Callable(name, call, true, (member) => (Object.hasOwn(members, member) ? members[member] : undefined));
+  return new PyCallable(name, call, true, (member) => (Object.hasOwn(members, member) ? members[member] : undefined));
 }
 
 const current = defineBuiltin('now', 'tz?', ([zone], meter) => new PyDateTime('datetime', now(meter), zone === UTC));
-const timezone = new Callable(
+const timezone = new PyCallable(
   'timezone',
   () => {
     throw unsupportedConstructError('a time zone other than UTC');
@@ -236,7 +244,7 @@ const structTime = (meter: EvaluationMeter, seconds: PyValue = null) =>
   new PyDateTime('struct_time', seconds === null ? now(meter) : secondsOf(seconds) * 1000, true);
 
 export const TIME_MODULE: readonly [string, PyValue][] = [
-  ['time', defineBuiltin('time', '', (_, meter) => new Float(now(meter) / 1000))],
+  ['time', defineBuiltin('time', '', (_, meter) => new PyFloat(now(meter) / 1000))],
   ['gmtime', defineBuiltin('gmtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
   ['localtime', defineBuiltin('localtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
   ['ctime', defineBuiltin('ctime', 'seconds?', ([seconds], meter) => structTime(meter, seconds).format('%c'))],

@@ -1,11 +1,11 @@
 /** The URL quoting and unquoting functions of Python's `urllib.parse`. */
 import { defineBuiltin, expectPyString } from './functions.js';
-import { type EvaluationMeter, MEMORY_WEIGHT, type PyValue } from './values.js';
+import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, type PyValue } from './values.js';
 
 const ALWAYS_SAFE = /[\w.~-]/;
 
 function quoted(text: string, safe: string, meter: EvaluationMeter): string {
-  meter.size(text.length * 3, MEMORY_WEIGHT.character);
+  meter.size(text.length * 3, PY_VALUE_MEMORY_WEIGHTS.character);
   const parts: string[] = [];
   for (const byte of new TextEncoder().encode(text)) {
     const char = String.fromCharCode(byte);

@@ -1,7 +1,7 @@
 /** The allowlist of modules that templates may import, with their members. */
 
 import { unsupportedConstructError } from './errors.js';
-import { EXCEPTIONS } from './exceptions.js';
+import { PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { COLLECTIONS_MODULE, COPY_MODULE, FUNCTOOLS_MODULE, OPERATOR_MODULE } from './module-collections.js';
 import { ITERTOOLS_MODULE } from './module-itertools.js';
 import { JSON_MODULE } from './module-json.js';
@@ -13,11 +13,11 @@ import { BINASCII_MODULE, GLOB_MODULE, OS_MODULE_STUBS, SYS_STREAM_STUBS, TEMPFI
 import { SHLEX_MODULE, STRING_MODULE, SYS_MODULE, TEXTWRAP_MODULE } from './module-text.js';
 import { DATETIME_MODULE, TIME_MODULE } from './module-time.js';
 import { URLLIB_PARSE_MODULE } from './module-url.js';
-import type { Import } from './syntax.js';
-import { ABSTRACT_TYPES } from './types.js';
+import type { PythonImport } from './syntax.js';
+import { PYTHON_ABSTRACT_BASE_CLASSES } from './types.js';
 import { PyObject, type PyValue } from './values.js';
 
-export class ModuleValue extends PyObject {
+export class PyModule extends PyObject {
   readonly typeName = 'module';
   private readonly members: ReadonlyMap<string, PyValue>;
 
@@ -36,9 +36,12 @@ export class ModuleValue extends PyObject {
   }
 }
 
-const osPath = new ModuleValue('posixpath', OS_PATH_MODULE);
-const json = new ModuleValue('json', [...JSON_MODULE, ['JSONDecodeError', EXCEPTIONS.get('JSONDecodeError') ?? null]]);
-const os = new ModuleValue('os', [
+const osPath = new PyModule('posixpath', OS_PATH_MODULE);
+const json = new PyModule('json', [
+  ...JSON_MODULE,
+  ['JSONDecodeError', PYTHON_EXCEPTION_CLASSES.get('JSONDecodeError') ?? null],
+]);
+const os = new PyModule('os', [
   ['path', osPath],
   ['sep', '/'],
   ['linesep', '\n'],
@@ -51,42 +54,42 @@ const os = new ModuleValue('os', [
   ...OS_MODULE_STUBS,
 ]);
 
-const abc = new ModuleValue(
+const abc = new PyModule(
   'collections.abc',
-  Array.from(ABSTRACT_TYPES.keys(), (one) => [one.name, one]),
+  Array.from(PYTHON_ABSTRACT_BASE_CLASSES.keys(), (one) => [one.name, one]),
 );
-const time = new ModuleValue('time', TIME_MODULE);
-const urlText = new ModuleValue('urllib.parse', URLLIB_PARSE_MODULE);
+const time = new PyModule('time', TIME_MODULE);
+const urlText = new PyModule('urllib.parse', URLLIB_PARSE_MODULE);
 
-const MODULES: ReadonlyMap<string, ModuleValue> = new Map([
-  ['binascii', new ModuleValue('binascii', BINASCII_MODULE)],
-  ['collections', new ModuleValue('collections', [...COLLECTIONS_MODULE, ['abc', abc]])],
+const MODULES: ReadonlyMap<string, PyModule> = new Map([
+  ['binascii', new PyModule('binascii', BINASCII_MODULE)],
+  ['collections', new PyModule('collections', [...COLLECTIONS_MODULE, ['abc', abc]])],
   ['collections.abc', abc],
-  ['datetime', new ModuleValue('datetime', DATETIME_MODULE)],
+  ['datetime', new PyModule('datetime', DATETIME_MODULE)],
   ['time', time],
-  ['copy', new ModuleValue('copy', COPY_MODULE)],
-  ['functools', new ModuleValue('functools', FUNCTOOLS_MODULE)],
-  ['glob', new ModuleValue('glob', GLOB_MODULE)],
-  ['itertools', new ModuleValue('itertools', ITERTOOLS_MODULE)],
+  ['copy', new PyModule('copy', COPY_MODULE)],
+  ['functools', new PyModule('functools', FUNCTOOLS_MODULE)],
+  ['glob', new PyModule('glob', GLOB_MODULE)],
+  ['itertools', new PyModule('itertools', ITERTOOLS_MODULE)],
   ['json', json],
-  ['math', new ModuleValue('math', MATH_MODULE)],
-  ['operator', new ModuleValue('operator', OPERATOR_MODULE)],
+  ['math', new PyModule('math', MATH_MODULE)],
+  ['operator', new PyModule('operator', OPERATOR_MODULE)],
   ['os', os],
   ['os.path', osPath],
-  ['pipes', new ModuleValue('pipes', SHLEX_MODULE)],
+  ['pipes', new PyModule('pipes', SHLEX_MODULE)],
   ['posixpath', osPath],
-  ['random', new ModuleValue('random', RANDOM_MODULE)],
-  ['re', new ModuleValue('re', createReModule(EXCEPTIONS.get('error') ?? null))],
-  ['shlex', new ModuleValue('shlex', SHLEX_MODULE)],
+  ['random', new PyModule('random', RANDOM_MODULE)],
+  ['re', new PyModule('re', createReModule(PYTHON_EXCEPTION_CLASSES.get('error') ?? null))],
+  ['shlex', new PyModule('shlex', SHLEX_MODULE)],
   ['simplejson', json],
-  ['string', new ModuleValue('string', STRING_MODULE)],
-  ['sys', new ModuleValue('sys', [...SYS_MODULE, ...SYS_STREAM_STUBS])],
-  ['tempfile', new ModuleValue('tempfile', TEMPFILE_MODULE)],
-  ['textwrap', new ModuleValue('textwrap', TEXTWRAP_MODULE)],
+  ['string', new PyModule('string', STRING_MODULE)],
+  ['sys', new PyModule('sys', [...SYS_MODULE, ...SYS_STREAM_STUBS])],
+  ['tempfile', new PyModule('tempfile', TEMPFILE_MODULE)],
+  ['textwrap', new PyModule('textwrap', TEXTWRAP_MODULE)],
   // Python 2 has these functions in `urllib` itself.
-  ['urllib', new ModuleValue('urllib', [...URLLIB_PARSE_MODULE, ['parse', urlText]])],
+  ['urllib', new PyModule('urllib', [...URLLIB_PARSE_MODULE, ['parse', urlText]])],
   ['urllib.parse', urlText],
-  ['uuid', new ModuleValue('uuid', UUID_MODULE)],
+  ['uuid', new PyModule('uuid', UUID_MODULE)],
 ]);
 
 /** Names that every template has without an import, because Cheetah imports them itself. */
@@ -98,7 +101,7 @@ export const IMPLICIT_IMPORTS: ReadonlyMap<string, PyValue> = new Map<string, Py
 ]);
 
 /** Resolves an import. Throws if the module or member is not supported. */
-export function resolveTemplateImport({ module, member, at }: Import): PyValue {
+export function resolveTemplateImport({ module, member, at }: PythonImport): PyValue {
   const found = MODULES.get(module);
   if (!found) throw unsupportedConstructError(`the module ${module}`, at);
   if (member === undefined) return found;

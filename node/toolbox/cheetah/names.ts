@@ -3,24 +3,24 @@
  * variables, imports, then built-ins. Names without `$` follow Python's rules.
  */
 
-import { BUILTINS } from './builtins.js';
+import { PYTHON_BUILTINS } from './builtins.js';
 import { attributeError, PythonError, typeError, unsupportedConstructError } from './errors.js';
 import { defineBuiltin, expectPyString } from './functions.js';
-import type { Frame, InterpreterState } from './machine.js';
+import type { InterpreterFrame, InterpreterState } from './machine.js';
 import { getBoundMethod } from './methods.js';
 import { IMPLICIT_IMPORTS } from './modules.js';
-import { InputFile, OPEN_BUILTIN } from './open-file.js';
+import { OPEN_BUILTIN, PyReadableFile } from './open-file.js';
 import { OPERATOR_METHODS } from './operator-methods.js';
 import { getSubscript } from './subscript.js';
 import {
-  Callable,
-  Dict,
   type EvaluationMeter,
   firstDefined,
   isTruthy,
+  PyCallable,
+  PyDict,
   PyObject,
   type PyValue,
-  TemplateObject,
+  TemplateHostObject,
   typeName,
 } from './values.js';
 
@@ -29,7 +29,7 @@ class BareObject extends PyObject {
   attribute(): undefined {}
 }
 
-/** Extra built-ins that, unlike those in `BUILTINS`, do not hide a nested tool parameter of the same name. */
+/** Extra built-ins that, unlike those in `PYTHON_BUILTINS`, do not hide a nested tool parameter of the same name. */
 const LATE_BUILTINS: ReadonlyMap<string, PyValue> = new Map([
   ['open', OPEN_BUILTIN],
   ['object', defineBuiltin('object', '', () => new BareObject(), true)],
@@ -39,12 +39,12 @@ const NO_ARGUMENTS = { positional: [], named: new Map<string, PyValue>() };
 
 /** Applies Cheetah's autocalling: a function in a placeholder is called without brackets. Types are not called. */
 export function autocall(value: PyValue, machine: InterpreterState): PyValue {
-  if (!(value instanceof Callable) || value.isType) return value;
+  if (!(value instanceof PyCallable) || value.isType) return value;
   machine.step();
   return value.call(NO_ARGUMENTS, machine);
 }
 
-export function resolvePlaceholderName(frame: Frame, name: string): PyValue {
+export function resolvePlaceholderName(frame: InterpreterFrame, name: string): PyValue {
   const { machine } = frame;
   const local = frame.locals.get(name);
   if (local !== undefined) return local;
@@ -79,12 +79,12 @@ function pythonGlobal(machine: InterpreterState, name: string): PyValue | undefi
 }
 
 function builtin(machine: InterpreterState, name: string): PyValue | undefined {
-  const found = BUILTINS.get(name);
+  const found = PYTHON_BUILTINS.get(name);
   return found && (found.python === undefined || found.python === machine.python) ? found.value : undefined;
 }
 
-export function resolvePythonName(frame: Frame, name: string): PyValue {
-  for (let outer: Frame | undefined = frame; outer; outer = outer.parent) {
+export function resolvePythonName(frame: InterpreterFrame, name: string): PyValue {
+  for (let outer: InterpreterFrame | undefined = frame; outer; outer = outer.parent) {
     const value = outer.locals.get(name);
     if (value !== undefined) return value;
   }
@@ -98,7 +98,7 @@ export function resolvePythonName(frame: Frame, name: string): PyValue {
 }
 
 /** Cheetah's `write`, by which a Python block adds to the template's text. */
-function writer({ out }: Frame): PyValue {
+function writer({ out }: InterpreterFrame): PyValue {
   return defineBuiltin('write', 'text', ([text]) => {
     out.write(expectPyString(text, 'write() argument'));
     return null;
@@ -108,7 +108,7 @@ function writer({ out }: Frame): PyValue {
 /** Returns Cheetah's `varExists`, `hasVar` or `getVar` function, or undefined for any other name. */
 function reflective(machine: InterpreterState, name: string): PyValue | undefined {
   if (name !== 'varExists' && name !== 'hasVar' && name !== 'getVar') return undefined;
-  return new Callable(name, ({ positional, named }) => {
+  return new PyCallable(name, ({ positional, named }) => {
     const path = firstDefined(positional[0], named.get('varName'));
     const otherwise = firstDefined(positional[1], named.get('default'));
     const auto = isTruthy(positional[name === 'getVar' ? 2 : 1] ?? named.get('autoCall') ?? true);
@@ -153,7 +153,7 @@ function selfOf(machine: InterpreterState): PyValue {
 
 /** Looks up an attribute in a `$` placeholder, where dictionary keys take precedence over attributes. */
 export function getKeyOrAttribute(object: PyValue, name: string, machine: InterpreterState): PyValue {
-  if (object instanceof Dict) {
+  if (object instanceof PyDict) {
     // Cheetah uses item access here, so a Counter or defaultdict has every key.
     const value = object.missing ? getSubscript(object, name, machine) : object.get(name);
     if (value !== undefined) return value;
@@ -167,25 +167,25 @@ export function getPythonAttribute(object: PyValue, name: string, machine: Inter
   const found = findAttribute(object, name, machine);
   if (found !== undefined) return found;
   const what =
-    object instanceof Callable && object.isType ? `type object '${object.name}'` : `'${typeName(object)}' object`;
+    object instanceof PyCallable && object.isType ? `type object '${object.name}'` : `'${typeName(object)}' object`;
   throw attributeError(`${what} has no attribute '${name}'`);
 }
 
 /** Looks up a Python attribute, or returns undefined. Template-supplied names never index JavaScript objects. */
 export function findAttribute(object: PyValue, name: string, machine: EvaluationMeter): PyValue | undefined {
-  if (object instanceof TemplateObject) {
+  if (object instanceof TemplateHostObject) {
     const found = object.attribute(name);
     if (found !== undefined) return found;
     const operator = OPERATOR_METHODS.get(name);
     if (operator) return operator(object);
     const value = object.plain();
-    return value instanceof TemplateObject ? undefined : findAttribute(value, name, machine);
+    return value instanceof TemplateHostObject ? undefined : findAttribute(value, name, machine);
   }
   const operator = OPERATOR_METHODS.get(name);
   if (operator) return operator(object);
   if (/^__.*__$/.test(name) && name !== '__name__') throw unsupportedConstructError(`the attribute '${name}'`);
-  if (object instanceof InputFile) return object.attribute(name);
-  if (object instanceof Callable) {
+  if (object instanceof PyReadableFile) return object.attribute(name);
+  if (object instanceof PyCallable) {
     if (name === '__name__') return object.name;
     return object.attribute?.(name);
   }

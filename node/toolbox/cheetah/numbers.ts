@@ -2,7 +2,7 @@
 import { interpreterLimitError, PythonError, typeError, unsupportedConstructError, valueError } from './errors.js';
 import { pow } from './rounded-math.js';
 import type { BinaryOperator } from './syntax.js';
-import { Float, type PyValue, toJsNumber } from './values.js';
+import { PyFloat, type PyValue, toJsNumber } from './values.js';
 
 const DIGITS_MAX = 4300;
 const BITS_MAX = Math.floor(DIGITS_MAX * Math.log2(10));
@@ -39,7 +39,7 @@ export function applyNumericOperator(
   const a = toJsNumber(left);
   const b = toJsNumber(right);
   if (a === undefined || b === undefined) return undefined;
-  if (left instanceof Float || right instanceof Float) {
+  if (left instanceof PyFloat || right instanceof PyFloat) {
     return ofFloats(operator, Number(a), Number(b));
   }
   if (typeof left === 'boolean' && typeof right === 'boolean' && typeof a === 'number' && typeof b === 'number') {
@@ -58,10 +58,10 @@ function ofIntegers(
 ): PyValue | undefined {
   if (operator === '/' && python === 3) {
     if (Number(b) === 0) throw zeroDivision('division by zero');
-    if (typeof a === 'number' && typeof b === 'number') return new Float(a / b);
+    if (typeof a === 'number' && typeof b === 'number') return new PyFloat(a / b);
     // Divide as BigInt: converting large integers to floats first would round twice.
     const decimals = String(b).length + 40;
-    return new Float(Number(`${(BigInt(a) * 10n ** BigInt(decimals)) / BigInt(b)}e-${decimals}`));
+    return new PyFloat(Number(`${(BigInt(a) * 10n ** BigInt(decimals)) / BigInt(b)}e-${decimals}`));
   }
   if (typeof a === 'number' && typeof b === 'number') {
     const result = small(operator, a, b);
@@ -142,25 +142,25 @@ function large(operator: BinaryOperator, a: bigint, b: bigint): PyValue | undefi
 function ofFloats(operator: BinaryOperator, a: number, b: number): PyValue | undefined {
   switch (operator) {
     case '+':
-      return new Float(a + b);
+      return new PyFloat(a + b);
     case '-':
-      return new Float(a - b);
+      return new PyFloat(a - b);
     case '*':
-      return new Float(a * b);
+      return new PyFloat(a * b);
     case '/':
       if (b === 0) throw zeroDivision('float division by zero');
-      return new Float(a / b);
+      return new PyFloat(a / b);
     case '//': {
       if (b === 0) throw zeroDivision('float floor division by zero');
       const quotient = (a - floatModulo(a, b)) / b;
       const floor = Math.floor(quotient);
-      return new Float(quotient - floor > 0.5 ? floor + 1 : floor);
+      return new PyFloat(quotient - floor > 0.5 ? floor + 1 : floor);
     }
     case '%':
       if (b === 0) throw zeroDivision('float modulo');
-      return new Float(floatModulo(a, b));
+      return new PyFloat(floatModulo(a, b));
     case '**':
-      return new Float(floatPower(a, b));
+      return new PyFloat(floatPower(a, b));
     default:
       return undefined;
   }
@@ -187,9 +187,9 @@ function floatPower(a: number, b: number): number {
 export function applyNumericUnary(operator: '-' | '+' | '~', value: PyValue): PyValue | undefined {
   const number = toJsNumber(value);
   if (number === undefined) return undefined;
-  if (value instanceof Float) {
+  if (value instanceof PyFloat) {
     if (operator === '~') throw typeError("bad operand type for unary ~: 'float'");
-    return operator === '-' ? new Float(-value.value) : value;
+    return operator === '-' ? new PyFloat(-value.value) : value;
   }
   if (operator === '+') return number;
   if (operator === '-') return normalizePyInt(-number);
@@ -221,12 +221,12 @@ export function parseInteger(text: string, base: number): number | bigint | unde
 }
 
 /** Parses text like Python's `float()`. Undefined if it is invalid. */
-export function parseFloatText(text: string): Float | undefined {
+export function parseFloatText(text: string): PyFloat | undefined {
   const trimmed = text.trim();
   const digits = trimmed.replace(/(\d)_(?=\d)/g, '$1');
-  if (/^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/.test(digits)) return new Float(Number(digits));
+  if (/^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/.test(digits)) return new PyFloat(Number(digits));
   const special = /^([+-]?)(inf|infinity|nan)$/i.exec(trimmed);
   if (!special) return undefined;
-  if (/nan/i.test(trimmed)) return new Float(Number.NaN);
-  return new Float(special[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY);
+  if (/nan/i.test(trimmed)) return new PyFloat(Number.NaN);
+  return new PyFloat(special[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY);
 }

@@ -1,9 +1,12 @@
-/** `open()` for templates: it reads the job's own files as text, a piece at a time, and writes only temporary and configuration files. */
+/**
+ * `open()` for templates: it reads the job's own files as text, a piece at a time, and writes only temporary and
+ * configuration files.
+ */
 
 import { PythonError, unsupportedConstructError } from './errors.js';
 import { defineBuiltin, expectPyInt, expectPyString } from './functions.js';
 import { openScratchFile } from './module-system.js';
-import { type EvaluationMeter, MEMORY_WEIGHT, PyIterator, type PyValue } from './values.js';
+import { type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PyIterator, type PyValue } from './values.js';
 
 const CHUNK_BYTES = 16 * 1024;
 
@@ -21,11 +24,11 @@ export const OPEN_BUILTIN = defineBuiltin(
       throw unsupportedConstructError("open() of a file that is not one of the job's inputs");
     const charset = expectPyString(encoding ?? 'utf-8', 'the encoding');
     if (!/^(?:utf[-_]?8(?:-sig)?|ascii)$/i.test(charset)) throw unsupportedConstructError(`the encoding ${charset}`);
-    return new InputFile(path, meter, !/sig$/i.test(charset));
+    return new PyReadableFile(path, meter, !/sig$/i.test(charset));
   },
 );
 
-export class InputFile extends PyIterator {
+export class PyReadableFile extends PyIterator {
   private readonly decoder: InstanceType<typeof TextDecoder>;
   private buffered = '';
   private position = 0;
@@ -60,7 +63,7 @@ export class InputFile extends PyIterator {
   private lines(): string[] {
     const lines: string[] = [];
     for (let line = this.line(); line !== ''; line = this.line()) {
-      this.meter.size(1, MEMORY_WEIGHT.text);
+      this.meter.size(1, PY_VALUE_MEMORY_WEIGHTS.text);
       lines.push(line);
     }
     return lines;
@@ -83,7 +86,7 @@ export class InputFile extends PyIterator {
   private fill(): boolean {
     const bytes = this.meter.files.read?.(this.path, this.position, CHUNK_BYTES);
     if (bytes === undefined) throw new PythonError('OSError', 'the file can no longer be read');
-    this.meter.size(bytes.length, MEMORY_WEIGHT.character);
+    this.meter.size(bytes.length, PY_VALUE_MEMORY_WEIGHTS.character);
     this.meter.fits(this.buffered.length + bytes.length);
     this.position += bytes.length;
     const text = this.decoder.decode(bytes, { stream: bytes.length > 0 });

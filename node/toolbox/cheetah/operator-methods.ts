@@ -7,7 +7,7 @@ import { pyLen } from './string-methods.js';
 import { deleteItem, getSubscript, storeItem } from './subscript.js';
 import type { BinaryOperator, ComparisonOperator } from './syntax.js';
 import { repr, str } from './text.js';
-import { type Callable, isTruthy, type PyValue, TemplateObject, toPlainValue } from './values.js';
+import { isTruthy, type PyCallable, type PyValue, TemplateHostObject, toPlainValue } from './values.js';
 
 const COMPARISONS: Readonly<Record<string, ComparisonOperator>> = {
   __eq__: '==',
@@ -27,16 +27,17 @@ const ARITHMETIC: Readonly<Record<string, BinaryOperator>> = {
 /**
  * Returns `__str__` with the type that it has in Python, because QIIME 2 wrappers inspect it to recognise collections.
  */
-function strMethod(self: PyValue): Callable {
-  const isDefined = self instanceof TemplateObject && !['object', 'DatasetCollectionWrapper'].includes(self.typeName);
+function strMethod(self: PyValue): PyCallable {
+  const isDefined =
+    self instanceof TemplateHostObject && !['object', 'DatasetCollectionWrapper'].includes(self.typeName);
   const method = defineBuiltin('__str__', '', (_, { python }) => str(self, python));
   return Object.assign(method, { kind: isDefined ? 'method' : 'method-wrapper' });
 }
 
 /** Maps each supported dunder name to a function that binds the method to a value. */
-export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => Callable> = new Map<
+export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => PyCallable> = new Map<
   string,
-  (self: PyValue) => Callable
+  (self: PyValue) => PyCallable
 >([
   ['__str__', strMethod],
   ['__repr__', (self) => defineBuiltin('__repr__', '', () => repr(toPlainValue(self)))],
@@ -67,11 +68,11 @@ export const OPERATOR_METHODS: ReadonlyMap<string, (self: PyValue) => Callable> 
         return null;
       }),
   ],
-  ...Object.entries(COMPARISONS).map(([name, operator]): [string, (self: PyValue) => Callable] => [
+  ...Object.entries(COMPARISONS).map(([name, operator]): [string, (self: PyValue) => PyCallable] => [
     name,
     (self) => defineBuiltin(name, 'other', ([other = null], meter) => evaluateComparison(operator, self, other, meter)),
   ]),
-  ...Object.entries(ARITHMETIC).map(([name, operator]): [string, (self: PyValue) => Callable] => [
+  ...Object.entries(ARITHMETIC).map(([name, operator]): [string, (self: PyValue) => PyCallable] => [
     name,
     (self) =>
       defineBuiltin(name, 'other', ([other = null], meter) => applyBinaryOperator(operator, self, other, meter)),

@@ -5,15 +5,15 @@ import { applyNumericOperator, applyNumericUnary } from './numbers.js';
 import { applyPercentFormat } from './percent.js';
 import type { BinaryOperator } from './syntax.js';
 import {
-  Dict,
   type EvaluationMeter,
   isSequence,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
   PyObject,
   PySet,
+  PyTuple,
   type PyValue,
   sequenceItems,
-  Tuple,
   toPlainValue,
   typeName,
 } from './values.js';
@@ -52,13 +52,13 @@ export function applyBinaryOperator(
 
 function joined(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
   if (typeof left === 'string' && typeof right === 'string') {
-    meter.size(left.length + right.length, MEMORY_WEIGHT.character);
+    meter.size(left.length + right.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return left + right;
   }
   if (!isSequence(left) || !isSequence(right) || Array.isArray(left) !== Array.isArray(right)) return undefined;
   const [x, y] = [sequenceItems(left), sequenceItems(right)];
   meter.size(x.length + y.length);
-  return Array.isArray(left) ? [...x, ...y] : new Tuple([...x, ...y]);
+  return Array.isArray(left) ? [...x, ...y] : new PyTuple([...x, ...y]);
 }
 
 function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
@@ -67,7 +67,7 @@ function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValu
   if (typeof given !== 'number' && typeof given !== 'bigint' && typeof given !== 'boolean') return undefined;
   const times = Math.max(0, Number(given));
   if (typeof unit === 'string') {
-    meter.size(unit.length * times, MEMORY_WEIGHT.character);
+    meter.size(unit.length * times, PY_VALUE_MEMORY_WEIGHTS.character);
     return unit.repeat(times);
   }
   if (!isSequence(unit)) return undefined;
@@ -75,17 +75,17 @@ function repeated(left: PyValue, right: PyValue, meter: EvaluationMeter): PyValu
   meter.size(items.length * times);
   const out: PyValue[] = [];
   for (let i = 0; i < times; i++) for (const item of items) out.push(item);
-  return Array.isArray(unit) ? out : new Tuple(out);
+  return Array.isArray(unit) ? out : new PyTuple(out);
 }
 
 function ofSets(operator: BinaryOperator, left: PyValue, right: PyValue, meter: EvaluationMeter): PyValue | undefined {
-  if (operator === '|' && left instanceof Dict && right instanceof Dict) {
-    meter.size(left.size + right.size, MEMORY_WEIGHT.entry);
-    return new Dict([...left.entries.values(), ...right.entries.values()]);
+  if (operator === '|' && left instanceof PyDict && right instanceof PyDict) {
+    meter.size(left.size + right.size, PY_VALUE_MEMORY_WEIGHTS.entry);
+    return new PyDict([...left.entries.values(), ...right.entries.values()]);
   }
   const [x, y] = [asSet(left, meter), asSet(right, meter)];
   if (!x || !y) return undefined;
-  meter.size(x.items.size + y.items.size, MEMORY_WEIGHT.entry);
+  meter.size(x.items.size + y.items.size, PY_VALUE_MEMORY_WEIGHTS.entry);
   switch (operator) {
     case '|':
       return new PySet([...x.items.values(), ...y.items.values()], x.frozen);
@@ -133,8 +133,8 @@ export function applyAugmentedAssignment(
     for (const item of more) before.push(item);
     return before;
   }
-  if (operator === '|' && before instanceof Dict && value instanceof Dict) {
-    meter.size(before.size + value.size, MEMORY_WEIGHT.entry);
+  if (operator === '|' && before instanceof PyDict && value instanceof PyDict) {
+    meter.size(before.size + value.size, PY_VALUE_MEMORY_WEIGHTS.entry);
     for (const [key, held] of value.entries.values()) before.set(key, held);
     return before;
   }

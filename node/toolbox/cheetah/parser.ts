@@ -4,11 +4,11 @@
  * test: text` needs no `#end`. An unknown `#word`, or a `$` that starts no name, is literal text.
  */
 import { TemplateTreeBuilder } from './blocks.js';
-import type { ParseContext } from './context.js';
-import { DIRECTIVES, DirectiveParser } from './directives.js';
+import type { TemplateParseContext } from './context.js';
+import { CHEETAH_DIRECTIVES, CheetahDirectiveParser } from './directives.js';
 import { interpreterLimitError, templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { ExpressionParser } from './expression.js';
-import { Lexer } from './lexer.js';
+import { PythonExpressionParser } from './expression.js';
+import { PythonLexer } from './lexer.js';
 import { parsePythonBlock } from './statement.js';
 import type { ParsedTemplate } from './syntax.js';
 
@@ -30,15 +30,15 @@ export class TemplateParser {
   /** Offset at which parsing stops: the end of the source, or of a one-line directive. */
   limit: number;
   readonly blocks = new TemplateTreeBuilder();
-  private readonly directives: DirectiveParser;
+  private readonly directives: CheetahDirectiveParser;
   private nestedLines = 0;
 
   constructor(
     readonly source: string,
-    readonly context: ParseContext,
+    readonly context: TemplateParseContext,
   ) {
     this.limit = source.length;
-    this.directives = new DirectiveParser(this);
+    this.directives = new CheetahDirectiveParser(this);
   }
 
   parse(): ParsedTemplate {
@@ -115,7 +115,7 @@ export class TemplateParser {
     const word = WORD.exec(this.source)?.[0];
     if (word === undefined || !/^[A-Za-z_@]/.test(word)) return undefined;
     if (/^@[A-Za-z_]/.test(word)) return '@';
-    return DIRECTIVES.has(word) ? word : undefined;
+    return CHEETAH_DIRECTIVES.has(word) ? word : undefined;
   }
 
   /** Consumes literal text up to the next special character. */
@@ -152,8 +152,8 @@ export class TemplateParser {
     if (marked?.[1] === '!') throw unsupportedConstructError('a silent placeholder ($!name)', position);
     if ((marked ? marked[2] : found[1]) !== '')
       throw unsupportedConstructError('a cached placeholder ($*name)', position);
-    const lexer = new Lexer(source, position, this.limit, this.context.python);
-    const parser = new ExpressionParser(lexer, this.context);
+    const lexer = new PythonLexer(source, position, this.limit, this.context.python);
+    const parser = new PythonExpressionParser(lexer, this.context);
     const open = source[position + 1] ?? '';
     if ('{(['.includes(open)) {
       lexer.moveTo(position + 2);

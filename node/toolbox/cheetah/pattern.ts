@@ -19,13 +19,13 @@ export class InvalidPatternError extends Error {}
 export class PatternStepLimitError extends Error {}
 
 /** A budget of interpreter steps, shared by the evaluations of one request or job. */
-export class StepBudget {
+export class InterpreterStepBudget {
   private spent = 0;
 
   /** Steps are also charged to the `parent` budget, if there is one. */
   constructor(
     readonly stepsMax: number,
-    private readonly parent?: StepBudget,
+    private readonly parent?: InterpreterStepBudget,
   ) {}
 
   /** Number of steps remaining, also limited by the parent budget. */
@@ -96,7 +96,7 @@ export class StepLimitedRegex {
    * Matches at the start of the text like `re.match`, and returns the named groups or undefined.
    * @throws `PatternStepLimitError`
    */
-  match(text: string, effort: StepBudget): Record<string, string | undefined> | undefined {
+  match(text: string, effort: InterpreterStepBudget): Record<string, string | undefined> | undefined {
     const input = new RegexInput(text);
     const slots = this.run(input, false, effort);
     if (slots === undefined) return undefined;
@@ -112,7 +112,7 @@ export class StepLimitedRegex {
    * Whether the pattern matches anywhere in the input.
    * @throws `PatternStepLimitError`
    */
-  isIn(input: RegexInput, effort: StepBudget): boolean {
+  isIn(input: RegexInput, effort: InterpreterStepBudget): boolean {
     return this.run(input, true, effort) !== undefined;
   }
 
@@ -120,7 +120,7 @@ export class StepLimitedRegex {
    * Returns the first match in the input, like `re.search`.
    * @throws `PatternStepLimitError`
    */
-  search(input: RegexInput, effort: StepBudget): RegexMatch | undefined {
+  search(input: RegexInput, effort: InterpreterStepBudget): RegexMatch | undefined {
     const slots = this.run(input, true, effort);
     if (slots === undefined) return undefined;
     const group = (index: number) => {
@@ -130,7 +130,7 @@ export class StepLimitedRegex {
     return { text: group(0), group: (name) => group(this.program.names.get(name) ?? Number(name)) };
   }
 
-  private run(input: RegexInput, search: boolean, effort: StepBudget): number[] | undefined {
+  private run(input: RegexInput, search: boolean, effort: InterpreterStepBudget): number[] | undefined {
     // Charge at least one step per call, or matching many short strings would be free.
     effort.step(1 + Math.floor(input.text.length / CHARS_PER_STEP));
     try {

@@ -5,14 +5,14 @@ import { interpreterLimitError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { repr, str } from './text.js';
 import {
-  Dict,
   type EvaluationMeter,
-  Float,
   firstDefined,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
+  PyFloat,
+  PyTuple,
   type PyValue,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toJsNumber,
   toPlainValue,
   typeName,
@@ -29,7 +29,7 @@ interface Spec {
 }
 
 export function applyPercentFormat(template: string, given: PyValue, meter: EvaluationMeter): string {
-  const args = given instanceof Tuple ? given.items : [given];
+  const args = given instanceof PyTuple ? given.items : [given];
   let used = 0;
   let byName = false;
   const next = (): PyValue => {
@@ -59,26 +59,26 @@ export function applyPercentFormat(template: string, given: PyValue, meter: Eval
     else {
       byName = true;
       const mapping = toPlainValue(given);
-      if (!(mapping instanceof Dict)) throw typeError('format requires a mapping');
+      if (!(mapping instanceof PyDict)) throw typeError('format requires a mapping');
       const found = firstDefined(mapping.get(key), mapping.missing?.(meter));
       if (found === undefined) throw keyError(key);
       value = found;
     }
     const text = convert(value, spec, meter, at);
     length += text.length;
-    meter.size(length, MEMORY_WEIGHT.character);
+    meter.size(length, PY_VALUE_MEMORY_WEIGHTS.character);
     return text;
   });
-  const spare = given instanceof Tuple || !(isMapping(given) || byName);
+  const spare = given instanceof PyTuple || !(isMapping(given) || byName);
   if (spare && !byName && used < args.length) {
     throw typeError('not all arguments converted during string formatting');
   }
-  meter.size(out.length, MEMORY_WEIGHT.character);
+  meter.size(out.length, PY_VALUE_MEMORY_WEIGHTS.character);
   return out;
 }
 
 function isMapping(value: PyValue): boolean {
-  return value instanceof Dict || Array.isArray(value) || value instanceof TemplateObject;
+  return value instanceof PyDict || Array.isArray(value) || value instanceof TemplateHostObject;
 }
 
 export function checkFormatWidth(width: number): number {
@@ -125,7 +125,7 @@ function whole(given: PyValue, type: string, kind: string): bigint {
   const number = toJsNumber(value);
   if (number === undefined) throw typeError(`%${type} format: ${kind} is required, not ${typeName(value)}`);
   if (typeof number === 'number' && !Number.isFinite(number)) throw valueError('cannot convert float to integer');
-  if (value instanceof Float && kind === 'an integer')
+  if (value instanceof PyFloat && kind === 'an integer')
     throw typeError(`%${type} format: ${kind} is required, not float`);
   return BigInt(typeof number === 'number' ? Math.trunc(number) : number);
 }
@@ -146,7 +146,7 @@ function radix(value: PyValue, { flags, precision, type }: Spec): string {
 }
 
 function float(given: PyValue, { flags, precision, type }: Spec): string {
-  const value = toPlainValue(given, new Float(0));
+  const value = toPlainValue(given, new PyFloat(0));
   const number = toJsNumber(value);
   if (number === undefined) throw typeError(`must be real number, not ${typeName(value)}`);
   const text = formatFloatByType(Number(number), type.toLowerCase(), precision, flags.includes('#'));

@@ -4,14 +4,14 @@
  */
 import { interpreterLimitError } from './errors.js';
 import type { RegexInstruction, RegexProgram } from './regex-program.js';
-import { isAsciiWord, isWord, lower } from './regex-syntax.js';
+import { isAsciiWord, isWordCodePoint, toLowerCodePoint } from './regex-syntax.js';
 import type { EvaluationMeter } from './values.js';
 
 const STACK_MAX = 400_000;
 /** Number of regex instructions that cost one interpreter step. */
 const CHUNK = 16;
 
-export interface MatchMode {
+export interface RegexMatchMode {
   /** Whether the match must extend to the end of the text. */
   full?: boolean;
   /** Whether to reject an empty match at the start position. Set after a previous empty match. */
@@ -48,7 +48,7 @@ export function runRegex(
   input: RegexInput,
   start: number,
   search: boolean,
-  mode: MatchMode,
+  mode: RegexMatchMode,
   meter: Pick<EvaluationMeter, 'step'>,
 ): number[] | undefined {
   const runner = new Runner(input, meter, mode.full ?? false);
@@ -239,7 +239,7 @@ class Runner {
 
   private matchesAnchor(kind: Extract<RegexInstruction, { op: 'anchor' }>['at'], ascii: boolean, at: number): boolean {
     const { codes } = this.input;
-    const test = ascii ? isAsciiWord : isWord;
+    const test = ascii ? isAsciiWord : isWordCodePoint;
     switch (kind) {
       case 'start':
         return at === 0;
@@ -267,7 +267,7 @@ class Runner {
       this.count();
       const [one, other] = [codes[from + i], codes[at + i]];
       if (one === undefined || other === undefined) return -1;
-      if (one !== other && !(fold && lower(one) === lower(other))) return -1;
+      if (one !== other && !(fold && toLowerCodePoint(one) === toLowerCodePoint(other))) return -1;
     }
     return to - from;
   }

@@ -42,11 +42,11 @@ const isSpace: CodePointTest = (code) =>
 const isAsciiSpace: CodePointTest = (code) => (code >= 9 && code <= 13) || code === 32;
 export const isAsciiWord: CodePointTest = (code) =>
   (code >= 97 && code <= 122) || (code >= 65 && code <= 90) || (code >= 48 && code <= 57) || code === 95;
-export const isWord: CodePointTest = (code) =>
+export const isWordCodePoint: CodePointTest = (code) =>
   code < 128 ? isAsciiWord(code) : /[\p{L}\p{N}]/u.test(String.fromCodePoint(code));
 
 /** Converts a code point to lower case, for case-insensitive matching. */
-export function lower(code: number): number {
+export function toLowerCodePoint(code: number): number {
   if (code < 128) return code >= 65 && code <= 90 ? code + 32 : code;
   const text = String.fromCodePoint(code).toLowerCase();
   return text.codePointAt(0) ?? code;
@@ -57,7 +57,7 @@ function upper(code: number): number {
   return Array.from(text).length === 1 ? (text.codePointAt(0) ?? code) : code;
 }
 
-export { isAsciiWord as isAsciiWordCode, lower as folded };
+export { isAsciiWord as isAsciiWordCode, toLowerCodePoint as folded };
 
 export function parseRegex(pattern: string, flags: number): ParsedRegex {
   const chars = Array.from(pattern);
@@ -168,8 +168,8 @@ class Parser {
 
   private literal(code: number): RegexNode {
     if (!this.has('I')) return { kind: 'set', test: (other) => other === code };
-    const low = lower(code);
-    return { kind: 'set', test: (other) => other === code || lower(other) === low };
+    const low = toLowerCodePoint(code);
+    return { kind: 'set', test: (other) => other === code || toLowerCodePoint(other) === low };
   }
 
   /** Parses a quantifier such as `{2}`, `{2,}` or `{,3}` at `start`. Undefined if the brace is literal. */
@@ -291,7 +291,7 @@ class Parser {
     const tests: Record<string, CodePointTest> = {
       d: ascii ? isAsciiDigit : isDigit,
       s: ascii ? isAsciiSpace : isSpace,
-      w: ascii ? isAsciiWord : isWord,
+      w: ascii ? isAsciiWord : isWordCodePoint,
     };
     if (!'dDsSwW'.includes(letter)) return undefined;
     const test = tests[letter.toLowerCase()] as CodePointTest;
@@ -368,7 +368,7 @@ class Parser {
     const named = [...classes];
     const within: CodePointTest = (code) => listed(code) || named.some((test) => test(code));
     const test: CodePointTest = this.has('I')
-      ? (code) => within(code) || within(lower(code)) || within(upper(code))
+      ? (code) => within(code) || within(toLowerCodePoint(code)) || within(upper(code))
       : within;
     return { kind: 'set', test: isNegated ? (code) => !test(code) : test };
   }

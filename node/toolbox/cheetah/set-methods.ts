@@ -2,24 +2,24 @@
 import { isSubset } from './compare.js';
 import { attributeError, typeError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { type Method, type PyMethodTable, unpackArguments } from './functions.js';
+import { type PyMethod, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { applyBinaryOperator } from './operators.js';
-import { type CallArguments, type EvaluationMeter, MEMORY_WEIGHT, PySet, type PyValue } from './values.js';
+import { type CallArguments, type EvaluationMeter, PY_VALUE_MEMORY_WEIGHTS, PySet, type PyValue } from './values.js';
 
-const table = new Map<string, Method<PySet>>();
+const table = new Map<string, PyMethod<PySet>>();
 
 function setOf(value: PyValue, meter: EvaluationMeter): PySet {
   if (value instanceof PySet) return value;
   const items = collectIterable(value, meter);
-  meter.size(items.length, MEMORY_WEIGHT.entry);
+  meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(items);
 }
 
 /** Creates a set method that applies the operator to each argument in turn. */
 function folded(operator: '|' | '&' | '-') {
   return (self: PySet, { positional }: CallArguments, meter: EvaluationMeter): PySet => {
-    meter.size(self.items.size, MEMORY_WEIGHT.entry);
+    meter.size(self.items.size, PY_VALUE_MEMORY_WEIGHTS.entry);
     let result = new PySet(self.items.values(), self.frozen);
     for (const other of positional) {
       const next = applyBinaryOperator(operator, result, setOf(other, meter), meter);
@@ -76,7 +76,7 @@ table.set('isdisjoint', (self, args, meter) => {
   return collectIterable(other, meter).every((item) => !self.has(item));
 });
 table.set('copy', (self, _, meter) => {
-  meter.size(self.items.size, MEMORY_WEIGHT.entry);
+  meter.size(self.items.size, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(self.items.values(), self.frozen);
 });
 addMutator('add', (self, [item], meter) => {

@@ -1,13 +1,13 @@
 /** Parses Python's simple statements, for `#silent` and for the blocks in statement.ts. */
 import { templateSyntaxError, unsupportedConstructError } from './errors.js';
-import type { ExpressionParser } from './expression.js';
+import type { PythonExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
-import type { Lexer } from './lexer.js';
-import type { AssignmentTarget, BinaryOperator, Import, TemplateNode } from './syntax.js';
+import type { PythonLexer } from './lexer.js';
+import type { AssignmentTarget, BinaryOperator, PythonImport, TemplateNode } from './syntax.js';
 
 /** A parsed simple statement: imports or a syntax node. Neither is set for `pass`. */
-export interface Statement {
-  imports?: Import[];
+export interface ParsedSimpleStatement {
+  imports?: PythonImport[];
   node?: TemplateNode;
 }
 
@@ -15,8 +15,8 @@ const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
 
 /** Parses `target = value` or an augmented assignment such as `target += value`. */
 export function readAssignment(
-  parser: ExpressionParser,
-  lexer: Lexer,
+  parser: PythonExpressionParser,
+  lexer: PythonLexer,
   { at, global }: { at: number; global: boolean },
 ): TemplateNode {
   const target = parser.parseTarget();
@@ -37,7 +37,7 @@ function startsWithName(target: AssignmentTarget): boolean {
   return target.kind === 'item' && target.object.kind === 'name';
 }
 
-export function readStatement(parser: ExpressionParser, lexer: Lexer, at: number): Statement {
+export function readStatement(parser: PythonExpressionParser, lexer: PythonLexer, at: number): ParsedSimpleStatement {
   const token = lexer.peek();
   const word = token.kind === 'name' && !token.dollar ? token.name : undefined;
   if (word === 'import' || word === 'from') {

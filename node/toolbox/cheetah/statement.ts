@@ -1,12 +1,12 @@
 /**
  * Parses indented Python blocks, between `<%` and `%>` or in a `<code>` file, into the same syntax tree as directives.
  */
-import type { ParseContext } from './context.js';
+import type { TemplateParseContext } from './context.js';
 import { templateSyntaxError, unsupportedConstructError } from './errors.js';
-import { ExpressionParser } from './expression.js';
-import { Lexer } from './lexer.js';
+import { PythonExpressionParser } from './expression.js';
+import { PythonLexer } from './lexer.js';
 import { readStatement } from './simple-statement.js';
-import type { ExceptClause, Expression, Import, TemplateNode } from './syntax.js';
+import type { ExceptClause, PythonExpressionNode, PythonImport, TemplateNode } from './syntax.js';
 
 const DEPTH_MAX = 100;
 const TAB = ' '.repeat(8);
@@ -15,11 +15,11 @@ const UNSUPPORTED = ['class', 'global', 'nonlocal', 'async', 'yield'];
 export function parsePythonBlock(
   source: string,
   { from, to }: { from: number; to: number },
-  context: ParseContext,
-): { imports: Import[]; nodes: TemplateNode[] } {
-  const lexer = new Lexer(source, from, to, context.python);
+  context: TemplateParseContext,
+): { imports: PythonImport[]; nodes: TemplateNode[] } {
+  const lexer = new PythonLexer(source, from, to, context.python);
   lexer.hasComments = true;
-  const parser = new ExpressionParser(lexer, context);
+  const parser = new PythonExpressionParser(lexer, context);
   if (source[from] !== '=') return new BlockReader(lexer, parser, context).read();
   lexer.moveTo(from + 1);
   lexer.enter();
@@ -29,18 +29,18 @@ export function parsePythonBlock(
 }
 
 class BlockReader {
-  private readonly imports: Import[] = [];
+  private readonly imports: PythonImport[] = [];
   /** The indentation of the next statement; -1 at the end. */
   private indent = 0;
   private depth = 0;
 
   constructor(
-    private readonly lexer: Lexer,
-    private readonly parser: ExpressionParser,
-    private readonly context: ParseContext,
+    private readonly lexer: PythonLexer,
+    private readonly parser: PythonExpressionParser,
+    private readonly context: TemplateParseContext,
   ) {}
 
-  read(): { imports: Import[]; nodes: TemplateNode[] } {
+  read(): { imports: PythonImport[]; nodes: TemplateNode[] } {
     const nodes: TemplateNode[] = [];
     this.skipEmptyLines();
     while (this.indent >= 0) nodes.push(...this.statement());
@@ -148,7 +148,7 @@ class BlockReader {
   private simple(): TemplateNode {
     const { lexer, parser } = this;
     const at = lexer.peek().start;
-    const optional = (): Expression | undefined =>
+    const optional = (): PythonExpressionNode | undefined =>
       lexer.peek().kind === 'end' || lexer.isOperator(';') ? undefined : parser.parse();
     const refused = UNSUPPORTED.find((word) => lexer.isWord(word));
     if (refused) throw unsupportedConstructError(`the Python statement '${refused}'`, at);

@@ -1,27 +1,27 @@
 /** Python's string methods. */
 import { formatBraces } from './brace-format.js';
 import { attributeError, typeError, valueError } from './errors.js';
-import { createMethodRegistrar, expectPyInt, expectPyString, type Method, type PyMethodTable } from './functions.js';
+import { createMethodRegistrar, expectPyInt, expectPyString, type PyMethod, type PyMethodTable } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { getSubscript } from './subscript.js';
 import { charFromCodePoint, codePointLength, indexByCodePoint } from './text.js';
 import {
   chargeStringSteps,
-  Dict,
-  DictView,
   type EvaluationMeter,
   isTruthy,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyDict,
+  PyDictView,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toPlainValue,
   typeName,
 } from './values.js';
 
-const table = new Map<string, Method<string>>();
+const table = new Map<string, PyMethod<string>>();
 const method = createMethodRegistrar(table, (self, name, meter) =>
   meter.step(1 + Math.floor(self.length / (SLOW.has(name) ? 10 : 100))),
 );
@@ -68,7 +68,7 @@ function split(
   const separator = bare ? '' : expectPyString(given, 'the separator');
   if (!bare && separator === '') throw valueError('empty separator');
   const pieces = bare ? words(self) : self.split(separator).map((text) => ({ text, start: 0, end: 0 }));
-  meter.size(pieces.length, MEMORY_WEIGHT.text);
+  meter.size(pieces.length, PY_VALUE_MEMORY_WEIGHTS.text);
   if (limit < 0 || pieces.length <= limit + (bare ? 0 : 1)) return pieces.map(({ text }) => text);
   if (bare) return splitWords(self, pieces, limit, fromRight);
   const texts = pieces.map(({ text }) => text);
@@ -113,8 +113,8 @@ function partition(self: string, given: PyValue | undefined, fromRight: boolean)
   const separator = expectPyString(given, 'separator');
   if (separator === '') throw valueError('empty separator');
   const at = fromRight ? self.lastIndexOf(separator) : self.indexOf(separator);
-  if (at < 0) return new Tuple(fromRight ? ['', '', self] : [self, '', '']);
-  return new Tuple([self.slice(0, at), separator, self.slice(at + separator.length)]);
+  if (at < 0) return new PyTuple(fromRight ? ['', '', self] : [self, '', '']);
+  return new PyTuple([self.slice(0, at), separator, self.slice(at + separator.length)]);
 }
 
 function replace(self: string, args: (PyValue | undefined)[], meter: EvaluationMeter): string {
@@ -122,8 +122,8 @@ function replace(self: string, args: (PyValue | undefined)[], meter: EvaluationM
   const limit = args[2] === undefined ? -1 : expectPyInt(args[2], 'replace()');
   const pieces = from === '' ? ['', ...indexByCodePoint(self), ''] : self.split(from);
   const times = limit < 0 ? pieces.length - 1 : Math.min(limit, pieces.length - 1);
-  meter.size(self.length + times * Math.max(0, to.length - from.length), MEMORY_WEIGHT.character);
-  meter.size(pieces.length, MEMORY_WEIGHT.text);
+  meter.size(self.length + times * Math.max(0, to.length - from.length), PY_VALUE_MEMORY_WEIGHTS.character);
+  meter.size(pieces.length, PY_VALUE_MEMORY_WEIGHTS.text);
   if (times === pieces.length - 1) return pieces.join(to);
   return [...pieces.slice(0, times), pieces.slice(times).join(from)].join(to);
 }
@@ -155,7 +155,7 @@ function begins(
 ): boolean {
   const part = range(self, args[1], args[2]);
   const given = toPlainValue(args[0] ?? null);
-  const all = given instanceof Tuple ? given.items : [given];
+  const all = given instanceof PyTuple ? given.items : [given];
   return all.some((one) => {
     const text = toPlainValue(one);
     if (typeof text !== 'string') {
@@ -188,7 +188,7 @@ function padding(
   const width = expectPyInt(args[0], 'width');
   const fill = args[1] === undefined ? ' ' : expectPyString(args[1], 'The fill character');
   if (codePointLength(fill) !== 1) throw typeError('The fill character must be exactly one character long');
-  meter.size(Math.max(0, width), MEMORY_WEIGHT.character);
+  meter.size(Math.max(0, width), PY_VALUE_MEMORY_WEIGHTS.character);
   return { missing: Math.max(0, width - codePointLength(self)), fill };
 }
 
@@ -204,7 +204,7 @@ function join(self: string, given: PyValue, meter: EvaluationMeter): string {
     meter.fits(length);
     return part;
   });
-  meter.size(length, MEMORY_WEIGHT.character);
+  meter.size(length, PY_VALUE_MEMORY_WEIGHTS.character);
   return parts.join(self);
 }
 
@@ -238,7 +238,7 @@ method('split', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, m
 method('rsplit', 'sep? maxsplit?', (self, [by, most], meter) => split(self, by, most, true, meter));
 method('splitlines', 'keepends?', (self, [keep], meter) => {
   const lines = splitLines(self);
-  meter.size(lines.length, MEMORY_WEIGHT.text);
+  meter.size(lines.length, PY_VALUE_MEMORY_WEIGHTS.text);
   return isTruthy(keep ?? false) ? lines : lines.map((line) => line.replace(LINE_END_LAST, ''));
 });
 method('partition', 'sep', (self, [separator]) => partition(self, separator, false));
@@ -307,7 +307,7 @@ method('center', 'width fillchar?', (self, args, meter) => {
 });
 method('expandtabs', 'tabsize?', (self, [given], meter) => {
   const size = given === undefined ? 8 : expectPyInt(given, 'tabsize');
-  meter.size(self.length + (self.split('\t').length - 1) * Math.max(0, size), MEMORY_WEIGHT.character);
+  meter.size(self.length + (self.split('\t').length - 1) * Math.max(0, size), PY_VALUE_MEMORY_WEIGHTS.character);
   let column = 0;
   return Array.from(self, (char) => {
     if (char === '\n' || char === '\r') column = 0;
@@ -321,7 +321,7 @@ method('expandtabs', 'tabsize?', (self, [given], meter) => {
   }).join('');
 });
 method('translate', 'table', (self, [given], meter) => {
-  if (!(given instanceof Dict)) throw typeError('translate() needs a dictionary, as returned by str.maketrans()');
+  if (!(given instanceof PyDict)) throw typeError('translate() needs a dictionary, as returned by str.maketrans()');
   let length = 0;
   return Array.from(self, (char) => {
     const found = given.get(char.codePointAt(0) ?? 0);
@@ -342,7 +342,7 @@ method('translate', 'table', (self, [given], meter) => {
 method('encode', 'encoding? errors?', (self) => self);
 method('decode', 'encoding? errors?', (self) => self);
 method('format_map', 'mapping', (self, [given], meter) => {
-  if (!(given instanceof Dict)) throw typeError('format_map() needs a dictionary');
+  if (!(given instanceof PyDict)) throw typeError('format_map() needs a dictionary');
   const named = new Map([...given.entries.values()].map(([key, value]) => [String(toPlainValue(key)), value]));
   return formatBraces(self, [], named, lookupOf(meter), meter);
 });
@@ -367,10 +367,10 @@ export const STRING_METHODS = table as unknown as PyMethodTable<never>;
 /** Implements `str.maketrans`. */
 export function createTranslationTable(args: readonly PyValue[]): PyValue {
   const [first = null, second, third] = args;
-  const table = new Dict();
+  const table = new PyDict();
   const code = (char: string) => char.codePointAt(0) ?? 0;
   if (second === undefined) {
-    if (!(first instanceof Dict)) throw typeError('if you give only one argument to maketrans it must be a dict');
+    if (!(first instanceof PyDict)) throw typeError('if you give only one argument to maketrans it must be a dict');
     for (const [key, value] of first.entries.values()) table.set(typeof key === 'string' ? code(key) : key, value);
     return table;
   }
@@ -386,17 +386,17 @@ export function createTranslationTable(args: readonly PyValue[]): PyValue {
 
 /** Implements `len()`. Raises TypeError for values without a length. */
 export function pyLen(given: PyValue, meter: EvaluationMeter): number {
-  const value = given instanceof TemplateObject ? (given.iterate() ?? given.plain('')) : given;
+  const value = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain('')) : given;
   if (typeof value === 'string') {
     chargeStringSteps(value.length, meter);
     return codePointLength(value);
   }
   if (Array.isArray(value)) return value.length;
-  if (value instanceof Dict) return value.size;
-  if (value instanceof Tuple) return value.items.length;
+  if (value instanceof PyDict) return value.size;
+  if (value instanceof PyTuple) return value.items.length;
   if (value instanceof PySet) return value.items.size;
-  if (value instanceof DictView) return value.dict.size;
-  if (value instanceof Range) return value.length;
+  if (value instanceof PyDictView) return value.dict.size;
+  if (value instanceof PyRange) return value.length;
   meter.step();
   throw typeError(`object of type '${typeName(given)}' has no len()`);
 }

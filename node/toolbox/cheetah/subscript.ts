@@ -4,23 +4,23 @@ import { indexError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { indexByCodePoint } from './text.js';
 import {
-  Callable,
   chargeStringSteps,
-  Dict,
   type EvaluationMeter,
   isSequence,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyDict,
+  PyRange,
+  PyTuple,
   type PyValue,
-  Range,
   sequenceItems,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toPlainValue,
   typeName,
 } from './values.js';
 
 export function getSubscript(object: PyValue, key: PyValue, meter: EvaluationMeter): PyValue {
-  if (object instanceof Dict) {
+  if (object instanceof PyDict) {
     chargeKeySteps(key, meter);
     const found = object.get(key);
     if (found !== undefined) return found;
@@ -31,11 +31,11 @@ export function getSubscript(object: PyValue, key: PyValue, meter: EvaluationMet
     }
     throw keyError(key);
   }
-  if (object instanceof TemplateObject) {
+  if (object instanceof TemplateHostObject) {
     const found = object.item(key);
     if (found !== undefined) return found;
     const inner = object.iterate() ?? object.plain();
-    if (inner instanceof TemplateObject) throw typeError(`'${typeName(object)}' object is not subscriptable`);
+    if (inner instanceof TemplateHostObject) throw typeError(`'${typeName(object)}' object is not subscriptable`);
     return getSubscript(inner, key, meter);
   }
   if (typeof object === 'string') {
@@ -47,8 +47,8 @@ export function getSubscript(object: PyValue, key: PyValue, meter: EvaluationMet
     const items = sequenceItems(object);
     return items[indexIn(items.length, key, typeName(object), typeName(object))] ?? null;
   }
-  if (object instanceof Range) return object.at(indexIn(object.length, key, 'range object', 'range'));
-  throw typeError(`'${object instanceof Callable ? object.name : typeName(object)}' object is not subscriptable`);
+  if (object instanceof PyRange) return object.at(indexIn(object.length, key, 'range object', 'range'));
+  throw typeError(`'${object instanceof PyCallable ? object.name : typeName(object)}' object is not subscriptable`);
 }
 
 function indexIn(length: number, given: PyValue, what: string, type: string): number {
@@ -83,28 +83,28 @@ function resolveSlice(length: number, bounds: readonly PyValue[]): { start: numb
 }
 
 export function getPySlice(given: PyValue, bounds: readonly PyValue[], meter: EvaluationMeter): PyValue {
-  const object = given instanceof TemplateObject ? (given.iterate() ?? given.plain()) : given;
-  if (object instanceof Range) {
+  const object = given instanceof TemplateHostObject ? (given.iterate() ?? given.plain()) : given;
+  if (object instanceof PyRange) {
     const { start, count, step } = resolveSlice(object.length, bounds);
-    return new Range(object.at(start), object.at(start + count * step), object.step * step);
+    return new PyRange(object.at(start), object.at(start + count * step), object.step * step);
   }
   if (typeof object !== 'string' && !isSequence(object)) {
-    if (object instanceof Dict) throw typeError("unhashable type: 'slice'");
+    if (object instanceof PyDict) throw typeError("unhashable type: 'slice'");
     throw typeError(`'${typeName(object)}' object is not subscriptable`);
   }
   if (typeof object === 'string') chargeStringSteps(object.length, meter);
   const all = typeof object === 'string' ? indexByCodePoint(object) : sequenceItems(object);
   const { start, count, step } = resolveSlice(all.length, bounds);
-  meter.size(count, typeof object === 'string' ? MEMORY_WEIGHT.character : 1);
+  meter.size(count, typeof object === 'string' ? PY_VALUE_MEMORY_WEIGHTS.character : 1);
   if (typeof all === 'string' && step === 1) return all.slice(start, start + count);
   const picked: PyValue[] = [];
   for (let i = 0; i < count; i++) picked.push(all[start + i * step] ?? null);
   if (typeof object === 'string') return picked.join('');
-  return Array.isArray(object) ? picked : new Tuple(picked);
+  return Array.isArray(object) ? picked : new PyTuple(picked);
 }
 
 export function storeItem(object: PyValue, key: PyValue, value: PyValue, meter: EvaluationMeter): void {
-  if (object instanceof Dict) {
+  if (object instanceof PyDict) {
     chargeKeySteps(key, meter);
     meter.fits(object.size + 1);
     object.set(key, value);
@@ -115,7 +115,7 @@ export function storeItem(object: PyValue, key: PyValue, value: PyValue, meter: 
 
 export function deleteItem(object: PyValue, key: PyValue, meter: EvaluationMeter): void {
   meter.step(Array.isArray(object) ? 1 + Math.floor(object.length / 100) : 1);
-  if (object instanceof Dict) {
+  if (object instanceof PyDict) {
     if (!object.delete(key)) throw keyError(key);
   } else if (Array.isArray(object)) object.splice(indexIn(object.length, key, 'list assignment', 'list'), 1);
   else throw typeError(`'${typeName(object)}' object doesn't support item deletion`);

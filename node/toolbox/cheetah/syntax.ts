@@ -4,60 +4,64 @@ import type { PyValue } from './values.js';
 export type BinaryOperator = '+' | '-' | '*' | '/' | '//' | '%' | '**' | '<<' | '>>' | '&' | '|' | '^';
 export type ComparisonOperator = '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'not in' | 'is' | 'is not';
 
-export interface Argument {
-  value: Expression;
+export interface CallArgumentNode {
+  value: PythonExpressionNode;
   /** The keyword, for an argument of the form `name=value`. */
   name?: string;
   /** Number of leading stars: 1 for `*value`, 2 for `**value`. */
   spread?: 1 | 2;
 }
 
-export type Expression = { at: number } & (
+export type PythonExpressionNode = { at: number } & (
   | { kind: 'literal'; value: PyValue }
   /** A variable. `search`: resolved like Cheetah's `$name`. `auto`: a function is called even without `(`. */
   | { kind: 'name'; name: string; search: boolean; auto: boolean }
   /** An attribute access. If `mapped`, dictionary keys take precedence over attributes. */
-  | { kind: 'attribute'; object: Expression; name: string; mapped: boolean; auto: boolean }
-  | { kind: 'call'; callee: Expression; args: Argument[] }
-  | { kind: 'index'; object: Expression; index: Expression }
-  | { kind: 'slice'; object: Expression; bounds: (Expression | undefined)[] }
-  | { kind: 'list' | 'tuple' | 'set'; items: Expression[] }
-  | { kind: 'star'; value: Expression }
+  | { kind: 'attribute'; object: PythonExpressionNode; name: string; mapped: boolean; auto: boolean }
+  | { kind: 'call'; callee: PythonExpressionNode; args: CallArgumentNode[] }
+  | { kind: 'index'; object: PythonExpressionNode; index: PythonExpressionNode }
+  | { kind: 'slice'; object: PythonExpressionNode; bounds: (PythonExpressionNode | undefined)[] }
+  | { kind: 'list' | 'tuple' | 'set'; items: PythonExpressionNode[] }
+  | { kind: 'star'; value: PythonExpressionNode }
   /** A dictionary literal. An entry without a key is `**value`. */
-  | { kind: 'dict'; entries: { key: Expression | undefined; value: Expression }[] }
+  | { kind: 'dict'; entries: { key: PythonExpressionNode | undefined; value: PythonExpressionNode }[] }
   | {
       kind: 'comprehension';
       of: 'list' | 'set' | 'dict' | 'generator';
-      item: Expression;
-      value?: Expression;
+      item: PythonExpressionNode;
+      value?: PythonExpressionNode;
       clauses: ComprehensionClause[];
     }
-  | { kind: 'lambda'; parameters: Parameter[]; body: Expression }
-  | { kind: 'sign'; operator: '-' | '+' | '~'; operand: Expression }
-  | { kind: 'not'; operand: Expression }
+  | { kind: 'lambda'; parameters: FunctionParameterNode[]; body: PythonExpressionNode }
+  | { kind: 'sign'; operator: '-' | '+' | '~'; operand: PythonExpressionNode }
+  | { kind: 'not'; operand: PythonExpressionNode }
   /** A left-associative chain of operators with equal precedence. */
   | {
       kind: 'binary';
       level: number;
-      first: Expression;
-      rest: { operator: BinaryOperator; right: Expression; at: number }[];
+      first: PythonExpressionNode;
+      rest: { operator: BinaryOperator; right: PythonExpressionNode; at: number }[];
     }
-  | { kind: 'compare'; first: Expression; rest: { operator: ComparisonOperator; right: Expression }[] }
-  | { kind: 'and' | 'or'; items: Expression[] }
-  | { kind: 'if'; test: Expression; then: Expression; otherwise: Expression }
-  | { kind: 'format'; parts: (string | FormatField)[] }
+  | {
+      kind: 'compare';
+      first: PythonExpressionNode;
+      rest: { operator: ComparisonOperator; right: PythonExpressionNode }[];
+    }
+  | { kind: 'and' | 'or'; items: PythonExpressionNode[] }
+  | { kind: 'if'; test: PythonExpressionNode; then: PythonExpressionNode; otherwise: PythonExpressionNode }
+  | { kind: 'format'; parts: (string | FStringFieldNode)[] }
 );
 
 /** `{value!r:spec}` of an f-string. */
-export interface FormatField {
-  value: Expression;
+export interface FStringFieldNode {
+  value: PythonExpressionNode;
   conversion: string | undefined;
-  spec: (string | FormatField)[];
+  spec: (string | FStringFieldNode)[];
 }
 
-export interface Parameter {
+export interface FunctionParameterNode {
   name: string;
-  initial: Expression | undefined;
+  initial: PythonExpressionNode | undefined;
   /** Number of leading stars: 1 for `*name`, 2 for `**name`. */
   spread: 0 | 1 | 2;
 }
@@ -65,21 +69,21 @@ export interface Parameter {
 /** `for target in source if tests…` of a comprehension. */
 export interface ComprehensionClause {
   target: AssignmentTarget;
-  source: Expression;
-  tests: Expression[];
+  source: PythonExpressionNode;
+  tests: PythonExpressionNode[];
 }
 
 export type AssignmentTarget = { at: number } & (
   | { kind: 'name'; name: string }
   | { kind: 'unpack'; targets: AssignmentTarget[] }
   | { kind: 'star'; target: AssignmentTarget }
-  | { kind: 'item'; object: Expression; index: Expression }
-  | { kind: 'attribute'; object: Expression; name: string }
+  | { kind: 'item'; object: PythonExpressionNode; index: PythonExpressionNode }
+  | { kind: 'attribute'; object: PythonExpressionNode; name: string }
 );
 
 export interface ExceptClause {
   /** The exception classes to catch. Undefined catches all. */
-  type: Expression | undefined;
+  type: PythonExpressionNode | undefined;
   name: string | undefined;
   body: TemplateNode[];
 }
@@ -89,33 +93,45 @@ export type TemplateNode = { at: number } & (
   /**
    * Writes a value. `extra` holds filter arguments, which are evaluated and ignored, as by Cheetah's default filter.
    */
-  | { kind: 'print'; value: Expression; extra?: Argument[] }
-  | { kind: 'include'; value: Expression }
-  | { kind: 'silent'; value: Expression }
-  | { kind: 'if'; branches: { test: Expression; body: TemplateNode[] }[]; otherwise: TemplateNode[] }
-  | { kind: 'for'; target: AssignmentTarget; source: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
-  | { kind: 'repeat'; times: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
-  | { kind: 'while'; test: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }
-  | { kind: 'set'; target: AssignmentTarget; operator: BinaryOperator | undefined; value: Expression; global: boolean }
+  | { kind: 'print'; value: PythonExpressionNode; extra?: CallArgumentNode[] }
+  | { kind: 'include'; value: PythonExpressionNode }
+  | { kind: 'silent'; value: PythonExpressionNode }
+  | { kind: 'if'; branches: { test: PythonExpressionNode; body: TemplateNode[] }[]; otherwise: TemplateNode[] }
+  | {
+      kind: 'for';
+      target: AssignmentTarget;
+      source: PythonExpressionNode;
+      body: TemplateNode[];
+      otherwise: TemplateNode[];
+    }
+  | { kind: 'repeat'; times: PythonExpressionNode; body: TemplateNode[]; otherwise: TemplateNode[] }
+  | { kind: 'while'; test: PythonExpressionNode; body: TemplateNode[]; otherwise: TemplateNode[] }
+  | {
+      kind: 'set';
+      target: AssignmentTarget;
+      operator: BinaryOperator | undefined;
+      value: PythonExpressionNode;
+      global: boolean;
+    }
   | { kind: 'delete'; targets: AssignmentTarget[] }
   | { kind: 'try'; body: TemplateNode[]; handlers: ExceptClause[]; otherwise: TemplateNode[]; last: TemplateNode[] }
-  | { kind: 'raise'; value: Expression | undefined; message: Expression | undefined }
-  | { kind: 'assert'; test: Expression; message: Expression | undefined }
-  | { kind: 'return'; value: Expression | undefined }
+  | { kind: 'raise'; value: PythonExpressionNode | undefined; message: PythonExpressionNode | undefined }
+  | { kind: 'assert'; test: PythonExpressionNode; message: PythonExpressionNode | undefined }
+  | { kind: 'return'; value: PythonExpressionNode | undefined }
   /** A nested `#def`: a closure that writes to the enclosing function's output. */
-  | { kind: 'def'; definition: FunctionDefinition }
+  | { kind: 'def'; definition: FunctionDefinitionNode }
   | { kind: 'break' | 'continue' | 'stop' | 'pass' }
 );
 
-export interface FunctionDefinition {
+export interface FunctionDefinitionNode {
   name: string;
-  parameters: Parameter[];
+  parameters: FunctionParameterNode[];
   body: TemplateNode[];
   at: number;
 }
 
 /** One imported name: `import module as name` or `from module import member as name`. */
-export interface Import {
+export interface PythonImport {
   module: string;
   member: string | undefined;
   name: string;
@@ -125,6 +141,6 @@ export interface Import {
 /** A parsed template, with its imports and top-level `#def` functions hoisted out of the body. */
 export interface ParsedTemplate {
   body: TemplateNode[];
-  definitions: FunctionDefinition[];
-  imports: Import[];
+  definitions: FunctionDefinitionNode[];
+  imports: PythonImport[];
 }

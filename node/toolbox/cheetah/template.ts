@@ -5,10 +5,10 @@
  * The real Cheetah is not used, because it compiles templates to Python with full access to the process.
  */
 
-import { isBuiltin } from './builtins.js';
-import { ExpressionCompiler } from './compile-expression.js';
-import { StatementCompiler } from './compile-statement.js';
-import { ParseContext } from './context.js';
+import { isPythonBuiltin } from './builtins.js';
+import { PythonExpressionCompiler } from './compile-expression.js';
+import { TemplateStatementCompiler } from './compile-statement.js';
+import { TemplateParseContext } from './context.js';
 import {
   InterpreterError,
   type TemplateLocation,
@@ -17,15 +17,20 @@ import {
   unsupportedConstructError,
   withTemplateLocation,
 } from './errors.js';
-import { ExpressionParser } from './expression.js';
-import { Lexer } from './lexer.js';
-import { type InterpreterLimits, InterpreterState, type SharedStepBudget, type TemplateVariables } from './machine.js';
+import { PythonExpressionParser } from './expression.js';
+import { PythonLexer } from './lexer.js';
+import {
+  type InterpreterLimits,
+  InterpreterState,
+  type SharedInterpreterBudget,
+  type TemplateVariables,
+} from './machine.js';
 import { resolveTemplateImport } from './modules.js';
 import { TemplateParser } from './parser.js';
 import type { TemplateScratchSpace } from './scratch.js';
 import { parsePythonBlock } from './statement.js';
-import type { Expression } from './syntax.js';
-import { type CallArguments, Callable, type PyValue, type TemplateFileAccess, typeName } from './values.js';
+import type { PythonExpressionNode } from './syntax.js';
+import { type CallArguments, PyCallable, type PyValue, type TemplateFileAccess, typeName } from './values.js';
 
 export type { TemplateErrorKind, TemplateLocation } from './errors.js';
 export { TemplateError } from './errors.js';
@@ -33,9 +38,9 @@ export type { InterpreterLimits, TemplateVariables } from './machine.js';
 export { TemplateScratchSpace } from './scratch.js';
 export { str } from './text.js';
 export type { TemplateFileAccess } from './values.js';
-export { isBuiltin };
+export { isPythonBuiltin };
 
-export const DEFAULT_LIMITS: InterpreterLimits = {
+export const DEFAULT_INTERPRETER_LIMITS: InterpreterLimits = {
   stepsMax: 2_000_000,
   outputCharsMax: 2 * 1024 * 1024,
   valueUnitsMax: 1024 * 1024,
@@ -43,13 +48,13 @@ export const DEFAULT_LIMITS: InterpreterLimits = {
   callDepthMax: 100,
 };
 
-export interface CompileOptions {
+export interface TemplateCompileOptions {
   /** Which Python the template was written for; 3 unless the wrapper's profile says otherwise. */
   python?: 2 | 3;
 }
 
 /** Options for rendering a template. Omitted limits have their default values. */
-export interface RenderOptions extends Partial<InterpreterLimits> {
+export interface TemplateRenderOptions extends Partial<InterpreterLimits> {
   /** Answers file queries such as `os.path.exists`. */
   files?: TemplateFileAccess;
   /** Random numbers and temporary files, shared by all templates of a job. */
@@ -57,15 +62,15 @@ export interface RenderOptions extends Partial<InterpreterLimits> {
   /** Allowlist of the template sources that `#include source=` may render. */
   includes?: readonly string[];
   /** A step budget shared by several renderings. It applies in addition to `stepsMax`. */
-  effort?: SharedStepBudget | undefined;
+  effort?: SharedInterpreterBudget | undefined;
 }
 
-export interface Template {
+export interface CompiledTemplate {
   /**
    * Renders the template with the given variables.
    * @throws `TemplateError`
    */
-  render(names: TemplateVariables, options?: RenderOptions): string;
+  render(names: TemplateVariables, options?: TemplateRenderOptions): string;
 }
 
 export interface CompiledExpression {
@@ -73,14 +78,18 @@ export interface CompiledExpression {
    * Evaluates the expression with the given variables.
    * @throws `TemplateError`
    */
-  evaluate(names: TemplateVariables, options?: RenderOptions): PyValue;
+  evaluate(names: TemplateVariables, options?: TemplateRenderOptions): PyValue;
 }
 
 /**
  * Compiles a Cheetah template.
  * @throws `TemplateError`
  */
-export function compileTemplate(source: string, place: TemplateLocation, options: CompileOptions = {}): Template {
+export function compileTemplate(
+  source: string,
+  place: TemplateLocation,
+  options: TemplateCompileOptions = {},
+): CompiledTemplate {
   const python = options.python ?? 3;
   const run = withTemplateLocation(
     source,
@@ -102,12 +111,12 @@ export function compileTemplate(source: string, place: TemplateLocation, options
 }
 
 function compileProgram(source: string, python: 2 | 3): (machine: InterpreterState) => string {
-  const context = new ParseContext(python);
+  const context = new TemplateParseContext(python);
   const program = new TemplateParser(source, context).parse();
   // Skip unused imports, so that importing an unsupported module without using it is not an error.
   const read = program.imports.filter(({ name }) => context.uses(name));
   const modules = new Map(read.map((one): [string, PyValue] => [one.name, resolveTemplateImport(one)]));
-  const statements = new StatementCompiler(new ExpressionCompiler(python, modules), include);
+  const statements = new TemplateStatementCompiler(new PythonExpressionCompiler(python, modules), include);
   const main = statements.body(program.body);
   const functions = program.definitions.map((one) => ({ name: one.name, make: statements.method(one) }));
   return (machine) => {
@@ -155,14 +164,14 @@ function include(source: string, machine: InterpreterState): string {
 export function compileExpression(
   source: string,
   place: TemplateLocation,
-  options: CompileOptions = {},
+  options: TemplateCompileOptions = {},
 ): CompiledExpression {
   const python = options.python ?? 3;
   const run = withTemplateLocation(
     source,
     place,
     () => 0,
-    () => new ExpressionCompiler(python, new Map()).compile(parseExpression(source, python)),
+    () => new PythonExpressionCompiler(python, new Map()).compile(parseExpression(source, python)),
   );
   return {
     evaluate: (names, given = {}) => {
@@ -185,32 +194,39 @@ export function compileExpression(
   };
 }
 
-export interface CompiledModule {
+export interface CompiledPythonModule {
   /**
    * Runs the module and then calls one of its functions.
    * @throws `TemplateError`
    */
-  call(name: string, args: CallArguments, options?: RenderOptions): PyValue;
+  call(name: string, args: CallArguments, options?: TemplateRenderOptions): PyValue;
 }
 
 /**
  * Compiles a Python module. `provided` supplies the names that it imports from unsupported modules.
  * @throws `TemplateError`
  */
-export function compileModule(source: string, place: TemplateLocation, provided: TemplateVariables): CompiledModule {
+export function compileModule(
+  source: string,
+  place: TemplateLocation,
+  provided: TemplateVariables,
+): CompiledPythonModule {
   const { main, modules } = withTemplateLocation(
     source,
     place,
     () => 0,
     () => {
-      const context = new ParseContext(3);
+      const context = new TemplateParseContext(3);
       const { imports, nodes } = parsePythonBlock(source, { from: 0, to: source.length }, context);
       context.finish();
       const used = imports.filter(({ name }) => context.uses(name));
       const found = new Map(
         used.map((one) => [one.name, provided.get(one.member ?? '') ?? resolveTemplateImport(one)]),
       );
-      return { main: new StatementCompiler(new ExpressionCompiler(3, found)).body(nodes), modules: found };
+      return {
+        main: new TemplateStatementCompiler(new PythonExpressionCompiler(3, found)).body(nodes),
+        modules: found,
+      };
     },
   );
   return {
@@ -230,7 +246,7 @@ export function compileModule(source: string, place: TemplateLocation, provided:
           const frame = machine.frame();
           main(frame);
           const called = frame.locals.get(name);
-          if (!(called instanceof Callable)) throw typeError(`'${name}' is not a function`);
+          if (!(called instanceof PyCallable)) throw typeError(`'${name}' is not a function`);
           return called.call(args, machine);
         },
       );
@@ -242,11 +258,11 @@ export function compileModule(source: string, place: TemplateLocation, provided:
  * Parses a single Python expression.
  * @throws `InterpreterError`, which has no file or line
  */
-export function parseExpression(source: string, python: 2 | 3): Expression {
-  const lexer = new Lexer(source, 0, source.length, python);
-  const context = new ParseContext(python);
+export function parseExpression(source: string, python: 2 | 3): PythonExpressionNode {
+  const lexer = new PythonLexer(source, 0, source.length, python);
+  const context = new TemplateParseContext(python);
   lexer.enter();
-  const parsed = new ExpressionParser(lexer, context).parse();
+  const parsed = new PythonExpressionParser(lexer, context).parse();
   const rest = lexer.peek();
   if (rest.kind !== 'end') throw templateSyntaxError(`unexpected ${lexer.found()}`, rest.start);
   context.finish();
@@ -259,12 +275,12 @@ function limitsOf({
   valueUnitsMax,
   builtUnitsMax,
   callDepthMax,
-}: RenderOptions): InterpreterLimits {
+}: TemplateRenderOptions): InterpreterLimits {
   return {
-    stepsMax: stepsMax ?? DEFAULT_LIMITS.stepsMax,
-    outputCharsMax: outputCharsMax ?? DEFAULT_LIMITS.outputCharsMax,
-    valueUnitsMax: valueUnitsMax ?? DEFAULT_LIMITS.valueUnitsMax,
-    builtUnitsMax: builtUnitsMax ?? DEFAULT_LIMITS.builtUnitsMax,
-    callDepthMax: callDepthMax ?? DEFAULT_LIMITS.callDepthMax,
+    stepsMax: stepsMax ?? DEFAULT_INTERPRETER_LIMITS.stepsMax,
+    outputCharsMax: outputCharsMax ?? DEFAULT_INTERPRETER_LIMITS.outputCharsMax,
+    valueUnitsMax: valueUnitsMax ?? DEFAULT_INTERPRETER_LIMITS.valueUnitsMax,
+    builtUnitsMax: builtUnitsMax ?? DEFAULT_INTERPRETER_LIMITS.builtUnitsMax,
+    callDepthMax: callDepthMax ?? DEFAULT_INTERPRETER_LIMITS.callDepthMax,
   };
 }

@@ -2,17 +2,17 @@
 import { formatPythonFloat } from './decimal.js';
 import { interpreterLimitError, valueError } from './errors.js';
 import {
-  Callable,
-  Dict,
-  DictView,
-  Float,
   getObjectId,
+  PyCallable,
+  PyDict,
+  PyDictView,
+  PyFloat,
   PyIterator,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
 } from './values.js';
 
 const DEPTH_MAX = 100;
@@ -23,8 +23,8 @@ const CHARS_MAX = 4 * 1024 * 1024;
 export function str(value: PyValue, python: 2 | 3 = 3): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return String(value);
-  if (value instanceof TemplateObject) return value.text();
-  if (value instanceof Float) return formatPythonFloat(value.value, python === 2);
+  if (value instanceof TemplateHostObject) return value.text();
+  if (value instanceof PyFloat) return formatPythonFloat(value.value, python === 2);
   return repr(value);
 }
 
@@ -54,17 +54,17 @@ class Writer {
     if (typeof value === 'string') return quotePythonString(value);
     if (typeof value === 'boolean') return value ? 'True' : 'False';
     if (typeof value === 'number' || typeof value === 'bigint') return String(value);
-    if (value instanceof Float) return formatPythonFloat(value.value);
-    if (value instanceof Range) {
+    if (value instanceof PyFloat) return formatPythonFloat(value.value);
+    if (value instanceof PyRange) {
       const step = value.step === 1 ? '' : `, ${value.step}`;
       return `range(${value.start}, ${value.stop}${step})`;
     }
     if (value instanceof PyIterator) return `<${value.kind} object at 0x${address(value)}>`;
-    if (value instanceof Callable) {
+    if (value instanceof PyCallable) {
       return value.isType ? `<class '${value.name}'>` : `<function ${value.name} at 0x${address(value)}>`;
     }
-    if (value instanceof TemplateObject) return value.repr() ?? quotePythonString(value.text());
-    if (this.open.includes(value)) return value instanceof Dict ? '{...}' : Array.isArray(value) ? '[...]' : '(...)';
+    if (value instanceof TemplateHostObject) return value.repr() ?? quotePythonString(value.text());
+    if (this.open.includes(value)) return value instanceof PyDict ? '{...}' : Array.isArray(value) ? '[...]' : '(...)';
     if (depth > DEPTH_MAX) throw interpreterLimitError(`a value nested more than ${DEPTH_MAX} levels deep`);
     this.open.push(value);
     const text = this.container(value, depth + 1);
@@ -72,11 +72,12 @@ class Writer {
     return text;
   }
 
-  private container(value: PyValue[] | Tuple | Dict | PySet | DictView, depth: number): string {
+  private container(value: PyValue[] | PyTuple | PyDict | PySet | PyDictView, depth: number): string {
     const list = (items: Iterable<PyValue>) => Array.from(items, (item) => this.write(item, depth)).join(', ');
     if (Array.isArray(value)) return `[${list(value)}]`;
-    if (value instanceof Tuple) return value.items.length === 1 ? `(${list(value.items)},)` : `(${list(value.items)})`;
-    if (value instanceof DictView) return `dict_${value.kind}([${list(value.list())}])`;
+    if (value instanceof PyTuple)
+      return value.items.length === 1 ? `(${list(value.items)},)` : `(${list(value.items)})`;
+    if (value instanceof PyDictView) return `dict_${value.kind}([${list(value.list())}])`;
     if (value instanceof PySet) {
       const items = list(value.items.values());
       if (value.frozen) return items === '' ? 'frozenset()' : `frozenset({${items}})`;

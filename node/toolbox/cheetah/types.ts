@@ -2,7 +2,7 @@
 
 import { DICT_METHODS, updateDict } from './dict-methods.js';
 import { typeError, unsupportedConstructError, valueError } from './errors.js';
-import { EXCEPTIONS, isExceptionSubclass } from './exceptions.js';
+import { isExceptionSubclass, PYTHON_EXCEPTION_CLASSES } from './exceptions.js';
 import { expectPyInt, type PyMethodTable, unpackArguments } from './functions.js';
 import { collectIterable } from './iterate.js';
 import { LIST_METHODS } from './list-methods.js';
@@ -14,19 +14,19 @@ import { createTranslationTable, STRING_METHODS } from './string-methods.js';
 import { quotePythonString, str } from './text.js';
 import {
   type CallArguments,
-  Callable,
-  Dict,
   type EvaluationMeter,
-  Float,
   isSequence,
   isTruthy,
-  MEMORY_WEIGHT,
+  PY_VALUE_MEMORY_WEIGHTS,
+  PyCallable,
+  PyDict,
+  PyFloat,
+  PyRange,
   PySet,
+  PyTuple,
   type PyValue,
-  Range,
   sequenceItems,
-  TemplateObject,
-  Tuple,
+  TemplateHostObject,
   toJsNumber,
   toPlainValue,
   typeName,
@@ -39,12 +39,12 @@ function type(
   make: (args: CallArguments, meter: EvaluationMeter) => PyValue,
   methods: PyMethodTable<never> = NO_METHODS,
   more: (name: string) => PyValue | undefined = () => undefined,
-): Callable {
+): PyCallable {
   const counted = (args: CallArguments, meter: EvaluationMeter) => {
     meter.step();
     return make(args, meter);
   };
-  return new Callable(name, counted, true, (attribute) => more(attribute) ?? unboundMethod(name, methods, attribute));
+  return new PyCallable(name, counted, true, (attribute) => more(attribute) ?? unboundMethod(name, methods, attribute));
 }
 
 /** Defines a container type that is constructed from an iterable. */
@@ -52,7 +52,7 @@ function collection(
   name: string,
   make: (items: readonly PyValue[], meter: EvaluationMeter) => PyValue,
   methods: PyMethodTable<never> = NO_METHODS,
-): Callable {
+): PyCallable {
   return type(
     name,
     (args, meter) => {
@@ -67,7 +67,7 @@ function toInteger(args: CallArguments): PyValue {
   const [given = 0, radix] = unpackArguments('int', args, ['x', 'base'], 0);
   const value = toPlainValue(given, 0);
   if (radix === undefined) {
-    if (value instanceof Float) {
+    if (value instanceof PyFloat) {
       if (Number.isNaN(value.value)) throw valueError('cannot convert float NaN to integer');
       if (!Number.isFinite(value.value)) throw valueError('cannot convert float infinity to integer');
       return normalizePyInt(Math.trunc(value.value));
@@ -88,9 +88,9 @@ function toInteger(args: CallArguments): PyValue {
 
 function toFloat(args: CallArguments): PyValue {
   const [given = 0] = unpackArguments('float', args, ['x'], 0);
-  const value = toPlainValue(given, new Float(0));
+  const value = toPlainValue(given, new PyFloat(0));
   const number = toJsNumber(value);
-  if (number !== undefined) return new Float(Number(number));
+  if (number !== undefined) return new PyFloat(Number(number));
   if (typeof value !== 'string') {
     throw typeError(`float() argument must be a string or a real number, not '${typeName(value)}'`);
   }
@@ -106,13 +106,13 @@ function rangeOf({ positional, named }: CallArguments, meter: EvaluationMeter): 
   }
   const [first = 0, second = 0, step = 1] = positional.map((one) => expectPyInt(one, 'range()'));
   if (step === 0) throw valueError('range() arg 3 must not be zero');
-  const range = positional.length === 1 ? new Range(0, first, 1) : new Range(first, second, step);
+  const range = positional.length === 1 ? new PyRange(0, first, 1) : new PyRange(first, second, step);
   return meter.python === 2 ? [...collectIterable(range, meter)] : range;
 }
 
-function dictOf(kind: Dict['kind']): (args: CallArguments, meter: EvaluationMeter) => PyValue {
+function dictOf(kind: PyDict['kind']): (args: CallArguments, meter: EvaluationMeter) => PyValue {
   return (args, meter) => {
-    const dict = new Dict();
+    const dict = new PyDict();
     dict.kind = kind;
     if (kind === 'Counter') dict.missing = () => 0;
     updateDict(dict, args, meter);
@@ -121,14 +121,14 @@ function dictOf(kind: Dict['kind']): (args: CallArguments, meter: EvaluationMete
 }
 
 function setFrom(items: readonly PyValue[], meter: EvaluationMeter, frozen: boolean): PySet {
-  meter.size(items.length, MEMORY_WEIGHT.entry);
+  meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
   return new PySet(items, frozen);
 }
 
 function fromKeys({ positional: [keys = null, value = null] }: CallArguments, meter: EvaluationMeter): PyValue {
   const items = collectIterable(keys, meter);
-  meter.size(items.length, MEMORY_WEIGHT.entry);
-  return new Dict(items.map((key): [PyValue, PyValue] => [key, value]));
+  meter.size(items.length, PY_VALUE_MEMORY_WEIGHTS.entry);
+  return new PyDict(items.map((key): [PyValue, PyValue] => [key, value]));
 }
 
 export const STR_TYPE = type(
@@ -139,18 +139,18 @@ export const STR_TYPE = type(
       throw typeError('decoding str is not supported');
     if (value === undefined) return '';
     const text = str(value, meter.python);
-    meter.size(text.length, MEMORY_WEIGHT.character);
+    meter.size(text.length, PY_VALUE_MEMORY_WEIGHTS.character);
     return text;
   },
   STRING_METHODS,
   (name) =>
     name === 'maketrans'
-      ? new Callable('maketrans', ({ positional }) => createTranslationTable(positional))
+      ? new PyCallable('maketrans', ({ positional }) => createTranslationTable(positional))
       : undefined,
 );
 export const INT_TYPE = type('int', toInteger, NUMBER_METHODS);
 export const DICT_TYPE = type('dict', dictOf('dict'), DICT_METHODS, (name) =>
-  name === 'fromkeys' ? new Callable('fromkeys', fromKeys) : undefined,
+  name === 'fromkeys' ? new PyCallable('fromkeys', fromKeys) : undefined,
 );
 export const BASESTRING_TYPE = type('basestring', () => {
   throw typeError('The basestring type cannot be instantiated');
@@ -160,10 +160,10 @@ export const COUNTER_TYPE = type('Counter', dictOf('Counter'), DICT_METHODS);
 export const DEFAULT_DICT_TYPE = type(
   'defaultdict',
   ({ positional: [factory = null, ...positional], named }, meter) => {
-    const dict = new Dict();
+    const dict = new PyDict();
     dict.kind = 'defaultdict';
     if (factory !== null) {
-      if (!(factory instanceof Callable)) throw typeError('first argument must be callable or None');
+      if (!(factory instanceof PyCallable)) throw typeError('first argument must be callable or None');
       dict.missing = (inner) => factory.call({ positional: [], named: new Map() }, inner);
     }
     updateDict(dict, { positional, named }, meter);
@@ -172,7 +172,7 @@ export const DEFAULT_DICT_TYPE = type(
   DICT_METHODS,
 );
 
-export const PYTHON_TYPES: ReadonlyMap<string, Callable> = new Map(
+export const PYTHON_TYPES: ReadonlyMap<string, PyCallable> = new Map(
   [
     STR_TYPE,
     INT_TYPE,
@@ -183,7 +183,7 @@ export const PYTHON_TYPES: ReadonlyMap<string, Callable> = new Map(
     type('float', toFloat, NUMBER_METHODS),
     type('bool', (args) => isTruthy(unpackArguments('bool', args, ['x'], 0)[0] ?? false), NUMBER_METHODS),
     collection('list', (items) => [...items], LIST_METHODS),
-    collection('tuple', (items) => new Tuple([...items])),
+    collection('tuple', (items) => new PyTuple([...items])),
     collection('set', (items, meter) => setFrom(items, meter, false), SET_METHODS),
     collection('frozenset', (items, meter) => setFrom(items, meter, true), SET_METHODS),
     type('range', rangeOf),
@@ -195,7 +195,7 @@ const MAPPINGS = ['dict', 'OrderedDict', 'defaultdict', 'Counter'];
 const SIZED = [...SEQUENCES, ...MAPPINGS, 'set', 'frozenset', 'dict_keys', 'dict_values', 'dict_items'];
 
 /** The classes of `collections.abc`, each with the names of the types that are its instances. */
-export const ABSTRACT_TYPES: ReadonlyMap<Callable, readonly string[]> = new Map(
+export const PYTHON_ABSTRACT_BASE_CLASSES: ReadonlyMap<PyCallable, readonly string[]> = new Map(
   Object.entries({
     Mapping: MAPPINGS,
     MutableMapping: MAPPINGS,
@@ -213,12 +213,12 @@ export const ABSTRACT_TYPES: ReadonlyMap<Callable, readonly string[]> = new Map(
   }),
 );
 
-const others = new Map<string, Callable>();
+const others = new Map<string, PyCallable>();
 
 /** Implements `type(value)`, returning the same object for the same type. */
-export function typeOf(value: PyValue): Callable {
+export function typeOf(value: PyValue): PyCallable {
   const name = typeName(value);
-  const known = PYTHON_TYPES.get(name) ?? EXCEPTIONS.get(name) ?? others.get(name);
+  const known = PYTHON_TYPES.get(name) ?? PYTHON_EXCEPTION_CLASSES.get(name) ?? others.get(name);
   if (known) return known;
   const created = type(name, () => {
     throw unsupportedConstructError(`constructing a value of type ${name}`);
@@ -229,13 +229,15 @@ export function typeOf(value: PyValue): Callable {
 
 export function isInstance(value: PyValue, types: PyValue): boolean {
   if (isSequence(types)) return sequenceItems(types).some((one) => isInstance(value, one));
-  if (!(types instanceof Callable) || !types.isType) {
+  if (!(types instanceof PyCallable) || !types.isType) {
     throw typeError('isinstance() arg 2 must be a type, a tuple of types, or a union');
   }
-  if (types.name === 'object' || ABSTRACT_TYPES.get(types)?.includes(typeName(value))) return true;
+  if (types.name === 'object' || PYTHON_ABSTRACT_BASE_CLASSES.get(types)?.includes(typeName(value))) return true;
   if (types === BASESTRING_TYPE) return isInstance(value, STR_TYPE);
-  if (EXCEPTIONS.get(types.name) === types) return isExceptionSubclass(typeName(value), types.name);
-  if (value instanceof TemplateObject && value.is(types.name)) return true;
+  if (PYTHON_EXCEPTION_CLASSES.get(types.name) === types) return isExceptionSubclass(typeName(value), types.name);
+  if (value instanceof TemplateHostObject && value.is(types.name)) return true;
   const own = typeName(value);
-  return own === types.name || (own === 'bool' && types === INT_TYPE) || (value instanceof Dict && types === DICT_TYPE);
+  return (
+    own === types.name || (own === 'bool' && types === INT_TYPE) || (value instanceof PyDict && types === DICT_TYPE)
+  );
 }

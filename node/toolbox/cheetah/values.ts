@@ -1,7 +1,7 @@
 /**
  * The representation of Python values. Integers are numbers while safe, otherwise bigints. Floats have a class, because
  * `1` and `1.0` print differently. Dictionaries and sets use Maps, so no key can reach a prototype. Datasets and
- * parameters extend `TemplateObject`, which never exposes JavaScript properties.
+ * parameters extend `TemplateHostObject`, which never exposes JavaScript properties.
  */
 import { interpreterLimitError, typeError } from './errors.js';
 import type { TemplateScratchSpace } from './scratch.js';
@@ -12,29 +12,29 @@ export type PyValue =
   | number
   | bigint
   | string
-  | Float
+  | PyFloat
   | PyValue[]
-  | Tuple
-  | Dict
+  | PyTuple
+  | PyDict
   | PySet
-  | Range
+  | PyRange
   | PyIterator
-  | DictView
-  | Callable
-  | TemplateObject;
+  | PyDictView
+  | PyCallable
+  | TemplateHostObject;
 
-export class Float {
+export class PyFloat {
   constructor(readonly value: number) {}
 }
 
-export class Tuple {
+export class PyTuple {
   constructor(readonly items: readonly PyValue[]) {}
 }
 
 /** The internal Map key of a Python value. Equal values have equal keys. */
 export type PyHashKey = string | number | bigint | null | object;
 
-export class Dict {
+export class PyDict {
   readonly entries = new Map<PyHashKey, [key: PyValue, value: PyValue]>();
   /** Supplies the value of a missing key, for `defaultdict` and `Counter`. */
   missing: ((meter: EvaluationMeter) => PyValue) | undefined;
@@ -68,8 +68,8 @@ export class Dict {
   values(): PyValue[] {
     return Array.from(this.entries.values(), ([, value]) => value);
   }
-  items(): Tuple[] {
-    return Array.from(this.entries.values(), ([key, value]) => new Tuple([key, value]));
+  items(): PyTuple[] {
+    return Array.from(this.entries.values(), ([key, value]) => new PyTuple([key, value]));
   }
 }
 
@@ -91,7 +91,7 @@ export class PySet {
 }
 
 /** Python's lazy `range`. */
-export class Range {
+export class PyRange {
   readonly length: number;
   constructor(
     readonly start: number,
@@ -115,10 +115,10 @@ export class PyIterator {
 }
 
 /** A live, non-indexable view of a dictionary, as returned by `keys()`, `values()` and `items()` in Python 3. */
-export class DictView {
+export class PyDictView {
   constructor(
     readonly kind: 'keys' | 'values' | 'items',
-    readonly dict: Dict,
+    readonly dict: PyDict,
   ) {}
   list(): PyValue[] {
     return this.dict[this.kind]();
@@ -130,7 +130,7 @@ export type CallArguments = { positional: PyValue[]; named: Map<string, PyValue>
 /**
  * A Python function or type. A type (`isType`) can be passed to `isinstance` and is not auto-called in placeholders.
  */
-export class Callable {
+export class PyCallable {
   /** The Python type name of this callable, unless it is a type itself. */
   kind = 'function';
   constructor(
@@ -170,7 +170,7 @@ export interface EvaluationMeter {
 }
 
 /** Memory weights, relative to a list item, of a character, a set or dictionary entry, and a separate string. */
-export const MEMORY_WEIGHT = { character: 1 / 8, entry: 6, text: 4 } as const;
+export const PY_VALUE_MEMORY_WEIGHTS = { character: 1 / 8, entry: 6, text: 4 } as const;
 
 /** Charges one step per hundred characters for scanning a string. */
 export function chargeStringSteps(length: number, meter: EvaluationMeter): void {
@@ -181,7 +181,7 @@ export function chargeStringSteps(length: number, meter: EvaluationMeter): void 
  * Base class of the host objects exposed to templates, such as datasets and parameters. Subclasses define their text,
  * truthiness, attributes, items, iteration and plain value. By default an object is truthy and opaque.
  */
-export abstract class TemplateObject {
+export abstract class TemplateHostObject {
   abstract readonly typeName: string;
   abstract text(): string;
   /** Returns an attribute. If undefined, the interpreter tries the methods of the plain value. */
@@ -216,7 +216,7 @@ export abstract class TemplateObject {
 }
 
 /** Base class of the interpreter's own objects (exceptions, modules, matches), which do not unwrap to another value. */
-export abstract class PyObject extends TemplateObject {
+export abstract class PyObject extends TemplateHostObject {
   /** Returns the number by which objects of the same type are compared. */
   magnitude?(): number;
   /** The result of `this <operator> other`; undefined if there is no such operation. */
@@ -234,11 +234,11 @@ export abstract class PyObject extends TemplateObject {
   }
 }
 
-export function isSequence(value: PyValue): value is PyValue[] | Tuple {
-  return Array.isArray(value) || value instanceof Tuple;
+export function isSequence(value: PyValue): value is PyValue[] | PyTuple {
+  return Array.isArray(value) || value instanceof PyTuple;
 }
 
-export function sequenceItems(value: PyValue[] | Tuple): readonly PyValue[] {
+export function sequenceItems(value: PyValue[] | PyTuple): readonly PyValue[] {
   return Array.isArray(value) ? value : value.items;
 }
 
@@ -254,21 +254,21 @@ export function typeName(value: PyValue): string {
       return 'str';
     default:
   }
-  if (value instanceof Float) return 'float';
+  if (value instanceof PyFloat) return 'float';
   if (Array.isArray(value)) return 'list';
-  if (value instanceof Tuple) return 'tuple';
-  if (value instanceof Dict) return value.kind;
+  if (value instanceof PyTuple) return 'tuple';
+  if (value instanceof PyDict) return value.kind;
   if (value instanceof PySet) return value.frozen ? 'frozenset' : 'set';
-  if (value instanceof Range) return 'range';
+  if (value instanceof PyRange) return 'range';
   if (value instanceof PyIterator) return value.kind;
-  if (value instanceof DictView) return `dict_${value.kind}`;
-  if (value instanceof Callable) return value.isType ? 'type' : value.kind;
+  if (value instanceof PyDictView) return `dict_${value.kind}`;
+  if (value instanceof PyCallable) return value.isType ? 'type' : value.kind;
   return value.typeName;
 }
 
 /** Unwraps a host object, such as a parameter, to the plain value that operators work on. */
 export function toPlainValue(value: PyValue, other?: PyValue): PyValue {
-  return value instanceof TemplateObject ? value.plain(other) : value;
+  return value instanceof TemplateHostObject ? value.plain(other) : value;
 }
 
 export function isTruthy(value: PyValue): boolean {
@@ -284,13 +284,13 @@ export function isTruthy(value: PyValue): boolean {
       return value.length > 0;
     default:
   }
-  if (value instanceof Float) return value.value !== 0;
-  if (Array.isArray(value) || value instanceof Range) return value.length > 0;
-  if (value instanceof Tuple) return value.items.length > 0;
-  if (value instanceof Dict) return value.size > 0;
+  if (value instanceof PyFloat) return value.value !== 0;
+  if (Array.isArray(value) || value instanceof PyRange) return value.length > 0;
+  if (value instanceof PyTuple) return value.items.length > 0;
+  if (value instanceof PyDict) return value.size > 0;
   if (value instanceof PySet) return value.items.size > 0;
-  if (value instanceof DictView) return value.dict.size > 0;
-  if (value instanceof TemplateObject) return value.truth();
+  if (value instanceof PyDictView) return value.dict.size > 0;
+  if (value instanceof TemplateHostObject) return value.truth();
   return true;
 }
 
@@ -304,7 +304,7 @@ export function firstDefined(...values: (PyValue | undefined)[]): PyValue | unde
 export function toJsNumber(value: PyValue): number | bigint | undefined {
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   if (typeof value === 'boolean') return value ? 1 : 0;
-  return value instanceof Float ? value.value : undefined;
+  return value instanceof PyFloat ? value.value : undefined;
 }
 
 const identities = new WeakMap<object, number>();
@@ -334,9 +334,9 @@ export function toHashKey(given: PyValue, depth = 0): PyHashKey {
     if (typeof number === 'bigint' || Number.isSafeInteger(number) || !Number.isInteger(number)) return number;
     return BigInt(number);
   }
-  if (value instanceof Tuple || (value instanceof PySet && value.frozen)) {
+  if (value instanceof PyTuple || (value instanceof PySet && value.frozen)) {
     if (depth > KEY_DEPTH_MAX) throw interpreterLimitError(`a key nested more than ${KEY_DEPTH_MAX} levels deep`);
-    const items = value instanceof Tuple ? value.items : [...value.items.values()];
+    const items = value instanceof PyTuple ? value.items : [...value.items.values()];
     const parts = items.map((item) => {
       const key = toHashKey(item, depth + 1);
       return typeof key === 'object' && key !== null ? `o${getObjectId(key)}` : `${(typeof key)[0]}${String(key)}`;
@@ -344,9 +344,9 @@ export function toHashKey(given: PyValue, depth = 0): PyHashKey {
     if (value instanceof PySet) parts.sort();
     if (parts.reduce((sum, part) => sum + part.length, 0) > KEY_CHARS_MAX)
       throw interpreterLimitError('a key that is too large');
-    return `\u0000${value instanceof Tuple ? 't' : 'f'}${JSON.stringify(parts)}`;
+    return `\u0000${value instanceof PyTuple ? 't' : 'f'}${JSON.stringify(parts)}`;
   }
-  if (Array.isArray(value) || value instanceof Dict || value instanceof PySet) {
+  if (Array.isArray(value) || value instanceof PyDict || value instanceof PySet) {
     throw typeError(`unhashable type: '${typeName(value)}'`);
   }
   return value as object;

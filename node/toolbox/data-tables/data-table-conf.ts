@@ -15,7 +15,7 @@ import {
   type XmlElement,
 } from '../wrapper/wrapper-xml.js';
 
-export interface TableDefinition {
+export interface DataTableDefinition {
   name: string;
   /** Column indexes by name. */
   columns: ReadonlyMap<string, number>;
@@ -66,8 +66,8 @@ export function loadTableDefinitions(
   more: readonly string[],
   failed: (file: string, error: unknown) => void,
   adopted: readonly string[] = [],
-): Map<string, TableDefinition> {
-  const found = new Map<string, TableDefinition>();
+): Map<string, DataTableDefinition> {
+  const found = new Map<string, DataTableDefinition>();
   for (const [name, columns] of Object.entries(WELL_KNOWN)) {
     found.set(name, { ...plainTable(name, columns), files: [join(folder, `${name}.loc`)] });
   }
@@ -103,7 +103,7 @@ export function loadTableDefinitions(
   return found;
 }
 
-function plainTable(name: string, columns: readonly string[]): Omit<TableDefinition, 'files'> {
+function plainTable(name: string, columns: readonly string[]): Omit<DataTableDefinition, 'files'> {
   const places = new Map(columns.map((column, index) => [column, index]));
   return { name, columns: withName(places), comment: '#', separator: '\t', duplicates: true, empty: new Map() };
 }
@@ -124,7 +124,7 @@ function configurations(folder: string): string[] {
  * Parses a data table configuration file. Throws if it is unreadable or its root is not `<tables>`. An invalid table is
  * reported to `failed`, or thrown if there is no callback.
  */
-export function readDataTableConfig(file: string, failed?: (error: unknown) => void): TableDefinition[] {
+export function readDataTableConfig(file: string, failed?: (error: unknown) => void): DataTableDefinition[] {
   const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
     given.flatMap((one) => {
       try {

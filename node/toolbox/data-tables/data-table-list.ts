@@ -1,24 +1,24 @@
 /** Lists data tables and their rows for `galaxy-node data list`. */
 
 import { toolErrors } from '../errors.js';
-import type { ToolProblem } from '../problem.js';
+import type { ToolLoadProblem } from '../problem.js';
 import { createDataTables, type DataTables } from './data-tables.js';
 
-export interface ListedTables {
+export interface DataTablesListing {
   tables: { name: string; columns: string[]; rows: number; files: string[] }[];
-  problems: ToolProblem[];
+  problems: ToolLoadProblem[];
 }
 
-export interface ListedTable {
+export interface DataTableContents {
   name: string;
   columns: string[];
   files: string[];
   /** The table's rows, each keyed by column name. */
   rows: Record<string, string>[];
-  problems: ToolProblem[];
+  problems: ToolLoadProblem[];
 }
 
-export function listTables(folder: string, adopted?: readonly string[]): ListedTables {
+export function listDataTables(folder: string, adopted?: readonly string[]): DataTablesListing {
   const tables = createDataTables({ folder, adopted });
   const listed = tables.names().map((name) => ({
     name,
@@ -33,7 +33,7 @@ export function listTables(folder: string, adopted?: readonly string[]): ListedT
  * Returns the columns, files and rows of one data table.
  * @throws `toolbox/table-unknown`
  */
-export function listTable(folder: string, name: string, adopted?: readonly string[]): ListedTable {
+export function readDataTableContents(folder: string, name: string, adopted?: readonly string[]): DataTableContents {
   const tables = createDataTables({ folder, adopted });
   const table = tables.table(name);
   const definition = tables.definition(name);

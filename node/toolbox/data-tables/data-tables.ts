@@ -6,8 +6,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import { type ToolProblem, toToolProblem } from '../problem.js';
-import { loadTableDefinitions, type TableDefinition } from './data-table-conf.js';
+import { type ToolLoadProblem, toToolLoadProblem } from '../problem.js';
+import { type DataTableDefinition, loadTableDefinitions } from './data-table-conf.js';
 
 export interface DataTable {
   name: string;
@@ -22,9 +22,9 @@ export interface DataTables {
   /** Reads the rows of a file in `tool-data` directly, as legacy wrappers do. Undefined if the file does not exist. */
   file(name: string, separator: string): readonly (readonly string[])[] | undefined;
   names(): string[];
-  definition(name: string): TableDefinition | undefined;
+  definition(name: string): DataTableDefinition | undefined;
   /** Lists the invalid configurations and rows found in the tables accessed so far. */
-  problems(): ToolProblem[];
+  problems(): ToolLoadProblem[];
 }
 
 export interface DataTablesOptions {
@@ -47,7 +47,7 @@ interface ParsedLocFile {
   /** The serialised parsing settings (columns, separator, comment character, defaults) that the rows were read with. */
   shape: string;
   rows: string[][];
-  problems: ToolProblem[];
+  problems: ToolLoadProblem[];
 }
 
 export function createDataTables(options: DataTablesOptions): DataTables {
@@ -59,11 +59,11 @@ class FileTables implements DataTables {
   /** Cache of assembled tables, each with the definition and parsed files that it was built from. */
   private readonly tableCache = new Map<
     string,
-    { definition: TableDefinition; parts: ParsedLocFile[]; table: DataTable }
+    { definition: DataTableDefinition; parts: ParsedLocFile[]; table: DataTable }
   >();
-  private definitions: ReadonlyMap<string, TableDefinition> = new Map();
+  private definitions: ReadonlyMap<string, DataTableDefinition> = new Map();
   private stamp: string | undefined;
-  private configProblems: ToolProblem[] = [];
+  private configProblems: ToolLoadProblem[] = [];
 
   constructor(private readonly options: DataTablesOptions) {}
 
@@ -92,11 +92,11 @@ class FileTables implements DataTables {
     return [...this.loadDefinitions().keys()].sort();
   }
 
-  definition(name: string): TableDefinition | undefined {
+  definition(name: string): DataTableDefinition | undefined {
     return this.loadDefinitions().get(name);
   }
 
-  problems(): ToolProblem[] {
+  problems(): ToolLoadProblem[] {
     return [...this.configProblems, ...[...this.files.values()].flatMap(({ problems }) => problems)].slice(
       0,
       PROBLEMS_MAX,
@@ -104,13 +104,13 @@ class FileTables implements DataTables {
   }
 
   /** Returns the table definitions, reloading them if a configuration file or the folder has changed. */
-  private loadDefinitions(): ReadonlyMap<string, TableDefinition> {
+  private loadDefinitions(): ReadonlyMap<string, DataTableDefinition> {
     const { folder, configurations = [], adopted = [] } = this.options;
     const usual = ['tool_data_table_conf.xml', 'shed_tool_data_table_conf.xml'].map((name) => join(folder, name));
     const stamp = [folder, ...usual, ...configurations, ...adopted].map(getFileStamp).join('|');
     if (stamp !== this.stamp) {
       this.configProblems = [];
-      const failed = (file: string, error: unknown) => this.configProblems.push(toToolProblem(file, error));
+      const failed = (file: string, error: unknown) => this.configProblems.push(toToolLoadProblem(file, error));
       this.definitions = loadTableDefinitions(folder, configurations, failed, adopted);
       this.tableCache.clear();
       this.stamp = stamp;
@@ -118,7 +118,7 @@ class FileTables implements DataTables {
     return this.definitions;
   }
 
-  private read(file: string, definition: TableDefinition): ParsedLocFile {
+  private read(file: string, definition: DataTableDefinition): ParsedLocFile {
     const key = JSON.stringify([file, definition.name]);
     const stamp = getFileStamp(file);
     const { columns, separator, comment, empty } = definition;
@@ -141,13 +141,13 @@ function getFileStamp(file: string): string {
   }
 }
 
-function readRows(file: string, definition: TableDefinition): Pick<ParsedLocFile, 'rows' | 'problems'> {
+function readRows(file: string, definition: DataTableDefinition): Pick<ParsedLocFile, 'rows' | 'problems'> {
   const rows: string[][] = [];
-  const problems: ToolProblem[] = [];
+  const problems: ToolLoadProblem[] = [];
   const fault = (line: number | undefined, reason: string) => {
     if (problems.length < PROBLEMS_MAX) {
       problems.push(
-        toToolProblem(file, toolErrors('table-line', { file, line: line ?? 0, table: definition.name, reason })),
+        toToolLoadProblem(file, toolErrors('table-line', { file, line: line ?? 0, table: definition.name, reason })),
       );
     }
   };
@@ -182,7 +182,7 @@ function readRows(file: string, definition: TableDefinition): Pick<ParsedLocFile
   return { rows, problems };
 }
 
-function fillEmpty(fields: string[], { columns, empty }: TableDefinition): void {
+function fillEmpty(fields: string[], { columns, empty }: DataTableDefinition): void {
   for (const [column, value] of empty) {
     const index = columns.get(column);
     if (index !== undefined && fields[index] === '') fields[index] = value;

@@ -9,16 +9,16 @@ import { basename, dirname, join, parse } from 'node:path';
 import type { DataTable, DataTables } from './data-tables.js';
 
 export type DataTableRow = readonly string[];
-export type TableSource = Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
+export type DataTableLookup = Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
 
-export interface ReferenceDisk {
+export interface ReferenceDataFileSystem {
   /** Stats a path, following symlinks. Undefined if the path does not exist or access is denied. */
   stat(path: string): Promise<Stats | undefined>;
   list(folder: string): Promise<string[]>;
   hash(file: string, signal: AbortSignal): Promise<string>;
 }
 
-export interface TableRowFile {
+export interface DataTableRowFile {
   /** The index of the field that names the file. */
   column: number;
   path: string;
@@ -30,9 +30,9 @@ export interface TableRowFile {
 }
 
 /** Maximum number of files and folders listed for a data table row. The listing is repeated before every run. */
-export const TABLE_ROW_FILES_MAX = 20_000;
+export const DATA_TABLE_ROW_FILES_MAX = 20_000;
 /** Name prefix of the pseudo-table for a `.loc` file that a legacy wrapper reads directly. */
-export const FILE_TABLE_PREFIX = 'file:';
+export const LOC_FILE_TABLE_NAME_PREFIX = 'file:';
 /**
  * Tables whose rows name a single file, with its companion suffixes. Other adjacent indexes must not affect the digest.
  */
@@ -50,7 +50,7 @@ function ignoreAbsent(error: NodeJS.ErrnoException): undefined {
   if (!ABSENT.has(error.code ?? '')) throw error;
 }
 
-export const systemReferenceDisk: ReferenceDisk = {
+export const realReferenceDataFileSystem: ReferenceDataFileSystem = {
   stat: (path) => stat(path).catch(ignoreAbsent),
   list: async (folder) => (await readdir(folder).catch(ignoreAbsent)) ?? [],
   /** Web Crypto hashes in the thread pool but cannot stream, so the result is the hash of the chunks' hashes. */
@@ -69,9 +69,9 @@ export const systemReferenceDisk: ReferenceDisk = {
   },
 };
 
-export function findDataTable(tables: TableSource, name: string): DataTable | undefined {
-  if (!name.startsWith(FILE_TABLE_PREFIX)) return tables.table(name);
-  const rows = tables.file?.(name.slice(FILE_TABLE_PREFIX.length), '\t');
+export function findDataTable(tables: DataTableLookup, name: string): DataTable | undefined {
+  if (!name.startsWith(LOC_FILE_TABLE_NAME_PREFIX)) return tables.table(name);
+  const rows = tables.file?.(name.slice(LOC_FILE_TABLE_NAME_PREFIX.length), '\t');
   return rows && { name, columns: new Map(), rows };
 }
 
@@ -102,9 +102,9 @@ export function groupRowsByKey(table: DataTable): ReadonlyMap<string, readonly D
 export async function listTableRowFiles(
   table: DataTable,
   line: DataTableRow,
-  disk = systemReferenceDisk,
-): Promise<TableRowFile[] | undefined> {
-  const files: TableRowFile[] = [];
+  disk = realReferenceDataFileSystem,
+): Promise<DataTableRowFile[] | undefined> {
+  const files: DataTableRowFile[] = [];
   for (const [column, field] of line.entries()) {
     if (!/^\/+[^/]/.test(field)) continue;
     const roots = await rootsOf(table, column, field.replace(/\/$/, ''), disk);
@@ -118,7 +118,7 @@ export async function listTableRowFiles(
       const folder = `${stats.dev} ${stats.ino}`;
       if (!stats.isDirectory() || parents.includes(folder)) continue;
       const names = await disk.list(path);
-      if (entries.length + names.length > TABLE_ROW_FILES_MAX) return undefined;
+      if (entries.length + names.length > DATA_TABLE_ROW_FILES_MAX) return undefined;
       for (const name of names.sort()) {
         entries.push({ path: join(path, name), suffix: `${suffix}/${name}`, parents: [...parents, folder] });
       }
@@ -127,7 +127,7 @@ export async function listTableRowFiles(
   return files;
 }
 
-async function rootsOf(table: DataTable, column: number, path: string, disk: ReferenceDisk) {
+async function rootsOf(table: DataTable, column: number, path: string, disk: ReferenceDataFileSystem) {
   const itself = { path, suffix: '' };
   const stats = await disk.stat(path);
   const companions = stats?.isFile() && COMPANIONS.get(table.name);
@@ -166,10 +166,10 @@ export function getDigestedRowFields({ columns }: Pick<DataTable, 'columns'>, li
 /**
  * Computes the digest of all rows with one key. A path without files is hashed as text: it may exist only on a cluster.
  */
-export function contentDigest(
+export function computeReferenceDataDigest(
   table: Pick<DataTable, 'columns'>,
-  lines: readonly { line: DataTableRow; files: readonly TableRowFile[] }[],
-  hashOf: (file: TableRowFile) => string | undefined,
+  lines: readonly { line: DataTableRow; files: readonly DataTableRowFile[] }[],
+  hashOf: (file: DataTableRowFile) => string | undefined,
 ): string {
   const described = lines.map(({ line, files }) =>
     getDigestedRowFields(table, line).map((field, column) => {

@@ -9,9 +9,9 @@
 import {
   getShortNodeHash,
   hasProvisionalDigest,
-  LOCAL_DIGEST_PREFIX,
+  NODE_LOCAL_DIGEST_PREFIX,
   OVERSIZED_TREE_DIGEST_PREFIX,
-  type ReferenceDataEntry,
+  type RequiredDataTableRow,
 } from '../../../protocol/account/needs.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
@@ -24,39 +24,39 @@ import { NODE_NAMESPACE } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { DataTable } from './data-tables.js';
 import {
-  contentDigest,
+  computeReferenceDataDigest,
+  DATA_TABLE_ROW_FILES_MAX,
+  type DataTableLookup,
   type DataTableRow,
+  type DataTableRowFile,
   digestOfJson,
   findDataTable,
   getDigestedRowFields,
   groupRowsByKey,
   listTableRowFiles,
-  type ReferenceDisk,
-  systemReferenceDisk,
-  TABLE_ROW_FILES_MAX,
-  type TableRowFile,
-  type TableSource,
+  type ReferenceDataFileSystem,
+  realReferenceDataFileSystem,
 } from './line-files.js';
 import { getTableRowId } from './used-lines.js';
 
-export interface ReferenceDataDeps {
-  tables: TableSource;
+export interface ReferenceDataDigestsDeps {
+  tables: DataTableLookup;
   store: Pick<Store, 'getSync' | 'commit'>;
-  disk?: ReferenceDisk | undefined;
+  disk?: ReferenceDataFileSystem | undefined;
   clock: Clock;
   log: Logger;
 }
 
-export type ReferenceState = 'present' | 'missing' | 'different' | 'checking' | 'unreadable';
+export type ReferenceDataAvailability = 'present' | 'missing' | 'different' | 'checking' | 'unreadable';
 
 /** The result of the last scan of the files of one data table entry. */
 interface Listing {
-  reference: ReferenceDataEntry;
+  reference: RequiredDataTableRow;
   /** Digest of the rows' text, used to detect edits to the table. */
   text: string;
   local: string;
   content: string | undefined;
-  unhashed: TableRowFile[];
+  unhashed: DataTableRowFile[];
   /** Monotonic time after which the listing is stale. */
   staleAt: number;
 }
@@ -70,10 +70,10 @@ const RELIST_MS = 3000;
 const RELIST_MS_PER_FILE = 20;
 const RETRY_MS = 60_000;
 
-const stampOf = ({ size, mtimeMs, ctimeMs }: TableRowFile) => `${size} ${mtimeMs} ${ctimeMs} `;
-const bytesOf = (files: readonly TableRowFile[]) => files.reduce((sum, { size }) => sum + size, 0);
+const stampOf = ({ size, mtimeMs, ctimeMs }: DataTableRowFile) => `${size} ${mtimeMs} ${ctimeMs} `;
+const bytesOf = (files: readonly DataTableRowFile[]) => files.reduce((sum, { size }) => sum + size, 0);
 
-export class ReferenceData {
+export class ReferenceDataDigests {
   /** The short tag (`getShortNodeHash`) that identifies this node in digests. */
   readonly node: string;
   readonly changes = new Listeners();
@@ -89,15 +89,15 @@ export class ReferenceData {
   /** Separate hashing queues, so that small files do not wait behind a large index. */
   private readonly hashQueues = { small: new Semaphore(1), large: new Semaphore(1) };
   private readonly background: BackgroundTasks;
-  private readonly disk: ReferenceDisk;
+  private readonly disk: ReferenceDataFileSystem;
 
   constructor(
-    private readonly deps: ReferenceDataDeps,
+    private readonly deps: ReferenceDataDigestsDeps,
     private readonly options: { peerId: string },
   ) {
     this.background = new BackgroundTasks(deps);
     this.node = getShortNodeHash(options.peerId);
-    this.disk = deps.disk ?? systemReferenceDisk;
+    this.disk = deps.disk ?? realReferenceDataFileSystem;
   }
 
   stop(): Promise<void> {
@@ -107,7 +107,7 @@ export class ReferenceData {
   /**
    * Returns the availability of reference data from the cached listing, and starts any listing or hashing still needed.
    */
-  stateOf(reference: ReferenceDataEntry): ReferenceState {
+  stateOf(reference: RequiredDataTableRow): ReferenceDataAvailability {
     const { digest } = reference;
     if (this.linesOf(reference) === undefined) return 'missing';
     if (digest === undefined) return 'present';
@@ -116,7 +116,7 @@ export class ReferenceData {
     if (this.hasFailed(reference)) return 'unreadable';
     if (known === undefined || this.deps.clock.monotonic() > known.staleAt) void this.list(reference);
     if (known === undefined) return 'checking';
-    if (known.unhashed.length === 0 || digest.startsWith(LOCAL_DIGEST_PREFIX)) return 'different';
+    if (known.unhashed.length === 0 || digest.startsWith(NODE_LOCAL_DIGEST_PREFIX)) return 'different';
     void this.hash(reference);
     return 'checking';
   }
@@ -124,7 +124,7 @@ export class ReferenceData {
   /**
    * Lists the files again, so that `stateOf` is up to date. Discards the cached listing if the disk does not respond.
    */
-  async verify(reference: ReferenceDataEntry): Promise<void> {
+  async verify(reference: RequiredDataTableRow): Promise<void> {
     if (!(await this.finishesWithin(this.list(reference), LIST_WAIT_MS)))
       this.listings.delete(getTableRowId(reference));
   }
@@ -134,11 +134,11 @@ export class ReferenceData {
    * quickly, otherwise the local one.
    * @throws `toolbox/reference-unreadable`
    */
-  pin(lines: readonly ReferenceDataEntry[]): Promise<ReferenceDataEntry[]> {
+  pin(lines: readonly RequiredDataTableRow[]): Promise<RequiredDataTableRow[]> {
     return Promise.all(lines.filter((line) => this.linesOf(line)).map((line) => this.identify(line)));
   }
 
-  private async identify(reference: ReferenceDataEntry): Promise<ReferenceDataEntry> {
+  private async identify(reference: RequiredDataTableRow): Promise<RequiredDataTableRow> {
     await this.verify(reference);
     const unhashed = this.current(reference)?.unhashed ?? [];
     if (unhashed.length > 0) {
@@ -155,7 +155,7 @@ export class ReferenceData {
    * Waits for hashing and returns the content digest. Undefined if the data is missing, unreadable or has too many
    * files.
    */
-  async digestOf(reference: ReferenceDataEntry): Promise<string | undefined> {
+  async digestOf(reference: RequiredDataTableRow): Promise<string | undefined> {
     await this.verify(reference);
     await this.hash(reference);
     return this.current(reference)?.content;
@@ -165,7 +165,7 @@ export class ReferenceData {
    * Replaces this node's provisional local digest with the content digest of the same files. Other references are
    * unchanged.
    */
-  async complete<T extends ReferenceDataEntry>(reference: T, signal: AbortSignal): Promise<T> {
+  async complete<T extends RequiredDataTableRow>(reference: T, signal: AbortSignal): Promise<T> {
     if (!hasProvisionalDigest(reference)) return reference;
     const matching = () => (this.current(reference)?.local === reference.digest ? this.current(reference) : undefined);
     this.digestsLeft += 1;
@@ -180,7 +180,7 @@ export class ReferenceData {
   }
 
   /** Returns the content digest for a provisional local digest. If it is not yet known, starts computing it. */
-  contentFor(reference: ReferenceDataEntry): string | undefined {
+  contentFor(reference: RequiredDataTableRow): string | undefined {
     if (this.stateOf(reference) !== 'present') return undefined;
     void this.hash(reference);
     return this.current(reference)?.content;
@@ -189,7 +189,7 @@ export class ReferenceData {
   /**
    * Hashes reference data in advance, unless that would read more than `bytesMax`. Returns the number of bytes read.
    */
-  async survey(reference: ReferenceDataEntry, bytesMax: number): Promise<number> {
+  async survey(reference: RequiredDataTableRow, bytesMax: number): Promise<number> {
     if (this.current(reference) !== undefined || this.hasFailed(reference)) return 0;
     await this.verify(reference);
     const bytes = bytesOf(this.current(reference)?.unhashed ?? []);
@@ -199,8 +199,8 @@ export class ReferenceData {
   }
 
   /** Lists this node's reference data once for each digest that it is known to match. */
-  identified(): ReferenceDataEntry[] {
-    const found: ReferenceDataEntry[] = [];
+  identified(): RequiredDataTableRow[] {
+    const found: RequiredDataTableRow[] = [];
     const tables = new Map<string, DataTable | undefined>();
     for (const [id, { reference, text, local, content }] of this.listings) {
       const table = tables.get(reference.table) ?? findDataTable(this.deps.tables, reference.table);
@@ -214,23 +214,23 @@ export class ReferenceData {
   private linesOf({
     table: name,
     key,
-  }: ReferenceDataEntry): { table: DataTable; lines: readonly DataTableRow[] } | undefined {
+  }: RequiredDataTableRow): { table: DataTable; lines: readonly DataTableRow[] } | undefined {
     const table = findDataTable(this.deps.tables, name);
     const lines = table && groupRowsByKey(table).get(key);
     return lines && { table, lines };
   }
 
-  private current(reference: ReferenceDataEntry): Listing | undefined {
+  private current(reference: RequiredDataTableRow): Listing | undefined {
     const known = this.listings.get(getTableRowId(reference));
     return known && known.text === digestOfJson(this.linesOf(reference)?.lines ?? []) ? known : undefined;
   }
 
-  private hasFailed(reference: ReferenceDataEntry): boolean {
+  private hasFailed(reference: RequiredDataTableRow): boolean {
     const failedAt = this.failedAt.get(getTableRowId(reference));
     return failedAt !== undefined && this.deps.clock.monotonic() - failedAt < RETRY_MS;
   }
 
-  private list(reference: ReferenceDataEntry): Promise<void> {
+  private list(reference: RequiredDataTableRow): Promise<void> {
     const id = getTableRowId(reference);
     return this.runDeduplicated(this.listing, reference, async () => {
       const before = this.listings.get(id);
@@ -245,11 +245,11 @@ export class ReferenceData {
     });
   }
 
-  private async read(reference: ReferenceDataEntry): Promise<Listing | undefined> {
+  private async read(reference: RequiredDataTableRow): Promise<Listing | undefined> {
     const found = this.linesOf(reference);
     if (found === undefined) return undefined;
     const { table, lines } = found;
-    const listed: { line: DataTableRow; files: TableRowFile[] }[] = [];
+    const listed: { line: DataTableRow; files: DataTableRowFile[] }[] = [];
     for (const line of lines) {
       const files = await listTableRowFiles(table, line, this.disk);
       if (files) listed.push({ line, files });
@@ -264,23 +264,25 @@ export class ReferenceData {
     return {
       reference: { table: reference.table, key: reference.key },
       text: digestOfJson(lines),
-      local: isComplete ? `${LOCAL_DIGEST_PREFIX}${local}@${this.node}` : OVERSIZED_TREE_DIGEST_PREFIX + local,
+      local: isComplete ? `${NODE_LOCAL_DIGEST_PREFIX}${local}@${this.node}` : OVERSIZED_TREE_DIGEST_PREFIX + local,
       content:
-        isComplete && unhashed.length === 0 ? contentDigest(table, listed, (file) => hashes.get(file)) : undefined,
+        isComplete && unhashed.length === 0
+          ? computeReferenceDataDigest(table, listed, (file) => hashes.get(file))
+          : undefined,
       unhashed,
       staleAt:
         this.deps.clock.monotonic() +
         RELIST_MS +
-        RELIST_MS_PER_FILE * (isComplete ? files.length : TABLE_ROW_FILES_MAX),
+        RELIST_MS_PER_FILE * (isComplete ? files.length : DATA_TABLE_ROW_FILES_MAX),
     };
   }
 
-  private storedHash(file: TableRowFile): string | undefined {
+  private storedHash(file: DataTableRowFile): string | undefined {
     const stored = Buffer.from(this.deps.store.getSync(NODE_NAMESPACE.referenceHashes, file.path) ?? []).toString();
     return stored.startsWith(stampOf(file)) ? stored.slice(stampOf(file).length) : undefined;
   }
 
-  private async hash(reference: ReferenceDataEntry): Promise<void> {
+  private async hash(reference: RequiredDataTableRow): Promise<void> {
     const files = this.current(reference)?.unhashed ?? [];
     if (files.length === 0 || this.hasFailed(reference)) return;
     await this.runDeduplicated(this.hashing, reference, async (signal) => {
@@ -298,10 +300,13 @@ export class ReferenceData {
     });
   }
 
-  /** Runs `work` once for all concurrent callers. The promise never rejects: a failure makes the data unreadable for a while. */
+  /**
+   * Runs `work` once for all concurrent callers. The promise never rejects: a failure makes the data unreadable for a
+   * while.
+   */
   private runDeduplicated(
     running: Map<string, Promise<void>>,
-    reference: ReferenceDataEntry,
+    reference: RequiredDataTableRow,
     work: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     const id = getTableRowId(reference);

@@ -4,7 +4,7 @@
  */
 import { basename, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import { readDataTableConfig, type TableDefinition } from './data-table-conf.js';
+import { type DataTableDefinition, readDataTableConfig } from './data-table-conf.js';
 import { createDataTables } from './data-tables.js';
 
 export const SAMPLE_TABLE_CONFIG_NAME = 'tool_data_table_conf.xml.sample';
@@ -13,26 +13,26 @@ export const SAMPLE_TABLE_CONFIG_NAME = 'tool_data_table_conf.xml.sample';
  * Defines the samples' missing tables in a configuration file named after `repository`, and returns their names.
  * `folder` is `tool-data` and must exist.
  */
-export function defineSampleTables(
+export function defineDataTablesFromSampleConfigs(
   samples: readonly string[],
   folder: string,
   repository: string,
   adopted?: readonly string[],
 ): string[] {
   const tables = samples.flatMap((sample) => readDataTableConfig(sample));
-  return defineTables(tables, folder, repository, adopted);
+  return defineMissingDataTables(tables, folder, repository, adopted);
 }
 
-/** Like `defineSampleTables`, but takes parsed definitions. */
-export function defineTables(
-  tables: readonly TableDefinition[],
+/** Like `defineDataTablesFromSampleConfigs`, but takes parsed definitions. */
+export function defineMissingDataTables(
+  tables: readonly DataTableDefinition[],
   folder: string,
   repository: string,
   adopted?: readonly string[],
 ): string[] {
   const file = `${repository}_tool_data_table_conf.xml`;
   const known = new Set(createDataTables({ folder, adopted }).names());
-  const added = new Map<string, TableDefinition>();
+  const added = new Map<string, DataTableDefinition>();
   for (const table of tables) if (!known.has(table.name)) added.set(table.name, table);
   if (added.size === 0) return [];
   // Retain the tables of earlier revisions of the repository: they may contain rows.
@@ -41,7 +41,7 @@ export function defineTables(
   return [...added.keys()];
 }
 
-function existing(file: string): TableDefinition[] {
+function existing(file: string): DataTableDefinition[] {
   try {
     return readDataTableConfig(file);
   } catch (error) {
@@ -50,7 +50,7 @@ function existing(file: string): TableDefinition[] {
   }
 }
 
-function tableXml({ name, columns, comment, separator, duplicates, empty, files }: TableDefinition): string {
+function tableXml({ name, columns, comment, separator, duplicates, empty, files }: DataTableDefinition): string {
   const listed = [...columns].map(([column, index]) => {
     const otherwise = empty.get(column);
     const more = otherwise === undefined ? '' : ` empty_field_value="${escaped(otherwise)}"`;

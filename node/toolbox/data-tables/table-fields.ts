@@ -8,10 +8,10 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { toolErrors } from '../errors.js';
-import { HERE_VARIABLE_PATTERN, type TableDefinition } from './data-table-conf.js';
+import { type DataTableDefinition, HERE_VARIABLE_PATTERN } from './data-table-conf.js';
 import type { DataTable, DataTables } from './data-tables.js';
 
-export interface TableRowDetails {
+export interface DataTableRowDetails {
   /** The row's values by column name. */
   fields: Record<string, string>;
   /** The folder that contains the row's files. Undefined if the row has no absolute path. */
@@ -33,7 +33,7 @@ export function columnNames(table: Pick<DataTable, 'columns'>): string[] {
 }
 
 /** Returns the row with the given value and its files, or undefined if there is none. */
-export async function getTableRowDetails(table: DataTable, value: string): Promise<TableRowDetails | undefined> {
+export async function getTableRowDetails(table: DataTable, value: string): Promise<DataTableRowDetails | undefined> {
   const place = table.columns.get('value') ?? 0;
   const row = table.rows.find((fields) => fields[place] === value);
   if (row === undefined) return undefined;
@@ -46,7 +46,7 @@ export async function getTableRowDetails(table: DataTable, value: string): Promi
 }
 
 /** Lists the files in a folder or, for an index prefix, the files whose names begin with it. */
-async function filesOf(path: string | undefined): Promise<Pick<TableRowDetails, 'folder' | 'files'>> {
+async function filesOf(path: string | undefined): Promise<Pick<DataTableRowDetails, 'folder' | 'files'>> {
   if (path === undefined || !isAbsolute(path)) return { folder: undefined, files: new Map() };
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const folder = isFolder ? path : dirname(path);
@@ -73,7 +73,7 @@ export function removeDataTableRow(tables: DataTables, name: string, fields: rea
   for (const file of definition.files) removeRowFromFile(file, definition, fields);
 }
 
-function removeRowFromFile(file: string, { separator, comment }: TableDefinition, fields: readonly string[]): void {
+function removeRowFromFile(file: string, { separator, comment }: DataTableDefinition, fields: readonly string[]): void {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return;
   const lines = readFileSync(file, 'utf8').split('\n');
   const expanded = (field: string) => field.replace(HERE_VARIABLE_PATTERN, () => dirname(file));

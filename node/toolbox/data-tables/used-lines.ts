@@ -1,10 +1,16 @@
 /** Finds the data table rows that a tool reads with the given parameters. No I/O. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { ReferenceDataEntry } from '../../../protocol/account/needs.js';
-import { asLoadedTool, type LoadedParameter } from '../loaded.js';
+import type { RequiredDataTableRow } from '../../../protocol/account/needs.js';
+import { asLoadedTool, type LoadedToolParameter } from '../loaded.js';
 import { mapToolState } from '../parameters/state-map.js';
 import type { Tool } from '../tool.js';
-import { FILE_TABLE_PREFIX, findDataTable, getTableRowKey, groupRowsByKey, type TableSource } from './line-files.js';
+import {
+  type DataTableLookup,
+  findDataTable,
+  getTableRowKey,
+  groupRowsByKey,
+  LOC_FILE_TABLE_NAME_PREFIX,
+} from './line-files.js';
 
 interface TableUse {
   /** The tables that parameters choose from. */
@@ -23,7 +29,7 @@ function tableUse(tool: Tool): TableUse {
   let use = uses.get(tool);
   if (use === undefined) {
     const { inputs = [], templateText = '' } = asLoadedTool(tool);
-    const within = (one: LoadedParameter): LoadedParameter[] => {
+    const within = (one: LoadedToolParameter): LoadedToolParameter[] => {
       const inner = [one.test ?? [], one.inputs ?? [], ...(one.cases ?? []).map((branch) => branch.inputs)].flat();
       return [one, ...inner.flatMap(within)];
     };
@@ -39,9 +45,9 @@ function tableUse(tool: Tool): TableUse {
   return use;
 }
 
-export function getSelectTableName({ type, dynamic }: LoadedParameter): string | undefined {
+export function getSelectTableName({ type, dynamic }: LoadedToolParameter): string | undefined {
   const source = type === 'select' ? dynamic?.source : undefined;
-  if (source?.kind === 'file' && dynamic?.separator === '\t') return FILE_TABLE_PREFIX + source.file;
+  if (source?.kind === 'file' && dynamic?.separator === '\t') return LOC_FILE_TABLE_NAME_PREFIX + source.file;
   return source?.kind === 'table' ? source.table : undefined;
 }
 
@@ -56,9 +62,9 @@ export function hasTemplateTableLookups(tool: Tool): boolean {
 }
 
 /** Returns the data table rows selected by the parameters, including rows missing from `tables`. */
-export function getSelectedTableRows(tool: Tool, state: JsonObject, tables: TableSource): ReferenceDataEntry[] {
+export function getSelectedTableRows(tool: Tool, state: JsonObject, tables: DataTableLookup): RequiredDataTableRow[] {
   if (tableUse(tool).selected.size === 0) return [];
-  const found: ReferenceDataEntry[][] = [];
+  const found: RequiredDataTableRow[][] = [];
   mapToolState(
     asLoadedTool(tool).inputs,
     state,
@@ -68,10 +74,10 @@ export function getSelectedTableRows(tool: Tool, state: JsonObject, tables: Tabl
 }
 
 export function getRowsForSelectValue(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   selection: JsonValue,
-  tables: TableSource,
-): ReferenceDataEntry[] {
+  tables: DataTableLookup,
+): RequiredDataTableRow[] {
   const { dynamic, options = [] } = parameter;
   const name = getSelectTableName(parameter);
   if (name === undefined || dynamic === undefined) return [];
@@ -95,8 +101,8 @@ export function predictTemplateTableRows(
   tool: Tool,
   state: JsonObject,
   builds: readonly string[],
-  tables: TableSource,
-): ReferenceDataEntry[] {
+  tables: DataTableLookup,
+): RequiredDataTableRow[] {
   const { selected, literals, readsLengths } = tableUse(tool);
   const found = readsLengths ? findMatchingTableRows(tables, BUILDS_TABLE, builds) : [];
   if (literals === undefined) return found;
@@ -113,10 +119,10 @@ export function predictTemplateTableRows(
 
 /** Returns the table rows whose key or dbkey is one of `words`. */
 export function findMatchingTableRows(
-  tables: TableSource,
+  tables: DataTableLookup,
   name: string,
   words: readonly string[],
-): ReferenceDataEntry[] {
+): RequiredDataTableRow[] {
   const table = findDataTable(tables, name);
   if (table === undefined) return [];
   const wanted = new Set(words.filter((word) => word !== '' && word !== '?'));
@@ -128,7 +134,7 @@ export function findMatchingTableRows(
 }
 
 /** Returns the genome builds of the given data table rows. */
-export function getRowGenomeBuilds(tables: TableSource, lines: readonly ReferenceDataEntry[]): string[] {
+export function getRowGenomeBuilds(tables: DataTableLookup, lines: readonly RequiredDataTableRow[]): string[] {
   return lines.flatMap(({ table: name, key }) => {
     const table = findDataTable(tables, name);
     const column = table?.columns.get('dbkey');
@@ -142,18 +148,18 @@ export function collectJsonStrings(value: JsonValue | undefined): string[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(collectJsonStrings) : [];
 }
 
-export const getTableRowId = ({ table, key }: ReferenceDataEntry) => `${table}\0${key}`;
+export const getTableRowId = ({ table, key }: RequiredDataTableRow) => `${table}\0${key}`;
 
-export function dedupeTableRows(lines: readonly ReferenceDataEntry[]): ReferenceDataEntry[] {
+export function dedupeTableRows(lines: readonly RequiredDataTableRow[]): RequiredDataTableRow[] {
   return [...new Map(lines.map((line) => [getTableRowId(line), line])).values()];
 }
 
 /** Returns a view of `tables` restricted to the given rows. `others` controls the tables that contain none of them. */
 export function restrictTablesToRows(
-  tables: TableSource,
-  lines: readonly ReferenceDataEntry[],
+  tables: DataTableLookup,
+  lines: readonly RequiredDataTableRow[],
   others: 'kept' | 'emptied',
-): TableSource {
+): DataTableLookup {
   const keeps = (name: string) => {
     const keys = new Set(lines.flatMap(({ table, key }) => (table === name ? [key] : [])));
     return (key = '') => keys.has(key) || (keys.size === 0 && others === 'kept');
@@ -164,7 +170,7 @@ export function restrictTablesToRows(
       return table && { ...table, rows: table.rows.filter((line) => isKept(getTableRowKey(table, line))) };
     },
     file(name, separator) {
-      const isKept = keeps(FILE_TABLE_PREFIX + name);
+      const isKept = keeps(LOC_FILE_TABLE_NAME_PREFIX + name);
       return tables.file?.(name, separator)?.filter(([key]) => isKept(key));
     },
   };

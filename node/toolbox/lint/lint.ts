@@ -11,13 +11,18 @@ import { parseInputs } from '../parameters/parameter-xml.js';
 import type { WrapperWarning } from '../problem.js';
 import { getToolContainers } from '../requirements/requirements.js';
 import { checkExpressions } from '../user-tool/command.js';
-import type { Isolate } from '../user-tool/evaluation.js';
-import { ThreadIsolate } from '../user-tool/isolate.js';
+import type { JavaScriptIsolate } from '../user-tool/evaluation.js';
+import { WorkerJsIsolate } from '../user-tool/isolate.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
 import { parseConfigFiles, parseEnvironment } from '../wrapper/environment-xml.js';
-import { resolveProfileRules } from '../wrapper/profile.js';
+import { resolveToolProfileBehaviour } from '../wrapper/profile.js';
 import { compileElementTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
-import { createHashedSourceFile, getImportRootFolder, type SourceFile, SourceFileCache } from '../wrapper/sources.js';
+import {
+  createHashedSourceFile,
+  getMacroImportRootFolder,
+  SourceFileCache,
+  type WrapperSourceFile,
+} from '../wrapper/sources.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import { readTool } from '../wrapper/wrapper.js';
 import { expandWrapper, isYaml } from '../wrapper/wrapper-file.js';
@@ -31,7 +36,7 @@ export type { LintFinding, LintLevel } from './finding.js';
 /** Lints an XML wrapper or a YAML user tool. Rejects if the file cannot be read. */
 export async function lintFile(
   file: string,
-  isolate: Isolate = new ThreadIsolate({ clock: systemClock }),
+  isolate: JavaScriptIsolate = new WorkerJsIsolate({ clock: systemClock }),
 ): Promise<LintFinding[]> {
   if (isYaml(file)) return lintUserTool(await readFile(file, 'utf8'), file, isolate);
   return lintWrapper(await readFile(file), file);
@@ -40,10 +45,10 @@ export async function lintFile(
 /** Lints wrapper source, resolving imports relative to `file`. Invalid content produces findings, never a rejection. */
 export async function lintWrapper(source: string | Uint8Array, file: string): Promise<LintFinding[]> {
   const findings = new LintFindingCollector();
-  const wrapper: SourceFile = createHashedSourceFile(file, Buffer.from(source));
+  const wrapper: WrapperSourceFile = createHashedSourceFile(file, Buffer.from(source));
   let root: XmlElement;
   try {
-    const expanded = await expandWrapper(wrapper, getImportRootFolder(file, 'file'), new SourceFileCache());
+    const expanded = await expandWrapper(wrapper, getMacroImportRootFolder(file, 'file'), new SourceFileCache());
     root = expanded.root;
     if (root.name !== 'tool') {
       findings.add('error', 'no-tool', root, `the root element is <${root.name}>`, 'Use <tool> as the root element.');
@@ -68,7 +73,7 @@ export async function lintWrapper(source: string | Uint8Array, file: string): Pr
 }
 
 /** Lints a GalaxyUserTool. Returns its first error or, if it is valid, its warnings. */
-async function lintUserTool(text: string, file: string, isolate: Isolate): Promise<LintFinding[]> {
+async function lintUserTool(text: string, file: string, isolate: JavaScriptIsolate): Promise<LintFinding[]> {
   const findings = new LintFindingCollector();
   const top = { file, line: 1 };
   if (!looksLikeUserTool(text)) {
@@ -111,7 +116,7 @@ async function lintUserTool(text: string, file: string, isolate: Isolate): Promi
 /** Returns the templates' Python version. Falls back to 3 for an invalid profile, which is reported separately. */
 function getPythonVersion(root: XmlElement): 2 | 3 {
   try {
-    return resolveProfileRules(root.attributes.profile, root.attributes.python_template_version, root).python;
+    return resolveToolProfileBehaviour(root.attributes.profile, root.attributes.python_template_version, root).python;
   } catch {
     return 3;
   }

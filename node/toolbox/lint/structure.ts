@@ -1,6 +1,11 @@
 /** Lints a wrapper for unknown or missing elements and attributes. */
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
-import { compareProfiles, NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../wrapper/profile.js';
+import {
+  compareToolProfileVersions,
+  NEWEST_TOOL_PROFILE,
+  OLDEST_TOOL_PROFILE,
+  TOOL_PROFILE_CHANGES,
+} from '../wrapper/profile.js';
 import { childElement, childElements, elementText, isElement, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { LintFindingCollector } from './finding.js';
 import { TEST_ASSERTION_NAMES, WRAPPER_ELEMENT_SCHEMAS } from './schema.js';
@@ -112,23 +117,25 @@ function lintHead(root: XmlElement, findings: LintFindingCollector): void {
 
 /** Whether a wrapper's profile is valid and older than `since`. */
 function isOlder(profile: string | undefined, since: string): boolean {
-  const written = profile?.trim() || OLDEST_PROFILE;
-  return /^\d+(?:\.\d+)+$/.test(written) && compareProfiles(written, since) < 0;
+  const written = profile?.trim() || OLDEST_TOOL_PROFILE;
+  return /^\d+(?:\.\d+)+$/.test(written) && compareToolProfileVersions(written, since) < 0;
 }
 
 function lintProfile(root: XmlElement, profile: string | undefined, findings: LintFindingCollector): void {
-  const written = profile ?? OLDEST_PROFILE;
+  const written = profile ?? OLDEST_TOOL_PROFILE;
   if (!/^\d+(?:\.\d+)+$/.test(written)) return;
-  if (compareProfiles(written, RECENT_PROFILE) >= 0) return;
-  const since = PROFILE_CHANGES.filter(
-    (change) => compareProfiles(written, change.since) < 0 && compareProfiles(change.since, RECENT_PROFILE) <= 0,
+  if (compareToolProfileVersions(written, RECENT_PROFILE) >= 0) return;
+  const since = TOOL_PROFILE_CHANGES.filter(
+    (change) =>
+      compareToolProfileVersions(written, change.since) < 0 &&
+      compareToolProfileVersions(change.since, RECENT_PROFILE) <= 0,
   );
   findings.add(
     'info',
     'old-profile',
     root,
     `${profile === undefined ? 'no profile is set, so it defaults to' : 'the profile is'} ${written}`,
-    `Changes in later profiles: ${since.map(({ what }) => what).join('; ')}. Set profile="${RECENT_PROFILE}" or later, up to ${NEWEST_PROFILE}.`,
+    `Changes in later profiles: ${since.map(({ what }) => what).join('; ')}. Set profile="${RECENT_PROFILE}" or later, up to ${NEWEST_TOOL_PROFILE}.`,
   );
 }
 

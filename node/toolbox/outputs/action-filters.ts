@@ -1,29 +1,34 @@
 /** The `<filter>` elements of an output action. Each turns the rows of an `<option>` into other rows. */
 import { parseInteger } from '../cheetah/numbers.js';
-import { InvalidPatternError, PatternStepLimitError, StepBudget, StepLimitedRegex } from '../cheetah/pattern.js';
+import {
+  InterpreterStepBudget,
+  InvalidPatternError,
+  PatternStepLimitError,
+  StepLimitedRegex,
+} from '../cheetah/pattern.js';
 import { RegexInput } from '../cheetah/regex-machine.js';
 import { TemplateError } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { compilePythonPattern } from '../parameters/python-pattern.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-export type ActionOptionRows = readonly (readonly string[])[];
+export type OutputActionOptionRows = readonly (readonly string[])[];
 /** Returns the text of a parameter, or of an attribute of its dataset. */
 type Lookup = (name: string, attribute?: string) => string | undefined;
-export type ActionFilter = (rows: ActionOptionRows, lookup: Lookup) => ActionOptionRows;
+export type OutputActionFilter = (rows: OutputActionOptionRows, lookup: Lookup) => OutputActionOptionRows;
 type Cell = string | number;
 
 /** Maximum number of rows from a splitter filter, whose input may be user-supplied text. */
 const ROWS_MAX = 100_000;
 const SEARCH_STEPS_MAX = 1_000_000;
 
-export function parseActionFilter(given: XmlElement): ActionFilter {
+export function parseOutputActionFilter(given: XmlElement): OutputActionFilter {
   if (given.name !== 'filter') throw unsupportedFeatureError(`<${given.name}> in an <option>`, given);
   const { attributes } = given;
   const { type = '', ref = '', value, name = '' } = attributes;
   const column = parseColumn(given, 'column');
   const each =
-    (change: (text: string, row: readonly string[]) => string): ActionFilter =>
+    (change: (text: string, row: readonly string[]) => string): OutputActionFilter =>
     (rows) =>
       rows.map((row) => {
         if (column === undefined) return row.map((text) => change(text, row));
@@ -95,7 +100,10 @@ function operand(given: XmlElement, side: 'old' | 'new'): (row: readonly string[
 }
 
 /** Creates a comparison filter. As in Galaxy, a row that cannot be compared is dropped regardless of `keep`. */
-function createComparisonFilter(given: XmlElement, wantedOf: (lookup: Lookup) => string | undefined): ActionFilter {
+function createComparisonFilter(
+  given: XmlElement,
+  wantedOf: (lookup: Lookup) => string | undefined,
+): OutputActionFilter {
   const { type, compare = 'eq', cast: castType } = given.attributes;
   const column = parseColumn(given, 'column');
   if (column === undefined) throw invalidWrapperError(`the filter "${type}" needs a column`, given);
@@ -141,7 +149,7 @@ const COMPARISONS = new Map<string, (wanted: Cell) => (cell: Cell) => boolean>([
     're_search',
     (wanted) => {
       const pattern = new StepLimitedRegex(String(wanted));
-      const effort = new StepBudget(SEARCH_STEPS_MAX);
+      const effort = new InterpreterStepBudget(SEARCH_STEPS_MAX);
       return (cell) => pattern.isIn(new RegexInput(String(cell)), effort);
     },
   ],

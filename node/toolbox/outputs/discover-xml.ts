@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { compilePythonPattern } from '../parameters/python-pattern.js';
-import type { DiscoverRule } from '../tool.js';
+import type { DatasetDiscoveryRule } from '../tool.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 /** Galaxy's predefined discovery patterns, by name. */
@@ -19,7 +19,7 @@ const INPUT_BUILD = '__input__';
 /** Syntax of Galaxy's `sort_by` attribute, such as `reverse_numeric_name`. */
 const SORT = /^(reverse_)?(?:(lexical|numeric)_)?(filename|name|designation|dbkey|ext)$/;
 
-export function parseDiscoverDatasets(given: XmlElement, outer: { format: string }): DiscoverRule {
+export function parseDiscoverDatasets(given: XmlElement, outer: { format: string }): DatasetDiscoveryRule {
   const { attributes } = given;
   const fromProvidedMetadata = parseXmlBoolean(attributes.from_provided_metadata, false);
   const written = attributes.pattern ?? '__default__';
@@ -41,7 +41,7 @@ export function parseDiscoverDatasets(given: XmlElement, outer: { format: string
     format: (attributes.format ?? attributes.ext ?? outer.format).trim(),
     visible: parseXmlBoolean(attributes.visible, false),
     assignPrimary: parseXmlBoolean(attributes.assign_primary_output, false),
-    sortBy: key as DiscoverRule['sortBy'],
+    sortBy: key as DatasetDiscoveryRule['sortBy'],
     sortReverse: reverse !== undefined,
     sortNumeric: how === 'numeric',
     fromProvidedMetadata,

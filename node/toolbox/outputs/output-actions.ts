@@ -5,24 +5,24 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
-import { type RenderOptions, str, type Template } from '../cheetah/template.js';
-import { Dict, type PyValue } from '../cheetah/values.js';
+import { type CompiledTemplate, str, type TemplateRenderOptions } from '../cheetah/template.js';
+import { PyDict, type PyValue } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
 import { followStatePath, resolveCollectionReference, resolveParameterDatasets } from '../parameters/scope.js';
-import { DatasetValue, type DatatypeMatcher } from '../rendering/template-values.js';
-import type { ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
+import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
+import type { ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
 import { compileAttributeTemplate, type WrapperTemplateOptions } from '../wrapper/source-template.js';
 import { childElements, type XmlElement } from '../wrapper/wrapper-xml.js';
-import { type ActionFilter, type ActionOptionRows, parseActionFilter } from './action-filters.js';
+import { type OutputActionFilter, type OutputActionOptionRows, parseOutputActionFilter } from './action-filters.js';
 
 export type OutputAction =
   | {
       kind: 'set';
       what: 'metadata' | 'format';
       name: string;
-      default: Template | undefined;
+      default: CompiledTemplate | undefined;
       option: ActionOption | undefined;
     }
   | { kind: 'case'; parameter: string; whens: ActionWhen[] };
@@ -41,15 +41,15 @@ interface ActionOption {
     | { from: 'file'; name: string; separator: string };
   column: number;
   offset: number;
-  filters: ActionFilter[];
+  filters: OutputActionFilter[];
 }
 
 export interface OutputActionContext {
-  job: ExpandedJob;
+  job: ExpandedJobParameters;
   context: ToolContext;
   accepts: DatatypeMatcher;
   /** Resource limits for rendering the actions' templates. */
-  bounds?: RenderOptions;
+  bounds?: TemplateRenderOptions;
   /** The output with its datatype before the actions; a `<conditional>` may test it. */
   output?: { name: string; extension: string };
 }
@@ -111,7 +111,7 @@ function parseOption(given: XmlElement): ActionOption {
   if (!Number.isInteger(numbers.column) || !Number.isInteger(numbers.offset)) {
     throw invalidWrapperError('column and offset of an <option> must be integers', given);
   }
-  const filters = childElements(given).map(parseActionFilter);
+  const filters = childElements(given).map(parseOutputActionFilter);
   switch (type) {
     case 'from_param':
       return { source: { from: 'param', name, attribute }, ...numbers, filters };
@@ -183,7 +183,7 @@ function optionValue(
   const { tables } = actionContext.context;
   const lookup = (name: string, attribute?: string) =>
     (attribute ? undefined : booleanText(name, actionContext, names)) ?? namedValue(name, attribute, actionContext);
-  let rows: ActionOptionRows;
+  let rows: OutputActionOptionRows;
   if (source.from === 'table') rows = tables?.table(source.name)?.rows ?? [];
   else if (source.from === 'file') rows = tables?.file?.(source.name, source.separator) ?? [];
   else {
@@ -203,7 +203,7 @@ function booleanText(
   if (typeof getStateValueAtPath(path, job.state) !== 'boolean') return undefined;
   const [first = '', ...rest] = path.split(/[.|]/);
   let value = names().get(first);
-  for (const key of rest) value = value instanceof Dict ? value.get(key) : undefined;
+  for (const key of rest) value = value instanceof PyDict ? value.get(key) : undefined;
   return value === undefined ? undefined : str(value);
 }
 
@@ -246,7 +246,7 @@ function descend(
 
 function attributeOf(dataset: ToolDataset, attribute: string, actionContext: OutputActionContext): string | undefined {
   if (attribute === 'dbkey' || attribute === 'metadata.dbkey') return getEffectiveGenomeBuild(dataset);
-  const value = new DatasetValue(dataset, '', undefined, actionContext.accepts, (text) => text);
+  const value = new TemplateInputDataset(dataset, '', undefined, actionContext.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
   if (direct !== undefined && direct !== null) return String(direct);
   const metadata = getMergedMetadata(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];

@@ -2,15 +2,19 @@
  * Resolves the input that an output inherits its datatype, build or structure from: `input1`, `cond|pair['forward']`,
  * `list[0]`, `a.b`.
  */
-import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
+import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
 
-export interface SourceCollection {
+export interface OutputSourceCollection {
   collectionType: string;
   leaves: { identifiers: string[]; dataset: ToolDataset }[];
 }
 
 /** Returns the input dataset or collection element that `source` names. Defaults to a collection's first element. */
-export function findSourceDataset(source: string, job: ExpandedJob, context: ToolContext): ToolDataset | undefined {
+export function findSourceDataset(
+  source: string,
+  job: ExpandedJobParameters,
+  context: ToolContext,
+): ToolDataset | undefined {
   const { name, keys } = split(source);
   const [first, ...more] = references(name, job);
   if (!first) return undefined;
@@ -25,9 +29,9 @@ export function findSourceDataset(source: string, job: ExpandedJob, context: Too
 
 export function findSourceCollection(
   source: string,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
-): SourceCollection | undefined {
+): OutputSourceCollection | undefined {
   const { name } = split(source);
   const [first] = references(name, job);
   const found = first?.kind === 'collection' ? context.collection(first.id) : undefined;
@@ -35,12 +39,15 @@ export function findSourceCollection(
 }
 
 /** Lists a collection's datasets, each with its path of element identifiers. */
-export function getInputCollectionLeaves(id: string, context: ToolContext): SourceCollection['leaves'] {
+export function getInputCollectionLeaves(id: string, context: ToolContext): OutputSourceCollection['leaves'] {
   const found = context.collection(id);
   return found ? flatten(found.tree ?? found.elements, []) : [];
 }
 
-function flatten(elements: readonly ToolElement[], outer: readonly string[]): SourceCollection['leaves'] {
+function flatten(
+  elements: readonly ToolInputCollectionElement[],
+  outer: readonly string[],
+): OutputSourceCollection['leaves'] {
   return elements.flatMap((element) => {
     const identifiers = [...outer, element.identifier];
     return 'dataset' in element ? [{ identifiers, dataset: element.dataset }] : flatten(element.elements, identifiers);
@@ -63,7 +70,7 @@ function split(source: string): { name: string; keys: (string | number)[] } {
 }
 
 /** Finds a job's inputs by full parameter path or by its last component: `input1` matches `cond|input1`. */
-function references(name: string, job: ExpandedJob): ExpandedJob['inputs'][string] {
+function references(name: string, job: ExpandedJobParameters): ExpandedJobParameters['inputs'][string] {
   const paths = Object.keys(job.inputs);
   const path = paths.find((candidate) => candidate === name) ?? paths.find((one) => one.split('|').at(-1) === name);
   return path === undefined ? [] : (job.inputs[path] ?? []);

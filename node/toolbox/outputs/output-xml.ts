@@ -5,7 +5,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { CompiledExpression } from '../cheetah/template.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { LoadedOutput } from '../loaded.js';
+import type { LoadedToolOutput } from '../loaded.js';
 import type { WrapperWarning } from '../problem.js';
 import {
   compileAttributeTemplate,
@@ -34,7 +34,7 @@ interface InheritedAttributes {
 const OUTPUTS_MAX = 1000;
 const NAME_CHARS_MAX = 200;
 
-export function parseOutputs(parent: XmlElement | undefined, options: OutputParseOptions): LoadedOutput[] {
+export function parseOutputs(parent: XmlElement | undefined, options: OutputParseOptions): LoadedToolOutput[] {
   const parsed = childElements(parent).flatMap((child) => parseOutput(child, options) ?? []);
   // If two outputs share a name, the later one wins, as in Galaxy.
   const outputs = [...new Map(parsed.map((output) => [output.name, output])).values()];
@@ -52,7 +52,7 @@ export function providedMetadataFile(parent: XmlElement | undefined): string {
 }
 
 /** Parses one child of `<outputs>`. Returns undefined for elements that Galaxy also ignores. */
-function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedOutput | undefined {
+function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedToolOutput | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
   if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
     const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
@@ -64,11 +64,11 @@ function parseOutput(child: XmlElement, options: OutputParseOptions): LoadedOutp
   return undefined;
 }
 
-function parseData(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedOutput {
+function parseData(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedToolOutput {
   return { ...parseCommonSettings(child, options, inherited), name: outputName(child), kind: 'data', elements: [] };
 }
 
-function parseCollection(child: XmlElement, options: OutputParseOptions): LoadedOutput {
+function parseCollection(child: XmlElement, options: OutputParseOptions): LoadedToolOutput {
   const { type, type_source: typeSource, structured_like: structuredLike } = child.attributes;
   const name = outputName(child);
   const base = parseCommonSettings(child, options, {});
@@ -102,7 +102,11 @@ function parseCollection(child: XmlElement, options: OutputParseOptions): Loaded
 }
 
 /** Parses a static collection element. Its name need not be a Python identifier: `$pair['my.reads']` works. */
-function parseElement(child: XmlElement, options: OutputParseOptions, inherited: InheritedAttributes): LoadedOutput {
+function parseElement(
+  child: XmlElement,
+  options: OutputParseOptions,
+  inherited: InheritedAttributes,
+): LoadedToolOutput {
   const { name } = child.attributes;
   if (!name || name.length > NAME_CHARS_MAX || name.includes('/')) {
     throw invalidWrapperError(`"${name ?? ''}" is not a valid element name`, child);
@@ -125,7 +129,7 @@ function parseCommonSettings(
   child: XmlElement,
   { trimFromWorkDir, notes, ...rendering }: OutputParseOptions,
   inherited: InheritedAttributes,
-): Omit<LoadedOutput, 'name' | 'kind' | 'elements'> {
+): Omit<LoadedToolOutput, 'name' | 'kind' | 'elements'> {
   const { label, default_identifier_source: defaultIdentifierSource } = child.attributes;
   const formatSource = child.attributes.format_source ?? inherited.formatSource;
   const metadataSource = child.attributes.metadata_source ?? inherited.metadataSource;
@@ -219,7 +223,7 @@ function parseDiscoveryRules(
   output: XmlElement,
   format: string,
   isFiltered: boolean,
-): Pick<LoadedOutput, 'discover' | 'refusal'> {
+): Pick<LoadedToolOutput, 'discover' | 'refusal'> {
   try {
     return {
       discover: childElements(output, 'discover_datasets').map((one) => parseDiscoverDatasets(one, { format })),

@@ -5,17 +5,24 @@
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { StepBudget } from '../cheetah/pattern.js';
-import { type RenderOptions, type Template, TemplateError } from '../cheetah/template.js';
+import { InterpreterStepBudget } from '../cheetah/pattern.js';
+import { type CompiledTemplate, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { isTruthy } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { translateTemplateErrors } from '../errors.js';
-import type { LoadedOutput, LoadedTool } from '../loaded.js';
+import type { LoadedTool, LoadedToolOutput } from '../loaded.js';
 import { runOutputHooks } from '../rendering/code-hooks.js';
 import { buildTemplateVariables, resolveJobDatasets } from '../rendering/names.js';
-import { DatasetValue, type DatatypeMatcher } from '../rendering/template-values.js';
-import type { DiscoverRule, ExpandedJob, OutputPlan, PlannedOutput, ToolContext, ToolDataset } from '../tool.js';
+import { type DatatypeMatcher, TemplateInputDataset } from '../rendering/template-values.js';
+import type {
+  DatasetDiscoveryRule,
+  ExpandedJobParameters,
+  JobOutputPlan,
+  PlannedOutput,
+  ToolContext,
+  ToolDataset,
+} from '../tool.js';
 import { type OutputActionsResult, runOutputActions } from './output-actions.js';
 import { findSourceCollection, findSourceDataset } from './output-source.js';
 
@@ -43,9 +50,9 @@ export function getElementOutputName(collection: string, identifiers: readonly s
   return [collection, ...identifiers].join('|__part__|');
 }
 
-export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: OutputPlanDeps): OutputPlan {
+export function planOutputs(tool: LoadedTool, job: ExpandedJobParameters, deps: OutputPlanDeps): JobOutputPlan {
   const planner = new Planner(tool, job, deps);
-  const plan: OutputPlan = { outputs: [], collections: [] };
+  const plan: JobOutputPlan = { outputs: [], collections: [] };
   for (const output of tool.outputs) {
     if (!planner.keeps(output)) continue;
     if (output.kind === 'collection') planner.collection(output, plan);
@@ -63,11 +70,14 @@ class Planner {
   private readonly filterNames: () => Map<string, PyValue>;
   /** The genome build of the first input that has one, which outputs inherit by default. */
   private readonly genomeBuild: string | undefined;
-  private readonly bounds: RenderOptions = { stepsMax: STEPS_MAX, effort: new StepBudget(JOB_STEPS_MAX) };
+  private readonly bounds: TemplateRenderOptions = {
+    stepsMax: STEPS_MAX,
+    effort: new InterpreterStepBudget(JOB_STEPS_MAX),
+  };
 
   constructor(
     private readonly tool: LoadedTool,
-    private readonly job: ExpandedJob,
+    private readonly job: ExpandedJobParameters,
     private readonly deps: OutputPlanDeps,
   ) {
     const names = (purpose: 'label' | 'filter') =>
@@ -83,7 +93,7 @@ class Planner {
    * Whether the output's `<filter>` expressions allow it. As in Galaxy, a filter that throws counts as true: a missing
    * output is worse than an empty one.
    */
-  keeps(output: LoadedOutput): boolean {
+  keeps(output: LoadedToolOutput): boolean {
     const isKept = output.filterExpressions.every((filter) => {
       try {
         return isTruthy(filter.evaluate(this.filterNames(), this.bounds));
@@ -97,7 +107,7 @@ class Planner {
     return isKept;
   }
 
-  data(output: LoadedOutput): PlannedOutput {
+  data(output: LoadedToolOutput): PlannedOutput {
     const { own } = this.resolveAttributes(output);
     const discover = output.discover.map((rule) => this.rule(rule, output));
     return { ...own, label: this.label(output), ...(discover.length > 0 ? { discover } : {}) };
@@ -107,7 +117,10 @@ class Planner {
    * Resolves an output's attributes once, because that is costly. `inheriting` derives them for an element that
    * inherits from an input dataset.
    */
-  private resolveAttributes(output: LoadedOutput): { own: Unlabelled; inheriting(dataset: ToolDataset): Unlabelled } {
+  private resolveAttributes(output: LoadedToolOutput): {
+    own: Unlabelled;
+    inheriting(dataset: ToolDataset): Unlabelled;
+  } {
     const changed = this.changedFormat(output);
     const extension = changed ?? this.baseFormat(output);
     const set = this.actions(output, extension);
@@ -132,7 +145,7 @@ class Planner {
     };
   }
 
-  collection(output: LoadedOutput, plan: OutputPlan): void {
+  collection(output: LoadedToolOutput, plan: JobOutputPlan): void {
     const { context } = this.deps;
     const like =
       output.structuredLike === undefined ? undefined : findSourceCollection(output.structuredLike, this.job, context);
@@ -170,7 +183,7 @@ class Planner {
     }
   }
 
-  private rule(rule: DiscoverRule, output: LoadedOutput): DiscoverRule {
+  private rule(rule: DatasetDiscoveryRule, output: LoadedToolOutput): DatasetDiscoveryRule {
     const build = rule.genomeBuild ?? this.build(output, undefined);
     return {
       ...rule,
@@ -182,7 +195,7 @@ class Planner {
   /**
    * Returns the datatype of discovered datasets. It defaults to the output's datatype, which may come from an input.
    */
-  private discoveredFormat({ format }: DiscoverRule, output: LoadedOutput): string {
+  private discoveredFormat({ format }: DatasetDiscoveryRule, output: LoadedToolOutput): string {
     if (format === 'input') return this.firstFormat();
     if (format !== output.format) return format;
     const { structuredLike } = output;
@@ -191,7 +204,7 @@ class Planner {
     return like ? getEffectiveExtension(like.dataset) : this.baseFormat(output);
   }
 
-  private actions(output: LoadedOutput, extension: string): OutputActionsResult {
+  private actions(output: LoadedToolOutput, extension: string): OutputActionsResult {
     const { context, accepts, log } = this.deps;
     try {
       const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
@@ -203,7 +216,7 @@ class Planner {
     }
   }
 
-  private label({ labelTemplate }: LoadedOutput): string {
+  private label({ labelTemplate }: LoadedToolOutput): string {
     const names = this.labelNames();
     const on = names.get('on_string');
     const plain = on === '' ? this.tool.name : `${this.tool.name} on ${String(on)}`;
@@ -214,13 +227,13 @@ class Planner {
   }
 
   /** Returns the datatype selected by `change_format`, or undefined if no rule matches. */
-  private changedFormat(output: LoadedOutput): string | undefined {
+  private changedFormat(output: LoadedToolOutput): string | undefined {
     const { context, accepts } = this.deps;
     let format: string | undefined;
     for (const { input, attribute, value, format: other } of output.changeByDataset) {
       const dataset = findSourceDataset(input, this.job, context);
       if (!dataset) continue;
-      const actual = new DatasetValue(dataset, '', undefined, accepts).attribute(attribute);
+      const actual = new TemplateInputDataset(dataset, '', undefined, accepts).attribute(attribute);
       if (String(actual ?? '') === value) format = other;
     }
     for (const { input, value, format: other } of output.changeByValue) {
@@ -233,7 +246,7 @@ class Planner {
    * Renders a `change_format` input. Undefined if it uses a parameter of an inactive case; Galaxy then skips the rule
    * too.
    */
-  private textOf(input: Template): string | undefined {
+  private textOf(input: CompiledTemplate): string | undefined {
     try {
       return input.render(this.labelNames(), this.bounds);
     } catch (error) {
@@ -243,7 +256,7 @@ class Planner {
     }
   }
 
-  private baseFormat(output: LoadedOutput): string {
+  private baseFormat(output: LoadedToolOutput): string {
     const { context } = this.deps;
     const source =
       output.formatSource === undefined ? undefined : findSourceDataset(output.formatSource, this.job, context);
@@ -259,7 +272,7 @@ class Planner {
   /**
    * Copies an interval output's column assignments from its metadata source, since the content does not reveal them.
    */
-  private intervalColumns({ metadataSource }: LoadedOutput, extension: string): JsonObject {
+  private intervalColumns({ metadataSource }: LoadedToolOutput, extension: string): JsonObject {
     const source =
       extension === 'interval' && metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context);
     if (!source || !this.deps.accepts(['interval'], getEffectiveExtension(source))) return {};
@@ -267,7 +280,7 @@ class Planner {
     return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
-  private build(output: LoadedOutput, inherited: ToolDataset | undefined): string | undefined {
+  private build(output: LoadedToolOutput, inherited: ToolDataset | undefined): string | undefined {
     const { metadataSource } = output;
     const source = inherited ?? (metadataSource && findSourceDataset(metadataSource, this.job, this.deps.context));
     const build = source ? getEffectiveGenomeBuild(source) : '?';

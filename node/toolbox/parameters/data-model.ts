@@ -4,10 +4,10 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { FindConverter } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolCollection, ToolDataset } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { ToolDataset, ToolInputCollection } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
-import { getDatasetAttributeValues, getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { type DynamicOptionsContext, getDatasetAttributeValues, getSelectChoices } from './dynamic-options.js';
 import { FORM_DATASET_CHOICES_MAX } from './option-model.js';
 
 /** Dependencies for checking whether a parameter accepts a datatype, directly or after conversion. */
@@ -24,7 +24,7 @@ export function toDatasetFormOption({ record, hid }: ToolDataset, as?: string): 
 
 /** Builds the form option for a collection. `mapOver` is the subcollection type that each job would receive. */
 export function toCollectionFormOption(
-  { id, hid, name, tags }: Pick<ToolCollection, 'id' | 'hid' | 'name' | 'tags'>,
+  { id, hid, name, tags }: Pick<ToolInputCollection, 'id' | 'hid' | 'name' | 'tags'>,
   mapOver: string | null,
   src: 'hdca' | 'dce' = 'hdca',
 ): JsonObject {
@@ -32,10 +32,10 @@ export function toCollectionFormOption(
 }
 
 export function listCompatibleDatasets(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   all: readonly ToolDataset[],
   { datatypes, converterFor }: DatatypeMatchDeps,
-  source: OptionSource,
+  source: DynamicOptionsContext,
 ): JsonObject[] {
   const formats = parameter.formats ?? ['data'];
   const { dynamic } = parameter;
@@ -54,10 +54,10 @@ export function listCompatibleDatasets(
 
 /** Lists the collections that a parameter accepts, either whole or by mapping over them. */
 export function listCompatibleCollections(
-  parameter: LoadedParameter,
-  all: readonly ToolCollection[],
+  parameter: LoadedToolParameter,
+  all: readonly ToolInputCollection[],
   { datatypes, converterFor }: DatatypeMatchDeps,
-): { collection: Pick<ToolCollection, 'id' | 'hid' | 'name' | 'tags'>; mapOver: string | null }[] {
+): { collection: Pick<ToolInputCollection, 'id' | 'hid' | 'name' | 'tags'>; mapOver: string | null }[] {
   const formats = parameter.formats ?? ['data'];
   return all
     .flatMap((one) => {

@@ -2,7 +2,7 @@
 
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolContext, ToolDataset } from '../tool.js';
 import type { DataInputReference } from './data-reference.js';
 
@@ -12,7 +12,7 @@ export type { DatasetLookupResult as Dataset };
 /** Returns an error message if the dataset is not a valid input for the parameter, otherwise undefined. */
 export function validateInputDataset(
   dataset: ToolDataset,
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   context: ToolContext,
   converterFor: FindConverter = NO_CONVERTERS,
 ): string | undefined {

@@ -4,15 +4,15 @@ import type { JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolContext, ToolDataset, ToolOption } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { ToolContext, ToolDataset, ToolSelectOption } from '../tool.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { isObject } from './data-reference.js';
-import type { OptionColumns, OptionFilterContext, OptionRow } from './option-filters.js';
+import type { DynamicOptionColumns, DynamicOptionFilterContext, DynamicOptionRow } from './option-filters.js';
 import type { DynamicOptions } from './options-xml.js';
 import { type ParameterLookup, resolveParameterDatasets } from './scope.js';
 
-export interface OptionSource {
+export interface DynamicOptionsContext {
   context: ToolContext | undefined;
   scope: ParameterLookup;
   /** Cache of computed rows and choices. Absent if the parameter state can change during this object's lifetime. */
@@ -23,12 +23,15 @@ export interface OptionSource {
  * Creates a caching context for computing dynamic select options. Use it only while one parameter is validated or
  * rendered and the state is fixed.
  */
-export function createOptionSource(context: ToolContext | undefined, scope: ParameterLookup): OptionSource {
+export function createDynamicOptionsContext(
+  context: ToolContext | undefined,
+  scope: ParameterLookup,
+): DynamicOptionsContext {
   return { context, scope, found: new Map() };
 }
 
 export interface SelectChoices {
-  options: ToolOption[];
+  options: ToolSelectOption[];
   /** Whether the choices could be determined. False while a source dataset is unfinished or not on this node. */
   known: boolean;
   /** Message for the form that explains why there are no choices. */
@@ -36,8 +39,8 @@ export interface SelectChoices {
 }
 
 export interface DynamicOptionRows {
-  rows: readonly OptionRow[];
-  columns: OptionColumns;
+  rows: readonly DynamicOptionRow[];
+  columns: DynamicOptionColumns;
   known: boolean;
   missing?: string;
 }
@@ -45,7 +48,7 @@ export interface DynamicOptionRows {
 const OPTIONS_MAX = 20_000;
 
 /** Returns a select parameter's choices: its static options plus the current result of `<options>`. */
-export function getSelectChoices(parameter: LoadedParameter, source: OptionSource): SelectChoices {
+export function getSelectChoices(parameter: LoadedToolParameter, source: DynamicOptionsContext): SelectChoices {
   const { dynamic, options = [] } = parameter;
   if (!dynamic) return { options, known: true };
   const stored = source.found?.get(dynamic)?.choices;
@@ -55,7 +58,11 @@ export function getSelectChoices(parameter: LoadedParameter, source: OptionSourc
   return choices;
 }
 
-function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[], source: OptionSource): SelectChoices {
+function computeChoices(
+  dynamic: DynamicOptions,
+  options: readonly ToolSelectOption[],
+  source: DynamicOptionsContext,
+): SelectChoices {
   let found: DynamicOptionRows;
   try {
     found = getDynamicOptionRows(dynamic, source);
@@ -72,7 +79,7 @@ function computeChoices(dynamic: DynamicOptions, options: readonly ToolOption[],
   return { options: [...options, ...generated], known, ...(missing === undefined ? {} : { missing }) };
 }
 
-export function getDynamicOptionRows(dynamic: DynamicOptions, source: OptionSource): DynamicOptionRows {
+export function getDynamicOptionRows(dynamic: DynamicOptions, source: DynamicOptionsContext): DynamicOptionRows {
   const stored = source.found?.get(dynamic)?.rows;
   if (stored) return stored;
   const rows = computeRows(dynamic, source, true);
@@ -81,11 +88,14 @@ export function getDynamicOptionRows(dynamic: DynamicOptions, source: OptionSour
 }
 
 /** Returns the rows of a dynamic option source before any filter is applied. */
-export function getUnfilteredOptionRows(dynamic: DynamicOptions, source: OptionSource): readonly OptionRow[] {
+export function getUnfilteredOptionRows(
+  dynamic: DynamicOptions,
+  source: DynamicOptionsContext,
+): readonly DynamicOptionRow[] {
   return computeRows(dynamic, source, false).rows;
 }
 
-function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: boolean): DynamicOptionRows {
+function computeRows(dynamic: DynamicOptions, source: DynamicOptionsContext, filtered: boolean): DynamicOptionRows {
   const { rows, tableColumns, known, missing } = sourceRows(dynamic, source);
   const columns = columnsOf(dynamic, tableColumns);
   const filterContext = createFilterContext(source);
@@ -98,8 +108,8 @@ function computeRows(dynamic: DynamicOptions, source: OptionSource, filtered: bo
 
 function sourceRows(
   { source, separator, startsWith, depends }: DynamicOptions,
-  { context, scope }: OptionSource,
-): { rows: readonly OptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
+  { context, scope }: DynamicOptionsContext,
+): { rows: readonly DynamicOptionRow[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
   if (source.kind === 'filters') {
     // Unfinished or deferred data has no metadata yet. The choice is checked when the job starts.
     const read = [...depends].flatMap((reference) => resolveParameterDatasets(scope.find(reference), context));
@@ -120,7 +130,7 @@ function sourceRows(
     return rows ? { rows, known: true } : { rows: [], known: true, missing: `This node has no file ${source.file}.` };
   }
   const datasets = resolveParameterDatasets(scope.find(source.reference), context);
-  const rows: OptionRow[] = [];
+  const rows: DynamicOptionRow[] = [];
   let known = true;
   for (const dataset of datasets) {
     const lines = context?.lines?.(dataset.record.id);
@@ -139,7 +149,7 @@ function sourceRows(
 function columnsOf(
   { columns, source }: DynamicOptions,
   tableColumns: ReadonlyMap<string, number> | undefined,
-): OptionColumns {
+): DynamicOptionColumns {
   const all = new Map([...(tableColumns ?? []), ...columns]);
   const bare = all.size === 0 && (source.kind === 'filters' || source.kind === 'url');
   const value = all.get('value') ?? (bare ? 1 : 0);
@@ -152,7 +162,7 @@ function columnsOf(
   };
 }
 
-function createFilterContext({ context, scope }: OptionSource): OptionFilterContext {
+function createFilterContext({ context, scope }: DynamicOptionsContext): DynamicOptionFilterContext {
   return {
     effort: scope.effort,
     texts(reference, attributes) {

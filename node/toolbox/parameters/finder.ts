@@ -1,6 +1,6 @@
 /** Finds a tool's parameters by path, and names them in messages. Pure. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
 import { parseJson } from './data-reference.js';
 import { checkParameterValue } from './parameter-value.js';
@@ -36,7 +36,7 @@ function find(
     if (parameter.name !== name && !isInstance) return [];
     if (rest.length === 0) return [parameter];
     if (parameter.type === 'repeat' && !isInstance) return [];
-    const stored = decodeStoredGroup(given && getSubmittedValue(given, parameter.name));
+    const stored = decodeJsonParameterGroup(given && getSubmittedValue(given, parameter.name));
     const inner = given && getSubmittedGroup(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
     return find(childrenOf(parameter, inner), rest, inner);
   });
@@ -45,13 +45,13 @@ function find(
 function childrenOf(group: ToolParameter, given: SubmittedInputs | undefined): ToolParameter[] {
   const { test, cases = [], inputs = [] } = group;
   if (test === undefined) return inputs;
-  const checked = given && checkParameterValue(test as LoadedParameter, getSubmittedValue(given, test.name));
+  const checked = given && checkParameterValue(test as LoadedToolParameter, getSubmittedValue(given, test.name));
   if (checked === undefined || 'wrong' in checked) return [test, ...cases.flatMap((one) => one.inputs)];
-  return [test, ...(cases[findActiveCaseIndex(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
+  return [test, ...(cases[findActiveCaseIndex(group as LoadedToolParameter, checked.value) ?? -1]?.inputs ?? [])];
 }
 
 /** Decodes a parameter group that an old file stored as JSON text. */
-export function decodeStoredGroup(value: JsonValue | undefined): JsonValue | undefined {
+export function decodeJsonParameterGroup(value: JsonValue | undefined): JsonValue | undefined {
   return typeof value === 'string' ? (parseJson(value) ?? value) : value;
 }
 

@@ -4,8 +4,8 @@
  * Galaxy's names. The names are declared in former-names.ts. Pure.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { LoadedParameter, LoadedTool } from '../loaded.js';
-import type { ExpandedJob, Tool } from '../tool.js';
+import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
+import type { ExpandedJobParameters, Tool } from '../tool.js';
 import { isObject, parseJson } from './data-reference.js';
 import { LEGACY_TOOL_NAMES, type LegacyToolNames } from './former-names.js';
 import { defaultValue } from './parameter-value.js';
@@ -51,7 +51,9 @@ function migrateValue(tool: ToolIdentity, path: string, value: JsonValue): JsonV
   return Array.isArray(value) ? value.map(translate) : translate(value);
 }
 
-/** Translates flat, nested or mixed inputs and keeps their shape. A value under a former path replaces the current one. */
+/**
+ * Translates flat, nested or mixed inputs and keeps their shape. A value under a former path replaces the current one.
+ */
 export function migrateToolState(tool: ToolIdentity, state: JsonObject): JsonObject {
   const { paths = {}, values = {} } = formerNames(tool) ?? {};
   const declared = [...Object.keys(paths), ...Object.keys(values)];
@@ -84,7 +86,7 @@ export function migrateToolState(tool: ToolIdentity, state: JsonObject): JsonObj
 export function getInputsWithLegacyOptions(
   tool: ToolIdentity & Pick<LoadedTool, 'inputs'>,
   state: JsonObject,
-): LoadedParameter[] {
+): LoadedToolParameter[] {
   const choices = formerNames(tool)?.choices;
   if (choices === undefined) return tool.inputs;
   return tool.inputs.map((parameter) => {
@@ -116,19 +118,22 @@ function withValue(group: JsonObject, [name = '', ...rest]: string[], value: Jso
 }
 
 /** Migrates a job that may have been queued before an upgrade. Parameters added since then get their defaults. */
-export function migrateJobParameters(tool: ToolIdentity & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
+export function migrateJobParameters(
+  tool: ToolIdentity & Pick<LoadedTool, 'inputs'>,
+  job: ExpandedJobParameters,
+): ExpandedJobParameters {
   if (formerNames(tool) === undefined) return job;
   const inputs = Object.entries(job.inputs).map(([path, given]) => [migrateParameterPath(tool, path), given]);
   return { state: fillDefaults(tool.inputs, migrateToolState(tool, job.state)), inputs: Object.fromEntries(inputs) };
 }
 
-function fillDefaults(parameters: readonly LoadedParameter[], given: JsonValue | undefined): JsonObject {
+function fillDefaults(parameters: readonly LoadedToolParameter[], given: JsonValue | undefined): JsonObject {
   const state = isObject(given) ? { ...given } : {};
   for (const parameter of parameters) state[parameter.name] = fillDefault(parameter, state[parameter.name]);
   return state;
 }
 
-function fillDefault(parameter: LoadedParameter, existing: JsonValue | undefined): JsonValue {
+function fillDefault(parameter: LoadedToolParameter, existing: JsonValue | undefined): JsonValue {
   const { type, test, cases, inputs = [] } = parameter;
   if (type === 'repeat') return Array.isArray(existing) ? existing.map((one) => fillDefaults(inputs, one)) : [];
   if (type === 'section') return fillDefaults(inputs, existing);

@@ -5,8 +5,15 @@
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { EmptyNestedList, MapOver, ToolCollection, ToolContext, ToolElement, ToolParameter } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type {
+  EmptyNestedList,
+  MapOverStructure,
+  ToolContext,
+  ToolInputCollection,
+  ToolInputCollectionElement,
+  ToolParameter,
+} from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
   type DataInputReference,
@@ -21,28 +28,28 @@ export const JOBS_PER_REQUEST_MAX = 1000;
 /** The `map_over_type` that runs one job per dataset, even for a parameter that accepts multiple datasets. */
 export const MAP_OVER_SINGLE_DATASETS = 'single_datasets';
 
-export interface BatchAxis {
+export interface BatchInputDimension {
   path: string;
   values: JsonValue[];
   linked: boolean;
   /** The collection's id and structure, if the values are the elements of one collection. */
-  shape?: { id: string } & ElementsAtDepth['shape'];
+  shape?: { id: string } & CollectionElementsAtDepth['shape'];
 }
 
-export type BatchCombinations =
-  | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOver }
+export type BatchInputCombinations =
+  | { chosen: ReadonlyMap<string, JsonValue>[]; mapOver?: MapOverStructure }
   | { path: string; wrong: string };
 
 /**
  * Returns the values to run one job each for, given a batch or mapped-over input. Undefined if the input is for a
  * single job.
  */
-export function getBatchAxis(
+export function getBatchInputDimension(
   path: string,
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   raw: JsonValue | undefined,
   context: ToolContext,
-): BatchAxis | undefined {
+): BatchInputDimension | undefined {
   const batch = parseBatchValue(raw);
   if (!isData(parameter)) return batch && { path, ...batch };
   if (batch) {
@@ -56,7 +63,7 @@ export function getBatchAxis(
   return reference && mapOverCollection(path, parameter, reference, context, false);
 }
 
-function isData({ type }: LoadedParameter): boolean {
+function isData({ type }: LoadedToolParameter): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
 }
 
@@ -66,7 +73,7 @@ function collectionIn(raw: JsonValue | undefined, context: ToolContext): DataInp
   return only && resolveCollectionReference(only, context) ? only : undefined;
 }
 
-function valuesOf(parameter: LoadedParameter, value: JsonValue, context: ToolContext): JsonValue[] {
+function valuesOf(parameter: LoadedToolParameter, value: JsonValue, context: ToolContext): JsonValue[] {
   const reference = collectionIn(value, context);
   const axis = reference && mapOverCollection('', parameter, reference, context, true);
   return axis ? axis.values : [value];
@@ -75,11 +82,11 @@ function valuesOf(parameter: LoadedParameter, value: JsonValue, context: ToolCon
 /** Splits a collection into one value per job. Undefined if a single job consumes the whole collection. */
 function mapOverCollection(
   path: string,
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   reference: DataInputReference,
   context: ToolContext,
   batch: boolean,
-): BatchAxis | undefined {
+): BatchInputDimension | undefined {
   const collection = resolveCollectionReference(reference, context);
   if (!collection) return undefined;
   const levels = countMapOverLevels(parameter, collection.collectionType, reference.mapOver, batch);
@@ -119,20 +126,20 @@ function getPerJobType(
   return type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : '';
 }
 
-export interface ElementsAtDepth {
+export interface CollectionElementsAtDepth {
   /** The elements, each with its index at every nesting level, outermost first. */
-  places: { element: ToolElement; positions: number[] }[];
-  shape: Omit<MapOver, 'over'>;
+  places: { element: ToolInputCollectionElement; positions: number[] }[];
+  shape: Omit<MapOverStructure, 'over'>;
 }
 
 /**
  * Returns a collection's elements at the given depth, and the structure of an output collection with one item for each.
  */
-export function getElementsAtDepth(collection: ToolCollection, levels: number): ElementsAtDepth {
-  const places: ElementsAtDepth['places'] = [];
+export function getElementsAtDepth(collection: ToolInputCollection, levels: number): CollectionElementsAtDepth {
+  const places: CollectionElementsAtDepth['places'] = [];
   const identifiers: string[][] = [];
   const emptyLists: EmptyNestedList[] = [];
-  const visit = (elements: readonly ToolElement[], names: string[], above: number[]) => {
+  const visit = (elements: readonly ToolInputCollectionElement[], names: string[], above: number[]) => {
     if (elements.length === 0 && names.length > 0) emptyLists.push({ identifiers: names, before: places.length });
     for (const [position, element] of elements.entries()) {
       const positions = [...above, position];
@@ -149,7 +156,7 @@ export function getElementsAtDepth(collection: ToolCollection, levels: number): 
   return { places, shape: { collectionType, identifiers, ...(emptyLists.length > 0 ? { emptyLists } : {}) } };
 }
 
-function partState(element: ToolElement, elementIdentifier: string): JsonValue {
+function partState(element: ToolInputCollectionElement, elementIdentifier: string): JsonValue {
   if ('dataset' in element)
     return serializeDataReference({ src: 'hda', id: element.dataset.record.id, elementIdentifier });
   return serializeDataReference({ src: 'dce', id: element.id, elementIdentifier });
@@ -158,7 +165,7 @@ function partState(element: ToolElement, elementIdentifier: string): JsonValue {
 /**
  * Combines the batch inputs into one set of values per job, or returns an error for the parameter that does not match.
  */
-export function combineBatchAxes(axes: readonly BatchAxis[]): BatchCombinations {
+export function combineBatchInputs(axes: readonly BatchInputDimension[]): BatchInputCombinations {
   const empty = axes.find(({ values, shape }) => values.length === 0 && !shape);
   if (empty) return { path: empty.path, wrong: 'Select at least one input for the batch.' };
   const linked = axes.filter((axis) => axis.linked);
@@ -194,7 +201,7 @@ export function combineBatchAxes(axes: readonly BatchAxis[]): BatchCombinations 
   return { chosen, ...(mapOver ? { mapOver } : {}) };
 }
 
-function sameShape({ shape }: BatchAxis, other: BatchAxis | undefined): boolean {
+function sameShape({ shape }: BatchInputDimension, other: BatchInputDimension | undefined): boolean {
   if (!shape || !other?.shape) return true;
   return nesting(shape) === nesting(other.shape);
 }
@@ -203,7 +210,7 @@ function sameShape({ shape }: BatchAxis, other: BatchAxis | undefined): boolean 
  * Returns a key for comparing collection structures regardless of names: element depths, list boundaries and empty
  * lists.
  */
-function nesting({ identifiers, emptyLists = [] }: ElementsAtDepth['shape']): string {
+function nesting({ identifiers, emptyLists = [] }: CollectionElementsAtDepth['shape']): string {
   const elements = identifiers.map((path, index) => [
     path.length,
     path.slice(0, -1).findIndex((name, level) => name !== identifiers[index - 1]?.[level]),
@@ -215,10 +222,10 @@ function nesting({ identifiers, emptyLists = [] }: ElementsAtDepth['shape']): st
  * Returns the structure of the output collections: that of the linked inputs, nested further for each unlinked input.
  */
 function getOutputShape(
-  axes: readonly BatchAxis[],
-  linked: readonly BatchAxis[],
-  free: readonly BatchAxis[],
-): MapOver | undefined {
+  axes: readonly BatchInputDimension[],
+  linked: readonly BatchInputDimension[],
+  free: readonly BatchInputDimension[],
+): MapOverStructure | undefined {
   const first = linked.find(({ shape }) => shape);
   const shapes = [...(first ? [first] : []), ...free].flatMap(({ shape }) => (shape ? [shape] : []));
   // A batch over individual datasets produces no output collection.

@@ -1,24 +1,24 @@
 /** The `<filter>` elements of `<options>`. Each transforms the rows of a data table or file. No I/O. */
-import { PatternStepLimitError, StepBudget } from '../cheetah/pattern.js';
+import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern.js';
 import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
 import { resolveColumnIndex } from '../wrapper/columns.js';
 import { parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { compilePythonPattern } from './python-pattern.js';
 
-export type OptionRow = readonly string[];
+export type DynamicOptionRow = readonly string[];
 
 /** Gives option filters access to other parameters, dataset metadata and data tables. */
-export interface OptionFilterContext {
+export interface DynamicOptionFilterContext {
   /** Returns the selected values of another parameter as text, or undefined if they are not known yet. */
   texts(reference: string, attributes: readonly string[]): string[] | undefined;
   /** Returns a metadata value for each dataset of a data parameter, or undefined if no dataset is selected. */
   metadata(reference: string, key: string): string[] | undefined;
   /** The step budget shared by the whole request. */
-  effort?: StepBudget | undefined;
-  table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly OptionRow[] } | undefined;
+  effort?: InterpreterStepBudget | undefined;
+  table(name: string): { columns: ReadonlyMap<string, number>; rows: readonly DynamicOptionRow[] } | undefined;
 }
 
-export interface OptionColumns {
+export interface DynamicOptionColumns {
   /** Resolves a column name or number to an index. Undefined for an unknown name. */
   place(column: string): number | undefined;
   value: number;
@@ -27,17 +27,21 @@ export interface OptionColumns {
   width: number;
 }
 
-export interface OptionFilter {
+export interface DynamicOptionFilter {
   /** The parameter that this filter depends on. The form is rebuilt when that parameter changes. */
   depends: string | undefined;
-  apply(rows: readonly OptionRow[], columns: OptionColumns, context: OptionFilterContext): readonly OptionRow[];
+  apply(
+    rows: readonly DynamicOptionRow[],
+    columns: DynamicOptionColumns,
+    context: DynamicOptionFilterContext,
+  ): readonly DynamicOptionRow[];
 }
 
 const ROWS_MAX = 100_000;
 /** Step limit for applying one filter to all rows (a few hundred milliseconds). */
 const STEPS_MAX = 1_000_000;
 
-export function parseOptionFilter(given: XmlElement): OptionFilter {
+export function parseOptionFilter(given: XmlElement): DynamicOptionFilter {
   const { type = '', ref } = given.attributes;
   const depends = ref?.split('.')[0];
   const make = FILTER_FACTORIES.get(type);
@@ -46,7 +50,7 @@ export function parseOptionFilter(given: XmlElement): OptionFilter {
   return { depends, apply: make(given) };
 }
 
-type Apply = OptionFilter['apply'];
+type Apply = DynamicOptionFilter['apply'];
 
 const FILTER_FACTORIES: ReadonlyMap<string, (given: XmlElement) => Apply> = new Map([
   ['static_value', staticValue],
@@ -69,11 +73,11 @@ function required(given: XmlElement, name: string): string {
 }
 
 /** Returns an accessor for the column that a filter tests. */
-function fieldOf(given: XmlElement, column: string): (row: OptionRow, columns: OptionColumns) => string {
+function fieldOf(given: XmlElement, column: string): (row: DynamicOptionRow, columns: DynamicOptionColumns) => string {
   return (row, columns) => row[columnIndex(column, columns, given)] ?? '';
 }
 
-function columnIndex(column: string, columns: OptionColumns, { file, line }: WrapperLocation): number {
+function columnIndex(column: string, columns: DynamicOptionColumns, { file, line }: WrapperLocation): number {
   const place = columns.place(column);
   if (place === undefined) throw invalidWrapperError(`there is no column "${column}" to filter by`, { file, line });
   return place;
@@ -92,7 +96,7 @@ function regexp(given: XmlElement): Apply {
   const keep = parseXmlBoolean(given.attributes.keep, true);
   const { file, line } = given;
   return (rows, columns, context) => {
-    const effort = new StepBudget(STEPS_MAX, context.effort);
+    const effort = new InterpreterStepBudget(STEPS_MAX, context.effort);
     try {
       return rows.filter((row) => (pattern.match(field(row, columns), effort) !== undefined) === keep);
     } catch (error) {
@@ -139,7 +143,7 @@ function dataMeta(given: XmlElement): Apply {
 }
 
 /** Creates an option row in which only the value and name columns are set. */
-function createRow({ value, name, width }: OptionColumns, text: string, label: string): OptionRow {
+function createRow({ value, name, width }: DynamicOptionColumns, text: string, label: string): DynamicOptionRow {
   const row: string[] = new Array(width).fill('');
   row[name] = label;
   row[value] = text;
@@ -189,7 +193,7 @@ function attributeValueSplitter(given: XmlElement): Apply {
     return flatMapLimited(rows, (row) =>
       columns.flatMap((column) => {
         const place = columnIndex(column, places, given);
-        return (row[place] ?? '').split(pairs).flatMap((pair): OptionRow[] => {
+        return (row[place] ?? '').split(pairs).flatMap((pair): DynamicOptionRow[] => {
           // Without `name_val_separator`, split at whitespace like Python's `split()`.
           const [name = '', ...rest] = between ? pair.split(between) : pair.trim().split(/\s+/);
           if (rest.length !== 1 || seen.has(name)) return [];
@@ -201,8 +205,11 @@ function attributeValueSplitter(given: XmlElement): Apply {
   };
 }
 
-function flatMapLimited(rows: readonly OptionRow[], split: (row: OptionRow) => OptionRow[]): OptionRow[] {
-  const result: OptionRow[] = [];
+function flatMapLimited(
+  rows: readonly DynamicOptionRow[],
+  split: (row: DynamicOptionRow) => DynamicOptionRow[],
+): DynamicOptionRow[] {
+  const result: DynamicOptionRow[] = [];
   for (const row of rows) {
     result.push(...split(row));
     if (result.length > ROWS_MAX) return result.slice(0, ROWS_MAX);

@@ -2,10 +2,10 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { listKnownGenomeBuilds } from '../data-tables/known-builds.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { DrillDownOptionNode, ToolDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
-import { getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
 import { listGroupTagOptions, listSelectableColumns } from './parameter-value.js';
 import { resolveParameterDatasets } from './scope.js';
 
@@ -14,7 +14,7 @@ export const FORM_DATASET_CHOICES_MAX = 500;
 /** Maximum number of select options in a form. Higher than the limit for datasets, because genome tables are long. */
 const OPTIONS_MAX = 10_000;
 
-export function buildSelectBaseModel(parameter: LoadedParameter): JsonObject {
+export function buildSelectBaseModel(parameter: LoadedToolParameter): JsonObject {
   return {
     multiple: parameter.multiple ?? false,
     display: parameter.attributes.display ?? null,
@@ -24,9 +24,9 @@ export function buildSelectBaseModel(parameter: LoadedParameter): JsonObject {
 
 /** Builds a select's form model with the current value marked. `missing` explains an empty option list. */
 export function buildSelectOptionsModel(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   value: JsonValue,
-  source: OptionSource,
+  source: DynamicOptionsContext,
 ): { model: JsonObject; missing: string | undefined } {
   const { options, missing } =
     parameter.type === 'group_tag'
@@ -38,7 +38,7 @@ export function buildSelectOptionsModel(
   return { model: { ...buildSelectBaseModel(parameter), options: listed(options, value, dynamic) }, missing };
 }
 
-function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boolean): JsonValue[] {
+function listed(options: readonly ToolSelectOption[], value: JsonValue, dynamic: boolean): JsonValue[] {
   const chosen = new Set((Array.isArray(value) ? value : [value]).map(String));
   return options
     .slice(0, OPTIONS_MAX)
@@ -46,7 +46,7 @@ function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boole
 }
 
 /** Lists the genome build options: "?", the user's custom builds, the node's builds, and any other selected value. */
-function genomeBuilds(value: JsonValue, { context }: OptionSource): ToolOption[] {
+function genomeBuilds(value: JsonValue, { context }: DynamicOptionsContext): ToolSelectOption[] {
   const builds = new Map([['?', 'unspecified (?)']]);
   for (const { key, name } of context?.ownBuilds?.() ?? []) builds.set(key, `${name} (${key}) [Custom]`);
   for (const [key, label] of listKnownGenomeBuilds(context?.tables)) if (!builds.has(key)) builds.set(key, label);
@@ -55,8 +55,8 @@ function genomeBuilds(value: JsonValue, { context }: OptionSource): ToolOption[]
   return [...builds].map(([build, name]) => ({ value: build, label: name, selected: chosen.has(build) }));
 }
 
-export function buildDrillDownModel(parameter: LoadedParameter): JsonObject {
-  const nodes = (tree: readonly ToolOptionNode[]): JsonObject[] =>
+export function buildDrillDownModel(parameter: LoadedToolParameter): JsonObject {
+  const nodes = (tree: readonly DrillDownOptionNode[]): JsonObject[] =>
     tree.map(({ value, label, selected, children }) => ({ name: label, value, selected, options: nodes(children) }));
   return {
     ...buildSelectBaseModel(parameter),
@@ -66,7 +66,11 @@ export function buildDrillDownModel(parameter: LoadedParameter): JsonObject {
 }
 
 /** Builds the form model of a column parameter, offering the columns common to all datasets of `data_ref`. */
-export function buildColumnSelectModel(parameter: LoadedParameter, value: JsonValue, source: OptionSource): JsonObject {
+export function buildColumnSelectModel(
+  parameter: LoadedToolParameter,
+  value: JsonValue,
+  source: DynamicOptionsContext,
+): JsonObject {
   const { attributes } = parameter;
   const reference = attributes.data_ref ?? '';
   const datasets = resolveParameterDatasets(source.scope.find(reference), source.context);
@@ -89,7 +93,7 @@ export function buildColumnSelectModel(parameter: LoadedParameter, value: JsonVa
   };
 }
 
-function columnNames({ record, content }: ToolDataset, { context }: OptionSource): string[] {
+function columnNames({ record, content }: ToolDataset, { context }: DynamicOptionsContext): string[] {
   const known = content?.metadata.column_names;
   if (Array.isArray(known) && known.length > 0) return known.map((name) => String(name ?? ''));
   const [first] = context?.lines?.(record.id) ?? [];

@@ -1,11 +1,11 @@
 /** Parses a parameter's options from the wrapper: static `<option>` lists, option trees and dynamic `<options>`. */
 import type { RemoteFileRequest } from '../../remote/download.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ToolOption, ToolOptionNode } from '../tool.js';
+import type { DrillDownOptionNode, ToolSelectOption } from '../tool.js';
 import { parseColumnIndexes } from '../wrapper/columns.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 import { isObject, parseJson } from './data-reference.js';
-import { type OptionFilter, parseOptionFilter } from './option-filters.js';
+import { type DynamicOptionFilter, parseOptionFilter } from './option-filters.js';
 
 export interface UrlOptionSource {
   kind: 'url';
@@ -30,7 +30,7 @@ export interface DynamicOptions {
   separator: string;
   /** If set, only source lines with this prefix are used. */
   startsWith: string | undefined;
-  filters: OptionFilter[];
+  filters: DynamicOptionFilter[];
   /** Values added by `add_value` filters, which do not appear in the source. */
   addedValues?: string[];
   /** Whether a filter splits one field into several options. */
@@ -44,7 +44,7 @@ export interface DynamicOptions {
 const TREE_DEPTH_MAX = 20;
 const TREE_OPTIONS_MAX = 10_000;
 
-export function parseStaticOptions(child: XmlElement): ToolOption[] {
+export function parseStaticOptions(child: XmlElement): ToolSelectOption[] {
   return childElements(child, 'option').map((option) => {
     const label = elementText(option).trim();
     const value = option.attributes.value ?? label;
@@ -53,13 +53,13 @@ export function parseStaticOptions(child: XmlElement): ToolOption[] {
 }
 
 /** Parses the nested `<option>` elements of a drill_down parameter. */
-export function parseOptionTree(child: XmlElement): ToolOptionNode[] {
+export function parseOptionTree(child: XmlElement): DrillDownOptionNode[] {
   const parent = childElement(child, 'options');
   const source = parent && Object.keys(parent.attributes).find((name) => name.startsWith('from_'));
   if (source)
     throw unsupportedFeatureError(`<options ${source}="${parent.attributes[source]}"> in a drill_down`, parent);
   let count = 0;
-  const read = (at: XmlElement, depth: number): ToolOptionNode[] => {
+  const read = (at: XmlElement, depth: number): DrillDownOptionNode[] => {
     if (depth > TREE_DEPTH_MAX) throw invalidWrapperError(`choices are nested more than ${TREE_DEPTH_MAX} deep`, at);
     return childElements(at, 'option').map((option) => {
       if (++count > TREE_OPTIONS_MAX)

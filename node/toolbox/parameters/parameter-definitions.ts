@@ -2,8 +2,8 @@
  * Builds a tool's parameter definitions for GET /api/tools/{id}/inputs. Unlike the form (parameter-model.ts), they
  * contain nothing user-specific, such as datasets or options derived from them.
  */
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolOptionNode } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import type { ParameterDefinition, ToolApiSchemas, ToolInputsResponse } from './definition-types.js';
 import type { ValidatorModel } from './validator-model.js';
@@ -16,13 +16,13 @@ export function excludeCwlParameters(parameters: ToolInputsResponse): ParameterD
   return parameters.filter((one): one is ParameterDefinition => one.parameter_type.startsWith('gx_'));
 }
 
-export function buildParameterDefinitions(parameters: readonly LoadedParameter[]): ParameterDefinition[] {
+export function buildParameterDefinitions(parameters: readonly LoadedToolParameter[]): ParameterDefinition[] {
   return parameters.map(definition);
 }
 
 const HIDDEN: ReadonlySet<string> = new Set(['hidden', 'hidden_data', 'baseurl']);
 
-function definition(parameter: LoadedParameter): ParameterDefinition {
+function definition(parameter: LoadedToolParameter): ParameterDefinition {
   const { type, attributes, value, multiple = false } = parameter;
   const common = commonOf(parameter);
   const [min, max] = [parameter.min ?? null, parameter.max ?? null];
@@ -121,7 +121,7 @@ function definition(parameter: LoadedParameter): ParameterDefinition {
   }
 }
 
-function commonOf({ name, type, label, help, optional, attributes, dynamic }: LoadedParameter) {
+function commonOf({ name, type, label, help, optional, attributes, dynamic }: LoadedToolParameter) {
   return {
     name,
     label: label || null,
@@ -133,7 +133,7 @@ function commonOf({ name, type, label, help, optional, attributes, dynamic }: Lo
   };
 }
 
-function boolean(parameter: LoadedParameter): ToolApiSchemas['BooleanParameterModel'] {
+function boolean(parameter: LoadedToolParameter): ToolApiSchemas['BooleanParameterModel'] {
   const { attributes, value, optional } = parameter;
   const hasDefault = attributes.checked !== undefined || attributes.value !== undefined;
   return {
@@ -147,7 +147,7 @@ function boolean(parameter: LoadedParameter): ToolApiSchemas['BooleanParameterMo
 }
 
 function select(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   choices: ToolApiSchemas['LabelValue'][] | null,
 ): ToolApiSchemas['SelectParameterModel'] {
   return {
@@ -165,7 +165,7 @@ function select(
  * Builds the definition of a conditional's test parameter. Types other than boolean become a select of the possible
  * cases.
  */
-function testDefinition({ test, cases = [] }: LoadedParameter): TestDefinition {
+function testDefinition({ test, cases = [] }: LoadedToolParameter): TestDefinition {
   if (!test) throw new Error('the conditional has no test parameter');
   if (test.type === 'boolean') return boolean(test);
   if (test.type === 'select' && !test.dynamic) return select(test, options(test));
@@ -178,7 +178,7 @@ function testDefinition({ test, cases = [] }: LoadedParameter): TestDefinition {
 }
 
 /** Returns a conditional's cases, plus an empty case for each option that has no `<when>`. */
-function whens({ cases = [] }: LoadedParameter, test: TestDefinition): When[] {
+function whens({ cases = [] }: LoadedToolParameter, test: TestDefinition): When[] {
   const defaultCase = test.type === 'boolean' ? (test.value ?? false) : defaultChoice(test);
   const found = new Map<boolean | string, When['parameters']>();
   for (const { value, inputs } of cases) {
@@ -198,11 +198,11 @@ export function defaultChoice({ options, optional }: ToolApiSchemas['SelectParam
   return options?.find(({ selected }) => selected)?.value ?? (optional ? undefined : options?.[0]?.value);
 }
 
-function options({ options = [] }: LoadedParameter): ToolApiSchemas['LabelValue'][] {
+function options({ options = [] }: LoadedToolParameter): ToolApiSchemas['LabelValue'][] {
   return options.map(({ label, value, selected }) => ({ label, value, selected }));
 }
 
-function branches(tree: readonly ToolOptionNode[]): ToolApiSchemas['DrillDownOptionsDict'][] {
+function branches(tree: readonly DrillDownOptionNode[]): ToolApiSchemas['DrillDownOptionsDict'][] {
   return tree.map(({ label, value, selected, children }) => ({
     name: label,
     value,
@@ -211,7 +211,7 @@ function branches(tree: readonly ToolOptionNode[]): ToolApiSchemas['DrillDownOpt
   }));
 }
 
-function columns({ value, multiple }: LoadedParameter): number | number[] | null {
+function columns({ value, multiple }: LoadedToolParameter): number | number[] | null {
   const numbers = String(value ?? '')
     .split(',')
     .map((one) => Number.parseInt(one, 10))
@@ -219,12 +219,12 @@ function columns({ value, multiple }: LoadedParameter): number | number[] | null
   return multiple && numbers.length > 0 ? numbers : (numbers[0] ?? null);
 }
 
-function textOrNull(value: LoadedParameter['value']): string | null {
+function textOrNull(value: LoadedToolParameter['value']): string | null {
   return value === undefined || value === null ? null : String(value);
 }
 
 function validators<Type extends ValidatorModel['type']>(
-  { validatorModels = [] }: LoadedParameter,
+  { validatorModels = [] }: LoadedToolParameter,
   types: readonly Type[],
 ): Extract<ValidatorModel, { type: Type }>[] {
   const wanted: readonly string[] = types;

@@ -5,8 +5,8 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { ToolContext, ToolDataset, ToolInputCollection } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import {
   listCompatibleCollections,
@@ -16,7 +16,7 @@ import {
 } from './data-model.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 import { validateInputDataset } from './dataset-check.js';
-import { createOptionSource, type OptionSource } from './dynamic-options.js';
+import { createDynamicOptionsContext, type DynamicOptionsContext } from './dynamic-options.js';
 import { buildColumnSelectModel, buildDrillDownModel, buildSelectOptionsModel } from './option-model.js';
 import { checkParameterValue, defaultValue } from './parameter-value.js';
 import {
@@ -30,7 +30,7 @@ import {
 } from './parameters.js';
 import { ParameterScope, resolveCollectionReference } from './scope.js';
 
-const MODEL_CLASSES: Record<LoadedParameter['type'], string> = {
+const MODEL_CLASSES: Record<LoadedToolParameter['type'], string> = {
   data: 'DataToolParameter',
   data_collection: 'DataCollectionToolParameter',
   text: 'TextToolParameter',
@@ -67,13 +67,13 @@ export class ParameterModelBuilder {
   /** Error messages for invalid user input, by parameter path. */
   readonly errors: Record<string, string> = {};
   private choices: ToolDataset[] | undefined;
-  private collections: readonly ToolCollection[] | undefined;
+  private collections: readonly ToolInputCollection[] | undefined;
   private readonly scope = new ParameterScope();
   private referencedNames: ReadonlySet<string> | undefined;
 
   constructor(private readonly deps: ParameterModelDeps) {}
 
-  group(parameters: readonly LoadedParameter[], given: SubmittedInputs, prefix = ''): JsonObject[] {
+  group(parameters: readonly LoadedToolParameter[], given: SubmittedInputs, prefix = ''): JsonObject[] {
     this.referencedNames ??= findReferencedNames(parameters);
     const state: JsonObject = {};
     this.scope.enter(state, (name) => getSubmittedValue(given, name));
@@ -82,7 +82,7 @@ export class ParameterModelBuilder {
     return models;
   }
 
-  private one(parameter: LoadedParameter, given: SubmittedInputs, prefix: string, group: JsonObject): JsonObject {
+  private one(parameter: LoadedToolParameter, given: SubmittedInputs, prefix: string, group: JsonObject): JsonObject {
     const { name } = parameter;
     const base = {
       model_class: MODEL_CLASSES[parameter.type],
@@ -119,7 +119,7 @@ export class ParameterModelBuilder {
     }
   }
 
-  private conditional(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
+  private conditional(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
     const { test, cases = [] } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
@@ -136,7 +136,7 @@ export class ParameterModelBuilder {
     return { test_param: { ...testModel, refresh_on_change: true }, cases: models };
   }
 
-  private repeat(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
+  private repeat(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
     const { min = 0, max, inputs = [] } = parameter;
     return {
       title: parameter.label,
@@ -151,7 +151,7 @@ export class ParameterModelBuilder {
   }
 
   /** Builds parameter models with default values, discarding errors: the user did not enter those values. */
-  private blank(parameters: readonly LoadedParameter[], prefix: string): JsonObject[] {
+  private blank(parameters: readonly LoadedToolParameter[], prefix: string): JsonObject[] {
     const before = { ...this.errors };
     const models = this.group(parameters, indexSubmittedInputs({}), prefix);
     for (const path of Object.keys(this.errors)) if (!Object.hasOwn(before, path)) delete this.errors[path];
@@ -160,11 +160,11 @@ export class ParameterModelBuilder {
   }
 
   private simple(
-    parameter: LoadedParameter,
+    parameter: LoadedToolParameter,
     submitted: JsonValue | undefined,
     path: string,
   ): { state: JsonValue; model: JsonObject } {
-    const source = createOptionSource(this.deps.context, this.scope);
+    const source = createDynamicOptionsContext(this.deps.context, this.scope);
     const common: JsonObject = {
       argument: parameter.attributes.argument ?? null,
       label: parameter.label,
@@ -192,10 +192,10 @@ export class ParameterModelBuilder {
 
   /** Returns the model fields that are specific to the parameter's type. */
   private typeSpecificFields(
-    parameter: LoadedParameter,
+    parameter: LoadedToolParameter,
     value: JsonValue,
     path: string,
-    source: OptionSource,
+    source: DynamicOptionsContext,
   ): JsonObject {
     switch (parameter.type) {
       case 'integer':
@@ -230,11 +230,11 @@ export class ParameterModelBuilder {
   }
 
   private data(
-    parameter: LoadedParameter,
+    parameter: LoadedToolParameter,
     submitted: JsonValue | undefined,
     path: string,
     common: JsonObject,
-    source: OptionSource,
+    source: DynamicOptionsContext,
   ): { state: JsonValue; model: JsonObject } {
     const formats = parameter.formats ?? ['data'];
     const isCollection = parameter.type === 'data_collection';
@@ -270,7 +270,11 @@ export class ParameterModelBuilder {
   }
 
   /** Returns the user's selected datasets and collections as form options, or undefined if there is no selection. */
-  private chosen(parameter: LoadedParameter, submitted: JsonValue | undefined, path: string): JsonObject[] | undefined {
+  private chosen(
+    parameter: LoadedToolParameter,
+    submitted: JsonValue | undefined,
+    path: string,
+  ): JsonObject[] | undefined {
     if (submitted === undefined) return undefined;
     const read = parseDataReferences(submitted);
     if ('wrong' in read) {
@@ -283,7 +287,7 @@ export class ParameterModelBuilder {
     return values.length > 0 || parameter.optional ? values : undefined;
   }
 
-  private choice(parameter: LoadedParameter, reference: DataInputReference, path: string): JsonObject | undefined {
+  private choice(parameter: LoadedToolParameter, reference: DataInputReference, path: string): JsonObject | undefined {
     const { context } = this.deps;
     const dataset = reference.src === 'hda' ? context?.dataset(reference.id) : undefined;
     if (dataset && context) {
@@ -320,7 +324,7 @@ export class ParameterModelBuilder {
 const DEPENDENT_TYPES: ReadonlySet<string> = new Set(['data_column', 'group_tag']);
 
 /** Returns the names of the parameters that others depend on. Changing one of them rebuilds the form. */
-function findReferencedNames(parameters: readonly LoadedParameter[]): Set<string> {
+function findReferencedNames(parameters: readonly LoadedToolParameter[]): Set<string> {
   const names = new Set<string>();
   const note = (reference: string | undefined) => {
     const name = reference?.split('|').at(-1);
@@ -346,7 +350,7 @@ function dceAmong(values: readonly JsonObject[]): JsonObject[] {
 }
 
 /** Converts a value for the form: the client expects numbers as strings. */
-function formValue(parameter: LoadedParameter, value: JsonValue): JsonValue {
+function formValue(parameter: LoadedToolParameter, value: JsonValue): JsonValue {
   if (parameter.type === 'integer' || parameter.type === 'float') return value === null ? '' : String(value);
   return value;
 }

@@ -74,7 +74,7 @@ const runtimeFile: JsonObject = {
 const elements = { anyOf: [runtimeRef('File'), runtimeRef('Collection')] };
 
 /** The shared definitions that `$ref` points to, for each schema kind. */
-export const SHARED_SCHEMA_DEFINITIONS: Record<SchemaKind, JsonObject> = {
+export const TOOL_INPUT_SCHEMA_DEFINITIONS: Record<ToolInputSchemaKind, JsonObject> = {
   request: requests,
   landing_request: {
     ...requests,
@@ -109,13 +109,13 @@ export const SHARED_SCHEMA_DEFINITIONS: Record<SchemaKind, JsonObject> = {
   },
 };
 
-export function buildRulesParameterSchema(kind: SchemaKind): JsonObject {
+export function buildRulesParameterSchema(kind: ToolInputSchemaKind): JsonObject {
   return kind === 'job_runtime' ? runtimeRef('Rules') : ref('Rules');
 }
 
 type DataDefinition = Extract<ParameterDefinition, { type: 'data' | 'data_collection' }>;
 
-export function buildDataParameterSchema(parameter: DataDefinition, kind: SchemaKind): JsonObject {
+export function buildDataParameterSchema(parameter: DataDefinition, kind: ToolInputSchemaKind): JsonObject {
   const several = parameter.type === 'data' && parameter.multiple;
   if (kind === 'test_case_xml' || kind === 'job_runtime') {
     const one = (kind === 'job_runtime' ? runtimeRef : ref)(parameter.type === 'data' ? 'File' : 'Collection');
@@ -126,7 +126,7 @@ export function buildDataParameterSchema(parameter: DataDefinition, kind: Schema
   return { anyOf: [...one, ...(several ? [listOf({ anyOf: one })] : []), ref('Batch')] };
 }
 
-export type SchemaKind =
+export type ToolInputSchemaKind =
   /** The inputs of POST /api/jobs. */
   | 'request'
   /** Partial job inputs, which the user completes in the tool form. */

@@ -1,6 +1,6 @@
 /**
  * Generates JSON schemas of tool inputs, which external clients use to validate requests and build forms. One tree of
- * definitions yields four kinds of schema (`SchemaKind`).
+ * definitions yields four kinds of schema (`ToolInputSchemaKind`).
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './definition-types.js';
@@ -8,8 +8,8 @@ import { defaultChoice, excludeCwlParameters } from './parameter-definitions.js'
 import {
   buildDataParameterSchema,
   buildRulesParameterSchema,
-  type SchemaKind,
-  SHARED_SCHEMA_DEFINITIONS,
+  TOOL_INPUT_SCHEMA_DEFINITIONS,
+  type ToolInputSchemaKind,
 } from './parameter-schema-data.js';
 
 type DefinitionOfType<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
@@ -21,23 +21,27 @@ export function buildRuntimeInputsSchema(parameters: readonly ParameterDefinitio
     openapi: '3.1.0',
     info: { title: 'Inputs of a tool, as its expressions see them', version: '1' },
     paths: {},
-    components: { schemas: { inputs: group(parameters, kind), ...SHARED_SCHEMA_DEFINITIONS[kind] } },
+    components: { schemas: { inputs: group(parameters, kind), ...TOOL_INPUT_SCHEMA_DEFINITIONS[kind] } },
   };
 }
 
 export function buildParameterSchema(
   parameters: readonly ParameterDefinition[],
-  kind: Exclude<SchemaKind, 'job_runtime'>,
+  kind: Exclude<ToolInputSchemaKind, 'job_runtime'>,
 ): JsonObject {
   return {
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     title: 'Inputs',
     ...group(parameters, kind),
-    $defs: SHARED_SCHEMA_DEFINITIONS[kind],
+    $defs: TOOL_INPUT_SCHEMA_DEFINITIONS[kind],
   };
 }
 
-function group(parameters: readonly ParameterDefinition[], kind: SchemaKind, test: JsonObject = {}): JsonObject {
+function group(
+  parameters: readonly ParameterDefinition[],
+  kind: ToolInputSchemaKind,
+  test: JsonObject = {},
+): JsonObject {
   const required = parameters.filter((parameter) => isRequired(parameter, kind)).map(({ name }) => name);
   return {
     type: 'object',
@@ -47,7 +51,7 @@ function group(parameters: readonly ParameterDefinition[], kind: SchemaKind, tes
   };
 }
 
-function property(parameter: ParameterDefinition, kind: SchemaKind): JsonObject {
+function property(parameter: ParameterDefinition, kind: ToolInputSchemaKind): JsonObject {
   const { label, help, argument, parameter_type } = parameter;
   const description = [help, argument ? `(${argument})` : ''].filter(Boolean).join(' ');
   const standard = kind === 'job_runtime' ? undefined : defaultOf(parameter);
@@ -61,7 +65,7 @@ function property(parameter: ParameterDefinition, kind: SchemaKind): JsonObject 
 }
 
 /** Whether a request must provide the parameter. */
-function isRequired(parameter: ParameterDefinition, kind: SchemaKind): boolean {
+function isRequired(parameter: ParameterDefinition, kind: ToolInputSchemaKind): boolean {
   if (kind === 'job_runtime') return true;
   if (kind === 'landing_request') return false;
   const { optional } = parameter;
@@ -96,7 +100,7 @@ function defaultOf(parameter: ParameterDefinition): JsonValue | undefined {
   return (parameter.value as JsonValue | undefined) ?? undefined;
 }
 
-function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObject {
+function valueSchema(parameter: ParameterDefinition, kind: ToolInputSchemaKind): JsonObject {
   switch (parameter.type) {
     case 'text':
     case 'hidden':
@@ -146,7 +150,10 @@ function valueSchema(parameter: ParameterDefinition, kind: SchemaKind): JsonObje
 /**
  * Builds a conditional's schema: one alternative per case, plus the default case for when the test value is omitted.
  */
-function conditional({ test_parameter: test, whens }: DefinitionOfType<'conditional'>, kind: SchemaKind): JsonObject {
+function conditional(
+  { test_parameter: test, whens }: DefinitionOfType<'conditional'>,
+  kind: ToolInputSchemaKind,
+): JsonObject {
   const { title, description } = property(test, kind);
   const labels = { ...(title ? { title } : {}), ...(description ? { description } : {}) } as JsonObject;
   const cases = whens.map(
@@ -201,7 +208,7 @@ function range({ min, max, validators }: DefinitionOfType<'integer'> | Definitio
   return rules;
 }
 
-function instances({ min, max }: DefinitionOfType<'repeat'>, kind: SchemaKind): JsonObject {
+function instances({ min, max }: DefinitionOfType<'repeat'>, kind: ToolInputSchemaKind): JsonObject {
   return {
     ...(min == null || kind === 'landing_request' ? {} : { minItems: min }),
     ...(max == null ? {} : { maxItems: max }),
@@ -216,7 +223,7 @@ function choice(values: readonly string[] | undefined): JsonObject {
 function allowMultiple(
   one: JsonObject,
   parameter: { multiple: boolean; optional: boolean },
-  kind: SchemaKind,
+  kind: ToolInputSchemaKind,
 ): JsonObject {
   if (!parameter.multiple) return orNull(one, parameter);
   const list: JsonObject = { type: 'array', items: one };

@@ -2,11 +2,11 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { DrillDownOptionNode, ToolDataset, ToolSelectOption } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { isObject, parseJson } from './data-reference.js';
-import { getSelectChoices, type OptionSource } from './dynamic-options.js';
+import { type DynamicOptionsContext, getSelectChoices } from './dynamic-options.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
 import { EMPTY_PARAMETER_SCOPE, resolveParameterDatasets } from './scope.js';
 
@@ -21,12 +21,15 @@ const TRUE = new Set(['true', 'yes', 'on', '1']);
 const FALSE = new Set(['false', 'no', 'off', '0', '', 'none']);
 
 /** The context for computing select options when the caller has no history and no data tables. */
-export const EMPTY_OPTION_SOURCE: OptionSource = { context: undefined, scope: EMPTY_PARAMETER_SCOPE };
+export const EMPTY_DYNAMIC_OPTIONS_CONTEXT: DynamicOptionsContext = {
+  context: undefined,
+  scope: EMPTY_PARAMETER_SCOPE,
+};
 
 /** Returns a parameter's default value, or undefined if the user must provide one. */
 export function defaultValue(
-  parameter: LoadedParameter,
-  source: OptionSource = EMPTY_OPTION_SOURCE,
+  parameter: LoadedToolParameter,
+  source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): JsonValue | undefined {
   switch (parameter.type) {
     case 'select':
@@ -58,7 +61,7 @@ export function defaultValue(
 }
 
 /** Returns the default column as Galaxy does: the first selectable column of the `data_ref` dataset. */
-function firstColumn({ attributes }: LoadedParameter, { scope, context }: OptionSource): string {
+function firstColumn({ attributes }: LoadedToolParameter, { scope, context }: DynamicOptionsContext): string {
   const [dataset] = resolveParameterDatasets(scope.find(attributes.data_ref ?? ''), context);
   const isNumerical = parseXmlBoolean(attributes.numerical, false);
   return String((dataset ? listSelectableColumns(dataset, isNumerical)[0] : undefined) ?? 1);
@@ -73,23 +76,26 @@ export function listSelectableColumns({ content }: ToolDataset, numerical: boole
   );
 }
 
-function noChoice({ optional }: LoadedParameter): JsonValue | undefined {
+function noChoice({ optional }: LoadedToolParameter): JsonValue | undefined {
   return optional ? null : undefined;
 }
 
-function defaultChoice(parameter: LoadedParameter, options: readonly ToolOption[]): JsonValue | undefined {
+function defaultChoice(parameter: LoadedToolParameter, options: readonly ToolSelectOption[]): JsonValue | undefined {
   const selected = options.filter((option) => option.selected).map(({ value }) => value);
   if (parameter.multiple) return selected.length > 0 ? selected : parameter.optional ? null : [];
   return selected.at(-1) ?? (parameter.optional ? null : options[0]?.value);
 }
 
 /** Flattens a drill_down option tree, with parents before their children. */
-export function flattenOptionTree(tree: readonly ToolOptionNode[]): ToolOption[] {
+export function flattenOptionTree(tree: readonly DrillDownOptionNode[]): ToolSelectOption[] {
   return tree.flatMap(({ children, ...option }) => [option, ...flattenOptionTree(children)]);
 }
 
 /** Returns the `group:` tags of the parameter's `data_ref` datasets as options. */
-export function listGroupTagOptions(parameter: LoadedParameter, { context, scope }: OptionSource): ToolOption[] {
+export function listGroupTagOptions(
+  parameter: LoadedToolParameter,
+  { context, scope }: DynamicOptionsContext,
+): ToolSelectOption[] {
   const datasets = resolveParameterDatasets(scope.find(parameter.attributes.data_ref ?? ''), context);
   const names = datasets.flatMap(({ record }) =>
     (record.tags ?? []).flatMap((tag) => (tag.startsWith('group:') ? [tag.slice('group:'.length)] : [])),
@@ -99,9 +105,9 @@ export function listGroupTagOptions(parameter: LoadedParameter, { context, scope
 
 /** Checks a value against the parameter's type and validators. If `raw` is undefined, the default is used. */
 export function checkParameterValue(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   raw: JsonValue | undefined,
-  source: OptionSource = EMPTY_OPTION_SOURCE,
+  source: DynamicOptionsContext = EMPTY_DYNAMIC_OPTIONS_CONTEXT,
 ): ParameterCheckResult {
   const given = raw === undefined ? defaultValue(parameter, source) : raw;
   if (given === undefined) return { wrong: missingValue(parameter, source) };
@@ -111,16 +117,16 @@ export function checkParameterValue(
   return wrong === undefined ? typed : { wrong };
 }
 
-function missingValue(parameter: LoadedParameter, source: OptionSource): string {
+function missingValue(parameter: LoadedToolParameter, source: DynamicOptionsContext): string {
   const missing = parameter.type === 'select' ? getSelectChoices(parameter, source).missing : undefined;
   return `“${parameter.label || parameter.name}” needs a value.${missing ? ` ${missing}` : ''}`;
 }
 
 /** Runs the parameter's validators on the value, or on each value of a list, and returns the first error message. */
 function runValidators(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   value: JsonValue,
-  { context, scope }: OptionSource,
+  { context, scope }: DynamicOptionsContext,
 ): string | undefined {
   // Empty optional values skip validation, except for selects: as in Galaxy, `no_options` must see those.
   if ((value === null || value === '') && parameter.optional && !SELECT_TYPES.has(parameter.type)) return undefined;
@@ -136,7 +142,11 @@ function runValidators(
 
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'drill_down', 'group_tag']);
 
-function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionSource): ParameterCheckResult {
+function checkType(
+  parameter: LoadedToolParameter,
+  given: JsonValue,
+  source: DynamicOptionsContext,
+): ParameterCheckResult {
   switch (parameter.type) {
     case 'integer':
     case 'float':
@@ -169,7 +179,7 @@ function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionS
   }
 }
 
-function checkBuild(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function checkBuild(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   const isBuild = (one: JsonValue) => typeof one === 'string' && /^[\w.?+-]{1,255}$/.test(one);
   if (given === null && parameter.optional) return { value: null };
   const values = Array.isArray(given) ? given : [given];
@@ -187,7 +197,7 @@ function checkRules(given: JsonValue): ParameterCheckResult {
     : { wrong: 'The rules must be an object with the keys "rules" and "mapping".' };
 }
 
-function checkText(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function checkText(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   if (given === null) return { value: parameter.optional ? null : '' };
   if (typeof given === 'object') return { wrong: 'The value must be text.' };
   const text = String(given);
@@ -196,7 +206,7 @@ function checkText(parameter: LoadedParameter, given: JsonValue): ParameterCheck
   return { value: text };
 }
 
-function checkNumber(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function checkNumber(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   const whole = parameter.type === 'integer';
   const text = typeof given === 'number' ? String(given) : typeof given === 'string' ? given.trim() : given;
   if (text === null || text === '') {
@@ -214,7 +224,7 @@ function checkNumber(parameter: LoadedParameter, given: JsonValue): ParameterChe
   return { value: encodeFloatForJson(number) };
 }
 
-function checkBoolean(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function checkBoolean(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   if (typeof given === 'boolean' || (given === null && parameter.optional)) return { value: given };
   const text = given === null ? '' : typeof given === 'object' ? undefined : String(given);
   const { truevalue, falsevalue } = parameter.attributes;
@@ -226,7 +236,11 @@ function checkBoolean(parameter: LoadedParameter, given: JsonValue): ParameterCh
   return { wrong: `The value must be true or false, not ${quoteValueForMessage(given)}.` };
 }
 
-function checkSelect(parameter: LoadedParameter, given: JsonValue, source: OptionSource): ParameterCheckResult {
+function checkSelect(
+  parameter: LoadedToolParameter,
+  given: JsonValue,
+  source: DynamicOptionsContext,
+): ParameterCheckResult {
   const { options, known, missing } = getSelectChoices(parameter, source);
   const checked = checkChoice(parameter, given, options);
   if (!('wrong' in checked)) return checked;
@@ -235,7 +249,7 @@ function checkSelect(parameter: LoadedParameter, given: JsonValue, source: Optio
   return missing === undefined ? checked : { wrong: `${checked.wrong} ${missing}` };
 }
 
-function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function acceptUnverifiedChoice(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   const values = Array.isArray(given) ? given : parameter.multiple ? String(given).split(',') : [given];
   if (values.length > CHOICES_MAX) return { wrong: `Select at most ${CHOICES_MAX} options.` };
   for (const value of values) {
@@ -248,9 +262,9 @@ function acceptUnverifiedChoice(parameter: LoadedParameter, given: JsonValue): P
 }
 
 function checkChoice(
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   given: JsonValue,
-  options: readonly ToolOption[],
+  options: readonly ToolSelectOption[],
 ): ParameterCheckResult {
   const values = new Set(options.map(({ value }) => value));
   // Older requests may send an option's label instead of its value.
@@ -293,7 +307,7 @@ function chooseSome(): ParameterCheckResult {
   return { wrong: 'Choose at least one of the options.' };
 }
 
-function checkColumn(parameter: LoadedParameter, given: JsonValue): ParameterCheckResult {
+function checkColumn(parameter: LoadedToolParameter, given: JsonValue): ParameterCheckResult {
   const values = Array.isArray(given)
     ? given
     : given === null || given === ''

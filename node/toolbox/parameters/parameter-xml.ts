@@ -2,9 +2,9 @@
 
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { invalidWrapperError, unsupportedFeatureError, type WrapperLocation } from '../errors.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
-import type { ProfileRules } from '../wrapper/profile.js';
+import type { ToolProfileBehaviour } from '../wrapper/profile.js';
 import {
   childElement,
   childElements,
@@ -16,7 +16,7 @@ import {
 import { sampleSheetToListType } from './collection-type.js';
 import { type DynamicOptions, parseDynamicOptions, parseOptionTree, parseStaticOptions } from './options-xml.js';
 import { encodeFloatForJson, parsePythonFloat } from './python-number.js';
-import { defaultSanitize, noSanitize, parseSanitizer, type Sanitize } from './sanitizer.js';
+import { defaultSanitize, noSanitize, parseSanitizer, type TextSanitizer } from './sanitizer.js';
 import { type ParsedValidator, parseValidator } from './validator.js';
 
 const SIMPLE_TYPES = [
@@ -59,7 +59,7 @@ export interface ParameterParseOptions {
   takesFailed?: boolean;
   /** Whether to reject unsupported features in validator expressions at parse time. */
   check?: boolean;
-  rules?: Pick<ProfileRules, 'strictDefaults' | 'emptyTextIsNone' | 'dataRefRequired'>;
+  rules?: Pick<ToolProfileBehaviour, 'strictDefaults' | 'emptyTextIsNone' | 'dataRefRequired'>;
 }
 
 const LENIENT = { strictDefaults: false, emptyTextIsNone: false, dataRefRequired: false };
@@ -68,7 +68,7 @@ export function parseInputs(
   parent: XmlElement | undefined,
   options: ParameterParseOptions,
   depth = 0,
-): LoadedParameter[] {
+): LoadedToolParameter[] {
   if (!parent) return [];
   if (depth > DEPTH_MAX) throw invalidWrapperError(`parameters are nested more than ${DEPTH_MAX} deep`, parent);
   const parameters = withoutPages(parent).flatMap((child) => parseOne(child, options, depth) ?? []);
@@ -85,7 +85,7 @@ function withoutPages(parent: XmlElement): XmlElement[] {
     );
 }
 
-function parseOne(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedParameter | undefined {
+function parseOne(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedToolParameter | undefined {
   switch (child.name) {
     case 'param':
       return parseParam(child, options);
@@ -117,7 +117,7 @@ function withoutHelp(parent: XmlElement): XmlElement {
   return { ...parent, children: parent.children.filter((child) => !isElement(child) || child.name !== 'help') };
 }
 
-function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): LoadedParameter {
+function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): LoadedToolParameter {
   return {
     name: nameOf(child),
     type,
@@ -131,7 +131,7 @@ function group(child: XmlElement, type: 'conditional' | 'repeat' | 'section'): L
   };
 }
 
-function parseConditional(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedParameter {
+function parseConditional(child: XmlElement, options: ParameterParseOptions, depth: number): LoadedToolParameter {
   for (const attribute of ['value_from', 'value_ref', 'value_ref_in_group']) {
     if (child.attributes[attribute] !== undefined)
       throw unsupportedFeatureError(`a conditional with ${attribute}`, child);
@@ -151,7 +151,7 @@ function parseConditional(child: XmlElement, options: ParameterParseOptions, dep
   return { ...group(child, 'conditional'), test, cases };
 }
 
-function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedParameter {
+function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedToolParameter {
   const type = typeOf(child);
   const multiple = parseXmlBoolean(child.attributes.multiple, false);
   // As in Galaxy, multi-selects are optional by default.
@@ -160,7 +160,7 @@ function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedPa
   const parsed = [...childElements(child, 'validator'), ...childElements(optionsElement, 'validator')].map((one) =>
     parseValidator(one, options.check ?? true, type === 'float'),
   );
-  const base: LoadedParameter = {
+  const base: LoadedToolParameter = {
     name: nameOf(child),
     type,
     label: child.attributes.label ?? elementText(childElement(child, 'label')).trim(),
@@ -181,7 +181,7 @@ function parseParam(child: XmlElement, options: ParameterParseOptions): LoadedPa
 
 function validatorsOf(
   parsed: readonly ParsedValidator[],
-): Pick<LoadedParameter, 'validators' | 'validatorModels' | 'datasetValidators'> {
+): Pick<LoadedToolParameter, 'validators' | 'validatorModels' | 'datasetValidators'> {
   const datasets = parsed.flatMap((one) => (one.on === 'dataset' ? [one.check] : []));
   const models = parsed.flatMap((one) => (one.on === 'value' && one.model ? [one.model] : []));
   return {
@@ -194,7 +194,7 @@ function validatorsOf(
 /**
  * Makes a text parameter optional if no validator rejects the empty string. In newer profiles it then defaults to None.
  */
-function inferOptional(parameter: LoadedParameter, options: ParameterParseOptions): LoadedParameter {
+function inferOptional(parameter: LoadedToolParameter, options: ParameterParseOptions): LoadedToolParameter {
   const isExplicit = parameter.attributes.optional !== undefined;
   const optional = isExplicit
     ? parameter.optional
@@ -209,7 +209,7 @@ function extras(
   type: SimpleType,
   known: Set<string>,
   rules: NonNullable<ParameterParseOptions['rules']>,
-): Partial<LoadedParameter> {
+): Partial<LoadedToolParameter> {
   const { value } = child.attributes;
   switch (type) {
     case 'data':
@@ -274,7 +274,7 @@ function extras(
 /**
  * Parses elements such as `<conversion name="index" type="bai"/>`, which expose a converted dataset under another name.
  */
-function conversionsOf(child: XmlElement): Pick<LoadedParameter, 'conversions'> {
+function conversionsOf(child: XmlElement): Pick<LoadedToolParameter, 'conversions'> {
   const conversions = childElements(child, 'conversion').flatMap(({ attributes: { name, type } }) =>
     name && type ? [{ name, formats: splitList(type.toLowerCase()) }] : [],
   );
@@ -285,7 +285,7 @@ function selectExtras(
   child: XmlElement,
   known: Set<string>,
   rules: NonNullable<ParameterParseOptions['rules']>,
-): Partial<LoadedParameter> {
+): Partial<LoadedToolParameter> {
   known.add('option');
   known.add('options');
   const inner = childElement(child, 'options');
@@ -319,7 +319,7 @@ function numberExtras(
   child: XmlElement,
   type: 'integer' | 'float',
   rules: NonNullable<ParameterParseOptions['rules']>,
-): Partial<LoadedParameter> {
+): Partial<LoadedToolParameter> {
   const { value } = child.attributes;
   const numbers = numberAttributes(child);
   if (value === undefined || value.trim() === '') return numbers;
@@ -386,7 +386,7 @@ function getLocation({ file, line }: XmlElement): WrapperLocation {
   return { file, line };
 }
 
-function sanitizerOf(child: XmlElement, options: ParameterParseOptions): Sanitize {
+function sanitizerOf(child: XmlElement, options: ParameterParseOptions): TextSanitizer {
   const given = childElement(child, 'sanitizer');
   if (given) return parseSanitizer(given);
   return options.sanitize ? defaultSanitize : noSanitize;

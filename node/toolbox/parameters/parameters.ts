@@ -5,10 +5,10 @@
  */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { StepBudget } from '../cheetah/pattern.js';
+import type { InterpreterStepBudget } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
-import type { LoadedParameter } from '../loaded.js';
-import type { ExpandedJob, JobExpansionOptions, ToolContext, ToolRequestExpansion } from '../tool.js';
+import type { LoadedToolParameter } from '../loaded.js';
+import type { ExpandedJobParameters, JobExpansionOptions, ToolContext, ToolRequestExpansion } from '../tool.js';
 import { getAcceptedCollectionTypes } from './collection-type.js';
 import {
   type DataInputReference,
@@ -18,8 +18,8 @@ import {
   serializeDataReference,
 } from './data-reference.js';
 import { type DatasetLookupResult, validateInputDataset } from './dataset-check.js';
-import { createOptionSource } from './dynamic-options.js';
-import { type BatchAxis, combineBatchAxes, getBatchAxis } from './map-over.js';
+import { createDynamicOptionsContext } from './dynamic-options.js';
+import { type BatchInputDimension, combineBatchInputs, getBatchInputDimension } from './map-over.js';
 import { checkParameterValue, quoteValueForMessage } from './parameter-value.js';
 import {
   createRequestStepBudget,
@@ -94,19 +94,19 @@ export function getSubmittedRepeats(given: SubmittedInputs, name: string): Submi
 }
 
 /** Returns the default number of instances of a repeat. */
-export function getDefaultRepeatCount({ min = 0, attributes }: LoadedParameter): number {
+export function getDefaultRepeatCount({ min = 0, attributes }: LoadedToolParameter): number {
   return Math.max(min, Number(attributes.default ?? 0) || 0);
 }
 
 /** Returns the submitted instances of a repeat, or else the default number of empty ones. */
-export function getRepeatInstances(given: SubmittedInputs, parameter: LoadedParameter): SubmittedInputs[] {
+export function getRepeatInstances(given: SubmittedInputs, parameter: LoadedToolParameter): SubmittedInputs[] {
   const count = Math.min(getDefaultRepeatCount(parameter), REPEATS_MAX + 1);
   const blank = (index: number) => getSubmittedGroup(given, `${parameter.name}_${index}`, undefined);
   return getSubmittedRepeats(given, parameter.name) ?? Array.from({ length: count }, (_, index) => blank(index));
 }
 
 /** Returns the index of the `<when>` that matches the conditional's test value, or undefined. */
-export function findActiveCaseIndex(conditional: LoadedParameter, value: JsonValue): number | undefined {
+export function findActiveCaseIndex(conditional: LoadedToolParameter, value: JsonValue): number | undefined {
   const test = conditional.test;
   const texts = [String(value ?? (test?.type === 'boolean' ? false : ''))];
   if (test?.type === 'boolean')
@@ -116,7 +116,7 @@ export function findActiveCaseIndex(conditional: LoadedParameter, value: JsonVal
 }
 
 export function expandToolRequest(
-  parameters: readonly LoadedParameter[],
+  parameters: readonly LoadedToolParameter[],
   inputs: JsonObject,
   context: ToolContext,
   converterFor: FindConverter = NO_CONVERTERS,
@@ -124,9 +124,9 @@ export function expandToolRequest(
 ): ToolRequestExpansion {
   const given = indexSubmittedInputs(inputs);
   const request: RequestContext = { context, effort, converterFor };
-  const axes: BatchAxis[] = [];
+  const axes: BatchInputDimension[] = [];
   const first = new Resolver(request, (path, parameter, raw) => {
-    const axis = getBatchAxis(path, parameter, raw, context);
+    const axis = getBatchInputDimension(path, parameter, raw, context);
     if (!axis) return raw;
     axes.push(axis);
     return axis.values[0];
@@ -142,7 +142,7 @@ export function expandToolRequest(
     return { jobs: keepsInvalid ? [{ state, inputs: first.inputs }] : [], errors: first.errors };
   }
   if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs }], errors: {} };
-  const combined = combineBatchAxes(axes);
+  const combined = combineBatchInputs(axes);
   if ('wrong' in combined) return { jobs: [], errors: { [combined.path]: combined.wrong } };
   const { mapOver, chosen } = combined;
   if (mapOver && chosen.length === 0)
@@ -166,12 +166,12 @@ function tooMany(path: string, jobs: number, values: number): ToolRequestExpansi
 }
 
 function resolveAll(
-  parameters: readonly LoadedParameter[],
+  parameters: readonly LoadedToolParameter[],
   given: SubmittedInputs,
   request: RequestContext,
   combinations: readonly ReadonlyMap<string, JsonValue>[],
 ): ToolRequestExpansion {
-  const jobs: ExpandedJob[] = [];
+  const jobs: ExpandedJobParameters[] = [];
   const errors: Record<string, string> = {};
   let values = 0;
   for (const chosen of combinations) {
@@ -187,16 +187,16 @@ function resolveAll(
 /** The context shared by all jobs of a request. */
 interface RequestContext {
   context: ToolContext;
-  effort: StepBudget;
+  effort: InterpreterStepBudget;
   converterFor: FindConverter;
 }
 
-type ValuePicker = (path: string, parameter: LoadedParameter, raw: JsonValue | undefined) => JsonValue | undefined;
+type ValuePicker = (path: string, parameter: LoadedToolParameter, raw: JsonValue | undefined) => JsonValue | undefined;
 
 /** Resolves and validates the parameters of one job. */
 class Resolver {
   readonly errors: Record<string, string> = {};
-  readonly inputs: ExpandedJob['inputs'] = {};
+  readonly inputs: ExpandedJobParameters['inputs'] = {};
   /** Number of values resolved so far, counting each dataset separately. `last` is the path of the latest one. */
   values = 0;
   last = '';
@@ -211,7 +211,7 @@ class Resolver {
     this.scope = new ParameterScope(request.effort);
   }
 
-  group(parameters: readonly LoadedParameter[], given: SubmittedInputs, prefix: string): JsonObject {
+  group(parameters: readonly LoadedToolParameter[], given: SubmittedInputs, prefix: string): JsonObject {
     const state: JsonObject = {};
     this.scope.enter(state, (name) => getSubmittedValue(given, name));
     for (const parameter of parameters) this.one(parameter, given, prefix, state);
@@ -219,7 +219,7 @@ class Resolver {
     return state;
   }
 
-  private one(parameter: LoadedParameter, given: SubmittedInputs, prefix: string, state: JsonObject): void {
+  private one(parameter: LoadedToolParameter, given: SubmittedInputs, prefix: string, state: JsonObject): void {
     const { name } = parameter;
     const path = prefix + name;
     // Stop once the value limit is exceeded; the request will be rejected.
@@ -250,8 +250,8 @@ class Resolver {
     }
   }
 
-  private plain(parameter: LoadedParameter, raw: JsonValue | undefined, path: string): JsonValue {
-    const checked = checkParameterValue(parameter, raw, createOptionSource(this.context, this.scope));
+  private plain(parameter: LoadedToolParameter, raw: JsonValue | undefined, path: string): JsonValue {
+    const checked = checkParameterValue(parameter, raw, createDynamicOptionsContext(this.context, this.scope));
     if ('wrong' in checked) {
       this.errors[path] = checked.wrong;
       return null;
@@ -260,7 +260,7 @@ class Resolver {
     return checked.value;
   }
 
-  private conditional(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonObject {
+  private conditional(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonObject {
     const { test } = parameter;
     if (!test) return {};
     const state: JsonObject = {};
@@ -274,7 +274,7 @@ class Resolver {
     return state;
   }
 
-  private repeat(parameter: LoadedParameter, given: SubmittedInputs, path: string): JsonValue[] {
+  private repeat(parameter: LoadedToolParameter, given: SubmittedInputs, path: string): JsonValue[] {
     const { min = 0, max = REPEATS_MAX } = parameter;
     const instances = getRepeatInstances(given, parameter);
     if (instances.length < min)
@@ -289,7 +289,7 @@ class Resolver {
     }));
   }
 
-  private data(parameter: LoadedParameter, raw: JsonValue | undefined, path: string): JsonValue {
+  private data(parameter: LoadedToolParameter, raw: JsonValue | undefined, path: string): JsonValue {
     const read = parseDataReferences(raw);
     if ('wrong' in read) return this.fail(path, read.wrong);
     if (read.references.length === 0) {
@@ -316,7 +316,7 @@ class Resolver {
     return parameter.multiple ? states : (states[0] ?? null);
   }
 
-  private dataset(parameter: LoadedParameter, given: DataInputReference): DatasetLookupResult {
+  private dataset(parameter: LoadedToolParameter, given: DataInputReference): DatasetLookupResult {
     const element = given.src === 'dce' ? this.context.element?.(given.id) : undefined;
     // Resolve a collection element to the dataset that it contains.
     const reference: DataInputReference =
@@ -351,7 +351,11 @@ class Resolver {
     }));
   }
 
-  private collection(parameter: LoadedParameter, references: readonly DataInputReference[], path: string): JsonValue {
+  private collection(
+    parameter: LoadedToolParameter,
+    references: readonly DataInputReference[],
+    path: string,
+  ): JsonValue {
     const [only] = references;
     if (!only || references.length > 1) return this.fail(path, 'Select exactly one dataset collection.');
     const collection = resolveCollectionReference(only, this.context);
@@ -372,7 +376,7 @@ class Resolver {
     return serializeDataReference({ ...only, id: collection.id });
   }
 
-  private checkColumns(parameter: LoadedParameter, value: JsonValue, path: string): void {
+  private checkColumns(parameter: LoadedToolParameter, value: JsonValue, path: string): void {
     const reference = parameter.attributes.data_ref ?? '';
     for (const dataset of resolveParameterDatasets(this.scope.find(reference), this.context)) {
       const columns = dataset.content?.metadata.columns;

@@ -4,11 +4,11 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { fetchText } from '../../remote/text.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolContext } from '../tool.js';
-import { ISOLATE_LIMITS, type Isolate } from '../user-tool/evaluation.js';
+import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from '../user-tool/evaluation.js';
 import { parseJson } from './data-reference.js';
 import type { UrlOptionSource } from './options-xml.js';
 import { expandToolRequest } from './parameters.js';
@@ -21,16 +21,16 @@ const FRESH_MS = 10 * 60_000;
 const RETRY_MS = 30_000;
 const CACHED_MAX = 64;
 
-export class RemoteChoices {
+export class UrlSelectOptionsLoader {
   private readonly cache = new LruCache<string, { until: number; result: Promise<Loaded> }>(CACHED_MAX);
 
-  constructor(private readonly deps: { clock: Clock; isolate: Isolate; privateHosts(): readonly string[] }) {}
+  constructor(private readonly deps: { clock: Clock; isolate: JavaScriptIsolate; privateHosts(): readonly string[] }) {}
 
   /**
    * Fetches the remote options of the parameters. If a server fails, its select gets no options and an error message.
    */
   async load(
-    parameters: readonly LoadedParameter[],
+    parameters: readonly LoadedToolParameter[],
     run?: { inputs: JsonObject; context: ToolContext },
   ): Promise<void> {
     let sources = sourcesIn(parameters);
@@ -63,13 +63,13 @@ export class RemoteChoices {
 
   private async fetch({ remote, postprocess }: UrlOptionSource): Promise<Loaded> {
     const { clock, privateHosts } = this.deps;
-    const options = { privateHosts: privateHosts(), bytesMax: ISOLATE_LIMITS.inputBytes };
+    const options = { privateHosts: privateHosts(), bytesMax: JS_ISOLATE_LIMITS.inputBytes };
     let missing: string | undefined;
     const failed = (error: unknown) => {
       missing ??= `The choices could not be loaded: ${describeError(error)}`;
       return null;
     };
-    const response = await within(clock, DEADLINE_MS, undefined, (signal) =>
+    const response = await runWithTimeout(clock, DEADLINE_MS, undefined, (signal) =>
       fetchText({ clock }, remote, { ...options, signal }),
     )
       .then(parseJson)
@@ -102,7 +102,7 @@ export class RemoteChoices {
   }
 }
 
-function sourcesIn(parameters: readonly LoadedParameter[]): UrlOptionSource[] {
+function sourcesIn(parameters: readonly LoadedToolParameter[]): UrlOptionSource[] {
   return parameters.flatMap(({ dynamic, test, inputs = [], cases = [] }) =>
     dynamic?.source.kind === 'url'
       ? [dynamic.source]

@@ -4,7 +4,7 @@
  */
 import { childElements, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-export type Sanitize = (text: string) => string;
+export type TextSanitizer = (text: string) => string;
 
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 const DIGITS = '0123456789';
@@ -46,7 +46,7 @@ const PRESETS: ReadonlyMap<string, string> = new Map([
   ['string.printable', `${DIGITS}${LETTERS}${PUNCTUATION}${WHITESPACE}`],
 ]);
 
-function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>, invalid: string): Sanitize {
+function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>, invalid: string): TextSanitizer {
   return (text) => {
     let out = '';
     for (const char of text) out += allowed.has(char) ? char : (named.get(char) ?? invalid);
@@ -54,13 +54,13 @@ function build(allowed: ReadonlySet<string>, named: ReadonlyMap<string, string>,
   };
 }
 
-export const defaultSanitize: Sanitize = build(new Set(ALLOWED), new Map(ESCAPE_TOKENS), INVALID);
+export const defaultSanitize: TextSanitizer = build(new Set(ALLOWED), new Map(ESCAPE_TOKENS), INVALID);
 /** Sanitiser for dataset names, identifiers and metadata, in which Galaxy also allows `@`. */
-export const nameSanitize: Sanitize = build(new Set(`${ALLOWED}@`), new Map(ESCAPE_TOKENS), INVALID);
-export const noSanitize: Sanitize = (text) => text;
+export const sanitizeDatasetName: TextSanitizer = build(new Set(`${ALLOWED}@`), new Map(ESCAPE_TOKENS), INVALID);
+export const noSanitize: TextSanitizer = (text) => text;
 
 /** Parses a `<sanitizer>`. As in Galaxy, unknown elements and presets are ignored and allow no extra characters. */
-export function parseSanitizer(given: XmlElement): Sanitize {
+export function parseSanitizer(given: XmlElement): TextSanitizer {
   if (!parseXmlBoolean(given.attributes.sanitize, true)) return noSanitize;
   let allowed = new Set(ALLOWED);
   let named = new Map(ESCAPE_TOKENS);

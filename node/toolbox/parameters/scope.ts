@@ -3,8 +3,8 @@
  * Parameters that come later in the form are looked up in the submitted values.
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { StepBudget } from '../cheetah/pattern.js';
-import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
+import { InterpreterStepBudget } from '../cheetah/pattern.js';
+import type { ToolContext, ToolDataset, ToolInputCollection } from '../tool.js';
 import { type DataInputReference, isObject, parseDataReferences } from './data-reference.js';
 
 /** Looks up a group's submitted value for a parameter that has not been resolved yet. */
@@ -19,14 +19,14 @@ export interface ParameterLookup {
   /** Returns the value of the referenced parameter, or undefined if it is unknown. */
   find(reference: string): JsonValue | undefined;
   /** The step budget shared by all regular expressions and Python expressions of the request. */
-  readonly effort?: StepBudget;
+  readonly effort?: InterpreterStepBudget;
 }
 
 /** Step budget per request, about one second of CPU time. */
 const STEPS_MAX = 2_000_000;
 
-export function createRequestStepBudget(): StepBudget {
-  return new StepBudget(STEPS_MAX);
+export function createRequestStepBudget(): InterpreterStepBudget {
+  return new InterpreterStepBudget(STEPS_MAX);
 }
 
 /** A scope that contains no parameters. */
@@ -35,7 +35,7 @@ export const EMPTY_PARAMETER_SCOPE: ParameterLookup = { find: () => undefined };
 export class ParameterScope implements ParameterLookup {
   private readonly groups: Group[] = [];
 
-  constructor(readonly effort: StepBudget = createRequestStepBudget()) {}
+  constructor(readonly effort: InterpreterStepBudget = createRequestStepBudget()) {}
 
   enter(state: JsonObject, submitted?: SubmittedValueLookup): void {
     this.groups.push({ state, submitted });
@@ -104,7 +104,7 @@ export function datasetsOfReference(reference: DataInputReference, context: Tool
 export function resolveCollectionReference(
   { src, id }: DataInputReference,
   context: ToolContext,
-): ToolCollection | undefined {
+): ToolInputCollection | undefined {
   if (src === 'hda') return undefined;
   const found = context.collection(id);
   if (found || src !== 'dce') return found;

@@ -1,21 +1,21 @@
 /** Maps the values of a job's tool state while preserving its nesting. Only active conditional cases are included. */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import { isObject } from './data-reference.js';
 
 /** Maps the value of a non-group parameter. Returning undefined omits the parameter. */
-export type ParameterValueMapper<T> = (parameter: LoadedParameter, stored: JsonValue) => T | undefined;
+export type ParameterValueMapper<T> = (parameter: LoadedToolParameter, stored: JsonValue) => T | undefined;
 
-export interface MappedState<T> {
-  [name: string]: T | MappedState<T> | MappedState<T>[];
+export interface MappedToolState<T> {
+  [name: string]: T | MappedToolState<T> | MappedToolState<T>[];
 }
 
 export function mapToolState<T>(
-  parameters: readonly LoadedParameter[],
+  parameters: readonly LoadedToolParameter[],
   state: JsonObject,
   leaf: ParameterValueMapper<T>,
-): MappedState<T> {
-  const one = (parameter: LoadedParameter, stored: JsonValue): MappedState<T>[string] | undefined => {
+): MappedToolState<T> {
+  const one = (parameter: LoadedToolParameter, stored: JsonValue): MappedToolState<T>[string] | undefined => {
     const inner = isObject(stored) ? stored : {};
     switch (parameter.type) {
       case 'conditional':
@@ -28,7 +28,7 @@ export function mapToolState<T>(
         return leaf(parameter, stored);
     }
   };
-  const mapped: [string, MappedState<T>[string]][] = [];
+  const mapped: [string, MappedToolState<T>[string]][] = [];
   for (const parameter of parameters) {
     const value = one(parameter, state[parameter.name] ?? null);
     if (value !== undefined) mapped.push([parameter.name, value]);
@@ -37,7 +37,7 @@ export function mapToolState<T>(
 }
 
 /** Returns a conditional's test parameter and the parameters of its active case. */
-export function getActiveCaseInputs(parameter: LoadedParameter, state: JsonObject): LoadedParameter[] {
+export function getActiveCaseInputs(parameter: LoadedToolParameter, state: JsonObject): LoadedToolParameter[] {
   const index = state.__current_case__;
   const inner = typeof index === 'number' ? (parameter.cases?.[index]?.inputs ?? []) : [];
   return [...(parameter.test ? [parameter.test] : []), ...inner];

@@ -2,9 +2,9 @@
  * Parses and runs `<validator>` elements for parameter values. Python expressions run in the template interpreter,
  * without `eval` or file access. Dataset validators are in dataset-validator.ts.
  */
-import { PatternStepLimitError, StepBudget } from '../cheetah/pattern.js';
+import { InterpreterStepBudget, PatternStepLimitError } from '../cheetah/pattern.js';
 import { TemplateError } from '../cheetah/template.js';
-import { Float, isTruthy, type PyValue } from '../cheetah/values.js';
+import { isTruthy, PyFloat, type PyValue } from '../cheetah/values.js';
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import type { ToolContext } from '../tool.js';
 import { compileElementExpression } from '../wrapper/source-template.js';
@@ -18,7 +18,7 @@ import { createRangeCheck, isValueInDataTable, parseRangeLimit, type ValidatorIn
 export type ValueValidator = (
   value: ValidatorInput,
   context?: Pick<ToolContext, 'tables'>,
-  effort?: StepBudget,
+  effort?: InterpreterStepBudget,
 ) => string | undefined;
 
 export type ParsedValidator =
@@ -28,7 +28,7 @@ export type ParsedValidator =
 type ValuePredicate = (
   value: ValidatorInput,
   context: Pick<ToolContext, 'tables'> | undefined,
-  effort: StepBudget,
+  effort: InterpreterStepBudget,
 ) => boolean;
 
 const SHOWN_MAX = 60;
@@ -46,7 +46,7 @@ export function parseValidator(given: XmlElement, checked = true, float = false)
   const check: ValueValidator = (value, context, effort) => {
     if (skips?.(value)) return undefined;
     try {
-      const isValid = passes(value, context, new StepBudget(STEPS_MAX, effort));
+      const isValid = passes(value, context, new InterpreterStepBudget(STEPS_MAX, effort));
       return isValid === negate ? formatMessage(message, otherwise, value) : undefined;
     } catch (error) {
       if (!(error instanceof PatternStepLimitError)) throw error;
@@ -123,7 +123,7 @@ function expressionRule(given: XmlElement, checked: boolean, float: boolean): Ru
   const expression = compileElementExpression({ ...given, children: trimmed(given) }, checked);
   return {
     passes: (value, _, effort) => {
-      const seen: PyValue = typeof value === 'number' && float ? new Float(value) : value;
+      const seen: PyValue = typeof value === 'number' && float ? new PyFloat(value) : value;
       try {
         return isTruthy(expression.evaluate(new Map([['value', seen]]), { effort }));
       } catch (error) {

@@ -5,16 +5,16 @@
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { unsupportedConstructError } from '../cheetah/errors.js';
 import { call, defineBuiltin } from '../cheetah/functions.js';
-import { type RenderOptions, str, TemplateError } from '../cheetah/template.js';
-import { Dict, PyObject, type PyValue } from '../cheetah/values.js';
+import { str, TemplateError, type TemplateRenderOptions } from '../cheetah/template.js';
+import { PyDict, PyObject, type PyValue } from '../cheetah/values.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
-import type { ExpandedJob, PlannedOutput } from '../tool.js';
-import { CLASS_ATTRIBUTE_ALIAS } from '../wrapper/code-xml.js';
+import type { ExpandedJobParameters, PlannedOutput } from '../tool.js';
+import { PYTHON_DUNDER_CLASS_ALIAS } from '../wrapper/code-xml.js';
 import { buildTemplateVariables, type TemplateVariableDeps } from './names.js';
-import { DatasetValue } from './template-values.js';
+import { TemplateInputDataset } from './template-values.js';
 
 const STEPS_MAX = 100_000;
 
@@ -41,17 +41,17 @@ class HookObject extends PyObject {
 /** Runs the `validate_input` hooks and returns their error messages by parameter. */
 export function runValidationHooks(
   tool: LoadedTool,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   deps: TemplateVariableDeps,
-  effort: RenderOptions['effort'],
+  effort: TemplateRenderOptions['effort'],
 ): Record<string, string> {
   const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
   // Skip the hooks for unfinished or empty inputs, which lack the metadata that hooks check.
   const isKnown = ({ id, kind }: { id: string; kind: string }) =>
     kind !== 'dataset' || deps.context.dataset(id)?.content?.size;
   if (hooks.length === 0 || !Object.values(job.inputs).flat().every(isKnown)) return {};
-  const errors = new Dict();
-  const definitions = new Dict(
+  const errors = new PyDict();
+  const definitions = new PyDict(
     tool.inputs.map(({ name, type }) => [
       name,
       new HookObject(type === 'data' ? 'DataToolParameter' : 'ToolParameter', { name, type }),
@@ -80,7 +80,7 @@ export function runValidationHooks(
  */
 export function runOutputHooks(
   tool: LoadedTool,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   deps: TemplateVariableDeps,
   outputs: PlannedOutput[],
 ): void {
@@ -88,8 +88,8 @@ export function runOutputHooks(
     if (event === 'validate_input') continue;
     const values = valuesOf(tool, job, deps);
     const named = new Map<string, PyValue>([
-      ['inp_data', new Dict(Object.keys(job.inputs).map((path) => [path, values.get(path) ?? new HookObject(path)]))],
-      ['out_data', new Dict(outputs.map((output) => [output.name, outputObject(output)]))],
+      ['inp_data', new PyDict(Object.keys(job.inputs).map((path) => [path, values.get(path) ?? new HookObject(path)]))],
+      ['out_data', new PyDict(outputs.map((output) => [output.name, outputObject(output)]))],
       ['param_dict', values],
       ['tool', new HookObject('tool', { id: tool.id, name: tool.name, version: tool.version })],
     ]);
@@ -102,9 +102,9 @@ export function runOutputHooks(
 }
 
 /** Runs a hook and throws if it modified the parameters: Galaxy would apply that change, but this node cannot. */
-function runWithoutMutation(tool: LoadedTool, values: Dict, run: () => void): void {
+function runWithoutMutation(tool: LoadedTool, values: PyDict, run: () => void): void {
   const leaves = (value: PyValue): PyValue[] =>
-    value instanceof Dict ? value.values().flatMap(leaves) : Array.isArray(value) ? value.flatMap(leaves) : [value];
+    value instanceof PyDict ? value.values().flatMap(leaves) : Array.isArray(value) ? value.flatMap(leaves) : [value];
   const before = leaves(values);
   run();
   const after = leaves(values);
@@ -116,12 +116,13 @@ function runWithoutMutation(tool: LoadedTool, values: Dict, run: () => void): vo
   });
 }
 
-function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: TemplateVariableDeps): Dict {
+function valuesOf(tool: LoadedTool, job: ExpandedJobParameters, deps: TemplateVariableDeps): PyDict {
   const names = buildTemplateVariables(tool, job, deps, { purpose: 'filter', inputPath: () => '' });
-  return new Dict(
+  return new PyDict(
     tool.inputs.map(({ name }) => {
       const value = names.get(name) ?? null;
-      const [dataset] = value instanceof DatasetValue ? resolveParameterDatasets(job.state[name], deps.context) : [];
+      const [dataset] =
+        value instanceof TemplateInputDataset ? resolveParameterDatasets(job.state[name], deps.context) : [];
       if (dataset === undefined) return [name, value];
       const extension = getEffectiveExtension(dataset);
       const datatype = Object.assign(new HookObject('datatype', { file_ext: extension }), {
@@ -132,7 +133,10 @@ function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: TemplateVariableDeps
         const one = Object.hasOwn(known, key) ? known[key] : null;
         return Array.isArray(one) ? one.map(String) : typeof one === 'object' ? null : one;
       });
-      return [name, new HookObject('dataset', { datatype, metadata }, (key) => (value as DatasetValue).attribute(key))];
+      return [
+        name,
+        new HookObject('dataset', { datatype, metadata }, (key) => (value as TemplateInputDataset).attribute(key)),
+      ];
     }),
   );
 }
@@ -164,7 +168,9 @@ function application(): HookObject {
       'get_datatype_by_extension',
       'ext',
       ([extension = null]) =>
-        new HookObject('datatype', { [CLASS_ATTRIBUTE_ALIAS]: defineBuiltin(str(extension), '', () => null, true) }),
+        new HookObject('datatype', {
+          [PYTHON_DUNDER_CLASS_ALIAS]: defineBuiltin(str(extension), '', () => null, true),
+        }),
     ),
     change_datatype: defineBuiltin('change_datatype', 'data ext', ([data = null, extension = null], meter) => {
       call(meter.attribute(data, 'change_datatype') ?? null, [extension], meter);

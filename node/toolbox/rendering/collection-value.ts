@@ -4,14 +4,14 @@
  */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Float, type PyValue, TemplateObject } from '../cheetah/values.js';
-import { nameSanitize, type Sanitize } from '../parameters/sanitizer.js';
-import { type AbsentDatasetValue, type DatasetValue, toSanitizedValue } from './template-values.js';
+import { PyCallable, PyFloat, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import { sanitizeDatasetName, type TextSanitizer } from '../parameters/sanitizer.js';
+import { type TemplateInputDataset, type TemplateUnsetDataset, toSanitizedValue } from './template-values.js';
 
 /** The template value of a parameter that accepts multiple datasets. */
-export class DatasetListValue extends TemplateObject {
+export class TemplateDatasetList extends TemplateHostObject {
   readonly typeName = 'DatasetListWrapper';
-  constructor(private readonly datasets: readonly (DatasetValue | AbsentDatasetValue)[]) {
+  constructor(private readonly datasets: readonly (TemplateInputDataset | TemplateUnsetDataset)[]) {
     super();
   }
   text(): string {
@@ -36,9 +36,9 @@ export class DatasetListValue extends TemplateObject {
       case 'get_datasets_for_group':
         return ofGroup(this.datasets);
       case 'is_of_type':
-        return new Callable('is_of_type', (args, meter) => {
+        return new PyCallable('is_of_type', (args, meter) => {
           const one = this.datasets[0]?.attribute('is_of_type');
-          return one instanceof Callable ? one.call(args, meter) : false;
+          return one instanceof PyCallable ? one.call(args, meter) : false;
         });
       default:
         return undefined;
@@ -47,16 +47,16 @@ export class DatasetListValue extends TemplateObject {
 }
 
 /** Implements `get_datasets_for_group`, which selects datasets by their `group:` tag. */
-function ofGroup(datasets: readonly (DatasetValue | AbsentDatasetValue)[]): Callable {
-  return new Callable('get_datasets_for_group', ({ positional: [group] }) => {
+function ofGroup(datasets: readonly (TemplateInputDataset | TemplateUnsetDataset)[]): PyCallable {
+  return new PyCallable('get_datasets_for_group', ({ positional: [group] }) => {
     const wanted = str(group ?? '');
     return datasets.filter((dataset) => dataset.isOfGroup(wanted));
   });
 }
 
-export interface CollectionElement {
+export interface TemplateCollectionElement {
   identifier: string;
-  value: DatasetValue | CollectionValue;
+  value: TemplateInputDataset | TemplateInputCollection;
 }
 
 export interface TemplateCollectionInfo {
@@ -70,12 +70,12 @@ export interface TemplateCollectionInfo {
 
 const LISTED_MAX = 100_000;
 
-export class CollectionValue extends TemplateObject {
+export class TemplateInputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   constructor(
     private readonly info: TemplateCollectionInfo,
-    private readonly elements: readonly CollectionElement[],
-    private readonly clean: Sanitize = nameSanitize,
+    private readonly elements: readonly TemplateCollectionElement[],
+    private readonly clean: TextSanitizer = sanitizeDatasetName,
   ) {
     super();
   }
@@ -89,7 +89,7 @@ export class CollectionValue extends TemplateObject {
     return this.elements.map(({ value }) => value);
   }
   override item(key: PyValue): PyValue | undefined {
-    return typeof key === 'string' || key instanceof TemplateObject ? this.named(str(key)) : undefined;
+    return typeof key === 'string' || key instanceof TemplateHostObject ? this.named(str(key)) : undefined;
   }
 
   attribute(name: string): PyValue | undefined {
@@ -108,9 +108,9 @@ export class CollectionValue extends TemplateObject {
       case 'collection':
         return this;
       case 'keys':
-        return new Callable('keys', () => elements.map(({ identifier }) => this.clean(identifier)));
+        return new PyCallable('keys', () => elements.map(({ identifier }) => this.clean(identifier)));
       case 'sample_sheet_row':
-        return new Callable('sample_sheet_row', ({ positional: [key] }) => {
+        return new PyCallable('sample_sheet_row', ({ positional: [key] }) => {
           const found = info.sheet && this.element(str(key ?? ''));
           return found
             ? this.row(found.identifier).map((one) => (typeof one === 'string' ? this.clean(one) : one))
@@ -131,7 +131,7 @@ export class CollectionValue extends TemplateObject {
       case 'extension':
         return this.first()?.attribute('ext') ?? 'data';
       case 'is_of_type':
-        return this.first()?.attribute('is_of_type') ?? new Callable('is_of_type', () => false);
+        return this.first()?.attribute('is_of_type') ?? new PyCallable('is_of_type', () => false);
       default:
         return this.named(name);
     }
@@ -139,37 +139,39 @@ export class CollectionValue extends TemplateObject {
 
   private row(identifier: string): PyValue[] {
     const values = this.info.sheet?.rows[identifier] ?? [];
-    return values.map((one) => (typeof one === 'number' && !Number.isInteger(one) ? new Float(one) : one));
+    return values.map((one) => (typeof one === 'number' && !Number.isInteger(one) ? new PyFloat(one) : one));
   }
 
   private named(key: string): PyValue | undefined {
     return this.element(key)?.value;
   }
 
-  private element(key: string): CollectionElement | undefined {
+  private element(key: string): TemplateCollectionElement | undefined {
     const exact = this.elements.find(({ identifier }) => identifier === key);
     return exact ?? this.elements.find(({ identifier }) => this.clean(identifier) === key);
   }
 
-  private first(): DatasetValue | undefined {
+  private first(): TemplateInputDataset | undefined {
     const [one] = this.elements;
-    return one?.value instanceof CollectionValue ? one.value.first() : one?.value;
+    return one?.value instanceof TemplateInputCollection ? one.value.first() : one?.value;
   }
 
-  private datasets(): DatasetValue[] {
-    return this.elements.flatMap(({ value }) => (value instanceof CollectionValue ? value.datasets() : [value]));
+  private datasets(): TemplateInputDataset[] {
+    return this.elements.flatMap(({ value }) =>
+      value instanceof TemplateInputCollection ? value.datasets() : [value],
+    );
   }
 
   private paths(): string[] {
     const paths = this.elements.flatMap(({ value }) =>
-      value instanceof CollectionValue ? value.paths() : [value.text()],
+      value instanceof TemplateInputCollection ? value.paths() : [value.text()],
     );
     return paths.slice(0, LISTED_MAX);
   }
 }
 
 /** An optional collection that was not given. */
-export class AbsentCollectionValue extends TemplateObject {
+export class TemplateUnsetCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
   text(): string {
     return 'None';
@@ -187,7 +189,7 @@ export class AbsentCollectionValue extends TemplateObject {
       case 'is_input_supplied':
         return false;
       case 'keys':
-        return new Callable('keys', () => []);
+        return new PyCallable('keys', () => []);
       case 'name':
       case 'element_identifier':
         return 'None';

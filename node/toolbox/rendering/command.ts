@@ -5,13 +5,13 @@
 
 import { dirname, join } from 'node:path';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { type RenderOptions, type Template, TemplateScratchSpace } from '../cheetah/template.js';
+import { type CompiledTemplate, type TemplateRenderOptions, TemplateScratchSpace } from '../cheetah/template.js';
 import type { PyValue } from '../cheetah/values.js';
 import { toolErrors, translateTemplateErrors } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { type OutputPlanDeps, planOutputs } from '../outputs/outputs.js';
-import { tableProgramCommand } from '../table-program/launch.js';
-import type { ExpandedJob, OutputPlan, PreparedCommand } from '../tool.js';
+import { getTabularToolsLaunchCommand } from '../table-program/launch.js';
+import type { ExpandedJobParameters, JobOutputPlan, PreparedCommand } from '../tool.js';
 import { compileAttributeTemplate } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
 import {
@@ -23,16 +23,16 @@ import {
 } from './input-files.js';
 import { renderInputsJson } from './inputs-json.js';
 import { buildTemplateVariables } from './names.js';
-import { OutputCollectionValue, type OutputNode } from './output-values.js';
+import { TemplateOutputCollection, type TemplateOutputElement } from './output-values.js';
 import { createDatasetOriginLookup, createGalaxyAppStub } from './server-values.js';
-import { AbsentDatasetValue, OutputValue } from './template-values.js';
+import { TemplateOutputDataset, TemplateUnsetDataset } from './template-values.js';
 
-export interface CommandFiles {
+export interface JobCommandPaths {
   inputPath(dataset: string): string;
   outputPath(output: string): string;
   workFolder: string;
   metadataPath?(dataset: string, name: string): string | undefined;
-  plan?: OutputPlan;
+  plan?: JobOutputPlan;
   now?: number;
 }
 
@@ -45,9 +45,9 @@ const CONFIG_FOLDER = '.configs';
 
 export function prepareCommand(
   tool: LoadedTool,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   deps: OutputPlanDeps,
-  files: CommandFiles,
+  files: JobCommandPaths,
 ): PreparedCommand {
   const { command } = tool;
   if (!command) throw toolErrors('foreign', { tool: tool.id });
@@ -69,12 +69,12 @@ export function prepareCommand(
   names.set('__app__', createGalaxyAppStub(deps.context));
   // Templates may refer to an output that a filter excluded, so default such outputs to an absent dataset.
   for (const { name, filterExpressions } of tool.outputs) {
-    if (filterExpressions.length > 0) names.set(name, new AbsentDatasetValue());
+    if (filterExpressions.length > 0) names.set(name, new TemplateUnsetDataset());
   }
   const { plan = planOutputs(tool, job, deps) } = files;
   for (const [name, value] of outputNames(plan, files, deps)) names.set(name, value);
   for (const [name, value] of serverNames(safePath(files.workFolder))) names.set(name, value);
-  names.set('__table_program__', tableProgramCommand());
+  names.set('__table_program__', getTabularToolsLaunchCommand());
   // Expose `<template>` macros as variables, for `#include source=`.
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
@@ -83,7 +83,7 @@ export function prepareCommand(
   const scratch = newScratch();
   const inputFiles = createInputFileAccess(job, deps.context, files, metadataFiles);
   const readable = withInMemoryFiles(inputFiles, scratch.files);
-  const renderOptions: RenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
+  const renderOptions: TemplateRenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
     const path = safePath(filename ? join(files.workFolder, filename) : join(files.workFolder, CONFIG_FOLDER, name));
@@ -183,16 +183,18 @@ function serverNames(folder: string): [string, string][] {
  * Builds the template variables for outputs. Collection elements are available through their collection and by Galaxy's
  * part name.
  */
-function outputNames(plan: OutputPlan, files: CommandFiles, deps: OutputPlanDeps): Map<string, PyValue> {
+function outputNames(plan: JobOutputPlan, files: JobCommandPaths, deps: OutputPlanDeps): Map<string, PyValue> {
   const names = new Map<string, PyValue>();
   const tops = new Set([...plan.outputs, ...plan.collections].map(({ name }) => name));
-  const inside = new Map<string, Map<string, OutputNode>>(plan.collections.map(({ name }) => [name, new Map()]));
+  const inside = new Map<string, Map<string, TemplateOutputElement>>(
+    plan.collections.map(({ name }) => [name, new Map()]),
+  );
   for (const output of plan.outputs) {
-    const value = new OutputValue(output, safePath(files.outputPath(output.name)), deps.accepts);
+    const value = new TemplateOutputDataset(output, safePath(files.outputPath(output.name)), deps.accepts);
     names.set(output.name, value);
     const { element } = output;
     if (!element) continue;
-    let level = inside.get(element.collection) ?? new Map<string, OutputNode>();
+    let level = inside.get(element.collection) ?? new Map<string, TemplateOutputElement>();
     for (const identifier of element.identifiers.slice(0, -1)) level = innerLevel(level, identifier);
     const identifier = element.identifiers.at(-1) ?? '';
     level.set(identifier, value);
@@ -200,23 +202,23 @@ function outputNames(plan: OutputPlan, files: CommandFiles, deps: OutputPlanDeps
     if (element.identifiers.length === 1 && !tops.has(identifier)) names.set(identifier, value);
   }
   for (const collection of plan.collections) {
-    names.set(collection.name, new OutputCollectionValue(collection, inside.get(collection.name) ?? new Map()));
+    names.set(collection.name, new TemplateOutputCollection(collection, inside.get(collection.name) ?? new Map()));
   }
   return names;
 }
 
-function innerLevel(level: Map<string, OutputNode>, identifier: string): Map<string, OutputNode> {
+function innerLevel(level: Map<string, TemplateOutputElement>, identifier: string): Map<string, TemplateOutputElement> {
   const existing = level.get(identifier);
-  if (existing instanceof OutputCollectionValue) return existing.elements;
-  const elements = new Map<string, OutputNode>();
+  if (existing instanceof TemplateOutputCollection) return existing.elements;
+  const elements = new Map<string, TemplateOutputElement>();
   level.set(
     identifier,
-    new OutputCollectionValue({ name: identifier, label: identifier, collectionType: '' }, elements),
+    new TemplateOutputCollection({ name: identifier, label: identifier, collectionType: '' }, elements),
   );
   return elements;
 }
 
-function render(template: Template, names: Map<string, PyValue>, renderOptions: RenderOptions): string {
+function render(template: CompiledTemplate, names: Map<string, PyValue>, renderOptions: TemplateRenderOptions): string {
   const text = translateTemplateErrors(false, () => template.render(names, renderOptions));
   if (text.includes('\u0000'))
     throw toolErrors('template', { file: '', line: 0, reason: 'the rendered text contains a NUL character' });

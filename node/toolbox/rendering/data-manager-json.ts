@@ -4,14 +4,14 @@
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
-import { Dict, type PyValue } from '../cheetah/values.js';
+import { PyDict, type PyValue } from '../cheetah/values.js';
 import type { LoadedTool } from '../loaded.js';
-import type { OutputPlan } from '../tool.js';
+import type { JobOutputPlan } from '../tool.js';
 
 export function dataManagerJson(
   tool: Pick<LoadedTool, 'inputs' | 'providedMetadataFile'>,
   names: ReadonlyMap<string, PyValue>,
-  { outputs }: OutputPlan,
+  { outputs }: JobOutputPlan,
   files: { outputPath(output: string): string; workFolder: string },
 ): { path: string; text: string }[] {
   const [first] = outputs;
@@ -45,6 +45,6 @@ export function dataManagerJson(
 
 function stringifyLeaves(value: PyValue): JsonValue {
   if (Array.isArray(value)) return value.map(stringifyLeaves);
-  if (!(value instanceof Dict)) return str(value);
+  if (!(value instanceof PyDict)) return str(value);
   return Object.fromEntries(value.keys().map((name) => [str(name), stringifyLeaves(value.get(name) ?? null)]));
 }

@@ -3,7 +3,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { getPrimaryFile } from '../../../protocol/account/entries.js';
 import type { TemplateFileAccess } from '../cheetah/template.js';
-import type { ExpandedJob, ToolContext } from '../tool.js';
+import type { ExpandedJobParameters, ToolContext } from '../tool.js';
 import { resolveJobDatasets } from './names.js';
 
 export interface InputPaths {
@@ -21,7 +21,7 @@ const UNDERSCORE = 0x5f;
  * requested.
  */
 export function createInputFileAccess(
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
   paths: InputPaths,
   metadataFiles: ReadonlySet<string>,

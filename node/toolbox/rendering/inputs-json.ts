@@ -4,18 +4,18 @@
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
-import { Float } from '../cheetah/values.js';
+import { PyFloat } from '../cheetah/values.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
-import type { ConfigFile, LoadedParameter, LoadedTool } from '../loaded.js';
+import type { LoadedTool, LoadedToolParameter, ToolConfigFile } from '../loaded.js';
 import { getInputCollectionLeaves } from '../outputs/output-source.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
-import { type MappedState, mapToolState } from '../parameters/state-map.js';
-import type { ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
+import { type MappedToolState, mapToolState } from '../parameters/state-map.js';
+import type { ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
 import { formatColorParameter } from './parameter-text.js';
 
-type InputsFile = Extract<ConfigFile, { kind: 'inputs' }>;
+type InputsFile = Extract<ToolConfigFile, { kind: 'inputs' }>;
 interface Paths {
   inputPath(dataset: string): string;
   metadataPath?(dataset: string, name: string): string | undefined;
@@ -23,7 +23,7 @@ interface Paths {
 
 export function renderInputsJson(
   tool: Pick<LoadedTool, 'inputs' | 'rules'>,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   file: InputsFile,
   context: ToolContext,
   paths: Paths,
@@ -37,7 +37,7 @@ export function renderInputsJson(
 /** Converts a non-data parameter value to the typed form used in the `<inputs>` JSON file. */
 export function toTypedParameterValue(
   tool: Pick<LoadedTool, 'rules'>,
-  parameter: LoadedParameter,
+  parameter: LoadedToolParameter,
   stored: JsonValue,
   context: ToolContext,
 ): JsonValue {
@@ -45,15 +45,15 @@ export function toTypedParameterValue(
     parameter,
     stored,
   );
-  return value instanceof Float ? value.value : (value ?? null);
+  return value instanceof PyFloat ? value.value : (value ?? null);
 }
 
 /** A JSON value in which floats stay distinct from integers, so that they are written as `5.0`. */
-type Leaf = JsonValue | Float;
+type Leaf = JsonValue | PyFloat;
 
 /** Serialises a value like Python's `json.dumps`: ASCII only, with spaces after commas and colons. */
-export function stringifyLikePython(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
-  if (value instanceof Float) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
+export function stringifyLikePython(value: Leaf | MappedToolState<Leaf> | MappedToolState<Leaf>[]): string {
+  if (value instanceof PyFloat) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
   if (Array.isArray(value)) return `[${value.map(stringifyLikePython).join(', ')}]`;
   if (typeof value === 'object' && value !== null) {
     return `{${Object.entries(value)
@@ -76,7 +76,7 @@ class ValueSerializer {
     private readonly paths: Paths,
   ) {}
 
-  one(parameter: LoadedParameter, stored: JsonValue): Leaf | undefined {
+  one(parameter: LoadedToolParameter, stored: JsonValue): Leaf | undefined {
     switch (parameter.type) {
       case 'data':
       case 'hidden_data':
@@ -87,12 +87,12 @@ class ValueSerializer {
     }
   }
 
-  private simple(parameter: LoadedParameter, stored: JsonValue): Leaf {
+  private simple(parameter: LoadedToolParameter, stored: JsonValue): Leaf {
     switch (parameter.type) {
       case 'integer':
         return stored === null || stored === '' ? null : Number(stored);
       case 'float':
-        return stored === null || stored === '' ? null : new Float(decodeFloatFromJson(stored));
+        return stored === null || stored === '' ? null : new PyFloat(decodeFloatFromJson(stored));
       case 'boolean':
         if (stored === null && parameter.optional) return null;
         return stored === true || stored === 'true' || stored === parameter.attributes.truevalue;
@@ -111,7 +111,7 @@ class ValueSerializer {
     }
   }
 
-  private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+  private data(parameter: LoadedToolParameter, stored: JsonValue): JsonValue {
     const read = parseDataReferences(stored);
     const found = ('references' in read ? read.references : []).flatMap((reference) => {
       if (reference.src === 'hda') {
@@ -170,7 +170,7 @@ function listOf(stored: JsonValue): string[] {
   return Array.isArray(stored) ? stored.map(String) : [String(stored)];
 }
 
-function textOf(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+function textOf(parameter: LoadedToolParameter, stored: JsonValue): JsonValue {
   if (stored !== null) return parameter.sanitize(String(stored));
   return parameter.optional && (parameter.emptyIsNone || parameter.type !== 'text') ? null : '';
 }

@@ -1,32 +1,32 @@
 /** Builds the variables that a job's templates and output filters see, from its tool state. */
 import { dirname } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { isBuiltin } from '../cheetah/template.js';
-import { Dict, Float, type PyValue } from '../cheetah/values.js';
+import { isPythonBuiltin } from '../cheetah/template.js';
+import { PyDict, PyFloat, type PyValue } from '../cheetah/values.js';
 import { getEffectiveGenomeBuild } from '../dataset-attributes.js';
-import type { LoadedParameter, LoadedTool } from '../loaded.js';
+import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import { isObject, parseDataReferences } from '../parameters/data-reference.js';
-import { createOptionSource } from '../parameters/dynamic-options.js';
+import { createDynamicOptionsContext } from '../parameters/dynamic-options.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import { nameSanitize, noSanitize } from '../parameters/sanitizer.js';
+import { noSanitize, sanitizeDatasetName } from '../parameters/sanitizer.js';
 import { ParameterScope, resolveCollectionReference } from '../parameters/scope.js';
 import { getActiveCaseInputs } from '../parameters/state-map.js';
-import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
+import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
 import {
-  AbsentCollectionValue,
-  type CollectionElement,
-  CollectionValue,
-  DatasetListValue,
+  type TemplateCollectionElement,
+  TemplateDatasetList,
+  TemplateInputCollection,
+  TemplateUnsetCollection,
 } from './collection-value.js';
-import { ParameterValue } from './parameter-text.js';
+import { TemplateParameterValue } from './parameter-text.js';
 import {
-  AbsentDatasetValue,
   type DatasetDetailLookups,
-  DatasetValue,
   type DatatypeMatcher,
-  ToolValue,
-  UnavailableConversion,
-  UserValue,
+  TemplateInputDataset,
+  TemplateToolObject,
+  TemplateUnsetDataset,
+  TemplateUserObject,
+  UnavailableConversionStub,
 } from './template-values.js';
 
 export interface TemplateVariableOptions extends DatasetDetailLookups {
@@ -45,7 +45,7 @@ export interface TemplateVariableDeps {
 
 export function buildTemplateVariables(
   tool: LoadedTool,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   deps: TemplateVariableDeps,
   options: TemplateVariableOptions,
 ): Map<string, PyValue> {
@@ -55,16 +55,16 @@ export function buildTemplateVariables(
   if (options.purpose !== 'filter') addShortNames(names, tool.inputs, job.state);
   const [first] = resolveJobDatasets(job, deps.context);
   const genomeBuild = first ? getEffectiveGenomeBuild(first) : '?';
-  names.set('tool', new ToolValue(tool));
+  names.set('tool', new TemplateToolObject(tool));
   names.set('on_string', formatInputsForLabel(job, deps.context));
   // If no input has a genome build, a parameter named `dbkey` supplies it, as in data managers that fetch genomes.
   const hasDbkeyParameter = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
-  if (!hasDbkeyParameter) names.set('dbkey', nameSanitize(genomeBuild));
+  if (!hasDbkeyParameter) names.set('dbkey', sanitizeDatasetName(genomeBuild));
   names.set('chromInfo', chromosomeLengths(genomeBuild, deps.context));
   names.set('__tool_directory__', dirname(tool.file));
-  names.set('__tool_version__', nameSanitize(tool.version));
+  names.set('__tool_version__', sanitizeDatasetName(tool.version));
   names.set('__history_id__', deps.context.historyId);
-  const user = new UserValue(deps.context.user);
+  const user = new TemplateUserObject(deps.context.user);
   names.set('__user__', user);
   names.set('__user_email__', user.attribute('email'));
   names.set('__user_name__', user.attribute('username'));
@@ -78,23 +78,23 @@ export function buildTemplateVariables(
  * Adds the aliases that older wrappers rely on: nested parameters by their last name, and multiple datasets as
  * `input1`, `input2`, … Existing variables are never overwritten.
  */
-function addShortNames(names: Map<string, PyValue>, inputs: readonly LoadedParameter[], state: JsonObject): void {
+function addShortNames(names: Map<string, PyValue>, inputs: readonly LoadedToolParameter[], state: JsonObject): void {
   const add = (name: string, value: PyValue) => {
     if (!names.has(name)) names.set(name, value);
   };
   const visit = (
-    parameters: readonly LoadedParameter[],
+    parameters: readonly LoadedToolParameter[],
     values: ReadonlyMap<string, PyValue>,
     stored: JsonObject,
   ): void => {
-    const groups: [LoadedParameter, Dict][] = [];
+    const groups: [LoadedToolParameter, PyDict][] = [];
     for (const parameter of parameters) {
       const value = values.get(parameter.name);
       if (value === undefined) continue;
       // An alias must not hide a Python built-in such as `$min` or `$range`.
-      if (!isBuiltin(parameter.name)) add(parameter.name, value);
-      if (value instanceof Dict) groups.push([parameter, value]);
-      if (!(value instanceof DatasetListValue)) continue;
+      if (!isPythonBuiltin(parameter.name)) add(parameter.name, value);
+      if (value instanceof PyDict) groups.push([parameter, value]);
+      if (!(value instanceof TemplateDatasetList)) continue;
       for (const [index, one] of value.iterate().entries()) add(`${parameter.name}${index + 1}`, one);
     }
     for (const [group, value] of groups) {
@@ -119,7 +119,7 @@ function chromosomeLengths(build: string, { tables, ownLengths }: ToolContext): 
 }
 
 /** Lists a job's input datasets in order, without duplicates. */
-export function resolveJobDatasets(job: ExpandedJob, context: ToolContext): ToolDataset[] {
+export function resolveJobDatasets(job: ExpandedJobParameters, context: ToolContext): ToolDataset[] {
   const seen = new Map<string, ToolDataset>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const found =
@@ -130,7 +130,7 @@ export function resolveJobDatasets(job: ExpandedJob, context: ToolContext): Tool
 }
 
 /** Builds Galaxy's `on_string` for output labels: `data 1`, `data 1 and data 2`, `data 1, data 2, and others`. */
-export function formatInputsForLabel(job: ExpandedJob, context: ToolContext): string {
+export function formatInputsForLabel(job: ExpandedJobParameters, context: ToolContext): string {
   const names = new Set<string>();
   for (const { kind, id } of Object.values(job.inputs).flat()) {
     const hid = kind === 'dataset' ? context.dataset(id)?.hid : context.collection(id)?.hid;
@@ -150,7 +150,7 @@ class Builder {
     private readonly options: TemplateVariableOptions,
   ) {}
 
-  group(parameters: readonly LoadedParameter[], state: JsonObject): [string, PyValue][] {
+  group(parameters: readonly LoadedToolParameter[], state: JsonObject): [string, PyValue][] {
     this.scope.enter(state);
     const names = parameters.flatMap((parameter): [string, PyValue][] => {
       const value = this.one(parameter, state[parameter.name] ?? null);
@@ -160,22 +160,22 @@ class Builder {
     return names;
   }
 
-  private one(parameter: LoadedParameter, stored: JsonValue): PyValue {
+  private one(parameter: LoadedToolParameter, stored: JsonValue): PyValue {
     switch (parameter.type) {
       case 'conditional': {
         const state = isObject(stored) ? stored : {};
         const current = typeof state.__current_case__ === 'number' ? state.__current_case__ : undefined;
-        return new Dict([
+        return new PyDict([
           ...this.group(getActiveCaseInputs(parameter, state), state),
           ['__current_case__', current ?? null],
         ]);
       }
       case 'section':
-        return new Dict(this.group(parameter.inputs ?? [], isObject(stored) ? stored : {}));
+        return new PyDict(this.group(parameter.inputs ?? [], isObject(stored) ? stored : {}));
       case 'repeat':
         return (Array.isArray(stored) ? stored : []).map((instance, index) => {
           const state = isObject(instance) ? instance : {};
-          return new Dict([...this.group(parameter.inputs ?? [], state), ['__index__', index]]);
+          return new PyDict([...this.group(parameter.inputs ?? [], state), ['__index__', index]]);
         });
       case 'data':
       case 'hidden_data':
@@ -187,7 +187,7 @@ class Builder {
     }
   }
 
-  private data(parameter: LoadedParameter, stored: JsonValue): PyValue {
+  private data(parameter: LoadedToolParameter, stored: JsonValue): PyValue {
     const read = parseDataReferences(stored);
     const references = 'references' in read ? read.references : [];
     const values = references.flatMap(({ id, elementIdentifier }) => {
@@ -195,62 +195,69 @@ class Builder {
       return dataset ? [this.dataset(dataset, elementIdentifier)] : [];
     });
     if (parameter.multiple && (values.length > 0 || Array.isArray(stored) || this.options.purpose === 'filter'))
-      return new DatasetListValue(values);
+      return new TemplateDatasetList(values);
     // In Galaxy, an unset multiple-dataset parameter holds one None; templates compare it with "None" or test each
     // item.
-    if (parameter.multiple) return new DatasetListValue([new AbsentDatasetValue()]);
-    return values[0] ?? (this.options.purpose === 'filter' ? null : new AbsentDatasetValue());
+    if (parameter.multiple) return new TemplateDatasetList([new TemplateUnsetDataset()]);
+    return values[0] ?? (this.options.purpose === 'filter' ? null : new TemplateUnsetDataset());
   }
 
   /**
    * Builds the variables for `<conversion>` elements: an existing index, or the dataset itself if it has the target
    * datatype.
    */
-  private converted({ conversions = [] }: LoadedParameter, value: PyValue): [string, PyValue][] {
+  private converted({ conversions = [] }: LoadedToolParameter, value: PyValue): [string, PyValue][] {
     return conversions.map(({ name, formats }) => {
-      if (!(value instanceof DatasetValue)) return [name, new AbsentDatasetValue()];
-      return [name, value.converted(formats) ?? new UnavailableConversion(formats.join(', '))];
+      if (!(value instanceof TemplateInputDataset)) return [name, new TemplateUnsetDataset()];
+      return [name, value.converted(formats) ?? new UnavailableConversionStub(formats.join(', '))];
     });
   }
 
-  private plain(parameter: LoadedParameter, stored: JsonValue): ParameterValue {
+  private plain(parameter: LoadedToolParameter, stored: JsonValue): TemplateParameterValue {
     const { context } = this.deps;
-    return new ParameterValue(parameter, stored, createOptionSource(context, this.scope.copy()));
+    return new TemplateParameterValue(parameter, stored, createDynamicOptionsContext(context, this.scope.copy()));
   }
 
-  private dataset(dataset: ToolDataset, identifier: string | undefined): DatasetValue {
+  private dataset(dataset: ToolDataset, identifier: string | undefined): TemplateInputDataset {
     const { inputPath } = this.options;
     const { accepts } = this.deps;
-    return new DatasetValue(dataset, inputPath(dataset.record.id), identifier, accepts, this.clean, this.options);
+    return new TemplateInputDataset(
+      dataset,
+      inputPath(dataset.record.id),
+      identifier,
+      accepts,
+      this.clean,
+      this.options,
+    );
   }
 
   private get clean() {
-    return this.options.purpose === 'command' ? nameSanitize : noSanitize;
+    return this.options.purpose === 'command' ? sanitizeDatasetName : noSanitize;
   }
 
   private collection(stored: JsonValue): PyValue {
     const read = parseDataReferences(stored);
     const [reference] = 'references' in read ? read.references : [];
     const collection = reference && resolveCollectionReference(reference, this.deps.context);
-    if (!collection) return this.options.purpose === 'filter' ? null : new AbsentCollectionValue();
+    if (!collection) return this.options.purpose === 'filter' ? null : new TemplateUnsetCollection();
     const { name, hid, collectionType: type, sheet } = collection;
     const info = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
-    return new CollectionValue(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);
+    return new TemplateInputCollection(info, this.elements(collection.tree ?? collection.elements, hid), this.clean);
   }
 
-  private elements(elements: readonly ToolElement[], hid: number): CollectionElement[] {
+  private elements(elements: readonly ToolInputCollectionElement[], hid: number): TemplateCollectionElement[] {
     return elements.map((element) => {
       const { identifier } = element;
       if ('dataset' in element) return { identifier, value: this.dataset(element.dataset, identifier) };
       const info = { name: identifier, hid, type: element.collectionType, identifier };
-      return { identifier, value: new CollectionValue(info, this.elements(element.elements, hid), this.clean) };
+      return { identifier, value: new TemplateInputCollection(info, this.elements(element.elements, hid), this.clean) };
     });
   }
 }
 
 /** Returns a parameter's raw value for output filters. It needs no sanitising, because no shell reads it. */
-function bare(parameter: LoadedParameter, stored: JsonValue): PyValue {
+function bare(parameter: LoadedToolParameter, stored: JsonValue): PyValue {
   if (Array.isArray(stored)) return stored.map((item) => String(item ?? ''));
   if (stored === null || typeof stored === 'object') return null;
-  return parameter.type === 'float' ? new Float(decodeFloatFromJson(stored)) : stored;
+  return parameter.type === 'float' ? new PyFloat(decodeFloatFromJson(stored)) : stored;
 }

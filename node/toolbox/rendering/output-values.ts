@@ -1,22 +1,22 @@
 /** The template value of an output collection: `$pair.forward`, `$pair['forward']`, `for $key in $pair.keys()`. */
-import { Callable, type PyValue, TemplateObject } from '../cheetah/values.js';
-import { nameSanitize } from '../parameters/sanitizer.js';
-import type { OutputValue } from './template-values.js';
+import { PyCallable, type PyValue, TemplateHostObject } from '../cheetah/values.js';
+import { sanitizeDatasetName } from '../parameters/sanitizer.js';
+import type { TemplateOutputDataset } from './template-values.js';
 
-export type OutputNode = OutputValue | OutputCollectionValue;
+export type TemplateOutputElement = TemplateOutputDataset | TemplateOutputCollection;
 
-export class OutputCollectionValue extends TemplateObject {
+export class TemplateOutputCollection extends TemplateHostObject {
   readonly typeName = 'DatasetCollectionWrapper';
 
   constructor(
     private readonly collection: { name: string; label: string; collectionType: string },
-    readonly elements: Map<string, OutputNode>,
+    readonly elements: Map<string, TemplateOutputElement>,
   ) {
     super();
   }
 
   text(): string {
-    return nameSanitize(this.collection.label);
+    return sanitizeDatasetName(this.collection.label);
   }
 
   override truth(): boolean {
@@ -41,9 +41,9 @@ export class OutputCollectionValue extends TemplateObject {
       case 'collection_type':
         return this.collection.collectionType;
       case 'name':
-        return nameSanitize(this.collection.label);
+        return sanitizeDatasetName(this.collection.label);
       case 'keys':
-        return new Callable('keys', () => [...this.elements.keys()].map(nameSanitize));
+        return new PyCallable('keys', () => [...this.elements.keys()].map(sanitizeDatasetName));
       default:
         return undefined;
     }

@@ -7,20 +7,28 @@ import { attributeError } from '../cheetah/errors.js';
 import { getBoundMethod } from '../cheetah/methods.js';
 import { STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Float, type PyValue, TemplateObject, Tuple, toJsNumber, toPlainValue } from '../cheetah/values.js';
+import {
+  PyCallable,
+  PyFloat,
+  PyTuple,
+  type PyValue,
+  TemplateHostObject,
+  toJsNumber,
+  toPlainValue,
+} from '../cheetah/values.js';
 import { toolErrors } from '../errors.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import {
   type DynamicOptionRows,
+  type DynamicOptionsContext,
   getDynamicOptionRows,
   getSelectChoices,
   getUnfilteredOptionRows,
-  type OptionSource,
 } from '../parameters/dynamic-options.js';
 import { flattenOptionTree } from '../parameters/parameter-value.js';
 import { decodeFloatFromJson } from '../parameters/python-number.js';
-import type { Sanitize } from '../parameters/sanitizer.js';
-import type { ToolOptionNode } from '../tool.js';
+import type { TextSanitizer } from '../parameters/sanitizer.js';
+import type { DrillDownOptionNode } from '../tool.js';
 import { parseXmlBoolean } from '../wrapper/wrapper-xml.js';
 import { jsonToPyValue } from './template-values.js';
 
@@ -28,18 +36,18 @@ const TEXT_TYPES: ReadonlySet<string> = new Set(['text', 'hidden', 'baseurl']);
 const SELECT_TYPES: ReadonlySet<string> = new Set(['select', 'data_column', 'drill_down', 'group_tag', 'genomebuild']);
 
 /** Formats a colour as `#rrggbb`, which needs no sanitising, or as `(r, g, b)` if the wrapper sets `rgb`. */
-export function formatColorParameter({ attributes, sanitize }: LoadedParameter, stored: string): string {
+export function formatColorParameter({ attributes, sanitize }: LoadedToolParameter, stored: string): string {
   if (!/^#[0-9a-fA-F]{6}$/.test(stored)) return sanitize(stored);
   if (!parseXmlBoolean(attributes.rgb, false)) return stored;
   return `(${[1, 3, 5].map((at) => Number.parseInt(stored.slice(at, at + 2), 16)).join(', ')})`;
 }
 
-export class ParameterValue extends TemplateObject {
+export class TemplateParameterValue extends TemplateHostObject {
   readonly typeName: string;
   constructor(
-    private readonly parameter: LoadedParameter,
+    private readonly parameter: LoadedToolParameter,
     private readonly stored: JsonValue,
-    private readonly source: OptionSource,
+    private readonly source: DynamicOptionsContext,
   ) {
     super();
     this.typeName = SELECT_TYPES.has(parameter.type) ? 'SelectToolParameterWrapper' : 'InputValueWrapper';
@@ -55,7 +63,7 @@ export class ParameterValue extends TemplateObject {
       case 'integer':
         return stored === null ? '' : String(stored);
       case 'float':
-        return stored === null ? '' : str(new Float(decodeFloatFromJson(stored)));
+        return stored === null ? '' : str(new PyFloat(decodeFloatFromJson(stored)));
       case 'color':
         return stored === null ? '' : formatColorParameter(parameter, String(stored));
       case 'select':
@@ -109,11 +117,11 @@ export class ParameterValue extends TemplateObject {
     if (Array.isArray(stored)) return this.texts();
     if (stored === null) return other === undefined ? this.text() : null;
     if (parameter.type === 'integer') return Number(stored);
-    if (parameter.type === 'float') return new Float(decodeFloatFromJson(stored));
+    if (parameter.type === 'float') return new PyFloat(decodeFloatFromJson(stored));
     // Numeric text acts as a number when the other operand is one, as in Galaxy.
     const text = this.text();
     if (other !== undefined && toJsNumber(toPlainValue(other)) !== undefined && /^[+-]?\d+(?:\.\d+)?$/.test(text)) {
-      return text.includes('.') ? new Float(Number(text)) : Number(text);
+      return text.includes('.') ? new PyFloat(Number(text)) : Number(text);
     }
     return text;
   }
@@ -136,12 +144,12 @@ export class ParameterValue extends TemplateObject {
           return parameter.type === 'color' ? formatColorParameter(parameter, stored) : parameter.sanitize(stored);
         }
         return parameter.type === 'float' && stored !== null
-          ? new Float(decodeFloatFromJson(stored))
+          ? new PyFloat(decodeFloatFromJson(stored))
           : jsonToPyValue(stored);
       case 'unsanitized':
         // The wrapper explicitly requests the raw user input, and is responsible for using it safely.
         return parameter.type === 'float' && stored !== null
-          ? new Float(decodeFloatFromJson(stored))
+          ? new PyFloat(decodeFloatFromJson(stored))
           : jsonToPyValue(stored);
       case 'fields':
         return parameter.dynamic ? new FieldsValue(parameter, this.rawValues(), this.source) : undefined;
@@ -161,7 +169,7 @@ export class ParameterValue extends TemplateObject {
   private method(name: string, stored: string): PyValue | undefined {
     const { sanitize } = this.parameter;
     if (!STRING_METHODS.has(name) || sanitize(stored) === stored) return undefined;
-    return new Callable(name, (args, meter) => {
+    return new PyCallable(name, (args, meter) => {
       const method = getBoundMethod(stored, name, meter);
       if (!method) throw attributeError(`'str' object has no attribute '${name}'`);
       return sanitizeResult(method.call(args, meter), sanitize);
@@ -186,14 +194,14 @@ export class ParameterValue extends TemplateObject {
 }
 
 /** Sanitises the result of a string method: a string, or a list or tuple of strings. */
-function sanitizeResult(value: PyValue, sanitize: Sanitize): PyValue {
+function sanitizeResult(value: PyValue, sanitize: TextSanitizer): PyValue {
   if (typeof value === 'string') return sanitize(value);
   if (Array.isArray(value)) return value.map((one) => sanitizeResult(one, sanitize));
-  return value instanceof Tuple ? new Tuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;
+  return value instanceof PyTuple ? new PyTuple(value.items.map((one) => sanitizeResult(one, sanitize))) : value;
 }
 
 /** Returns the leaf values below a drill_down option, or its own value if it is a leaf. */
-function leavesOf(tree: readonly ToolOptionNode[], value: string): string[] {
+function leavesOf(tree: readonly DrillDownOptionNode[], value: string): string[] {
   for (const node of tree) {
     if (node.value === value) return node.children.length === 0 ? [value] : flatLeaves(node.children);
     const found = leavesOf(node.children, value);
@@ -202,7 +210,7 @@ function leavesOf(tree: readonly ToolOptionNode[], value: string): string[] {
   return [];
 }
 
-function flatLeaves(tree: readonly ToolOptionNode[]): string[] {
+function flatLeaves(tree: readonly DrillDownOptionNode[]): string[] {
   return tree.flatMap(({ value, children }) => (children.length === 0 ? [value] : flatLeaves(children)));
 }
 
@@ -210,12 +218,12 @@ function flatLeaves(tree: readonly ToolOptionNode[]): string[] {
  * The columns of the selected data table row, as in `$ref.fields.path`. The operator wrote them, so they are not
  * sanitised. A missing row is an error, because a command with an empty path might still succeed.
  */
-class FieldsValue extends TemplateObject {
+class FieldsValue extends TemplateHostObject {
   readonly typeName = 'FieldAttributes';
   constructor(
-    private readonly parameter: LoadedParameter,
+    private readonly parameter: LoadedToolParameter,
     private readonly values: readonly string[],
-    private readonly source: OptionSource,
+    private readonly source: DynamicOptionsContext,
   ) {
     super();
   }

@@ -3,9 +3,9 @@ import { keyError } from '../cheetah/exceptions.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
 import { PyObject, type PyValue } from '../cheetah/values.js';
-import { nameSanitize } from '../parameters/sanitizer.js';
+import { sanitizeDatasetName } from '../parameters/sanitizer.js';
 import type { ToolContext } from '../tool.js';
-import { type DatasetDetailLookups, UserValue } from './template-values.js';
+import { type DatasetDetailLookups, TemplateUserObject } from './template-values.js';
 
 class FixedObject extends PyObject {
   constructor(
@@ -59,13 +59,16 @@ export function createDatasetOriginLookup(context: ToolContext): NonNullable<Dat
   return ({ record }, name) => {
     const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};
     if (name === 'creating_job') {
-      return new FixedObject('Job', { tool_id: nameSanitize(tool), tool_version: nameSanitize(toolVersion) });
+      return new FixedObject('Job', {
+        tool_id: sanitizeDatasetName(tool),
+        tool_version: sanitizeDatasetName(toolVersion),
+      });
     }
-    const user = new UserValue(context.user);
+    const user = new TemplateUserObject(context.user);
     return new FixedObject('History', {
       id: record.history,
-      name: nameSanitize(historyName),
-      get_display_name: defineBuiltin('get_display_name', '', () => nameSanitize(historyName)),
+      name: sanitizeDatasetName(historyName),
+      get_display_name: defineBuiltin('get_display_name', '', () => sanitizeDatasetName(historyName)),
       user,
       user_id: user.attribute('id'),
     });

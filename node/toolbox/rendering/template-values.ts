@@ -10,9 +10,9 @@ import { formatGalaxySize } from '../../../protocol/runtime/text/amounts.js';
 import { attributeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Dict, Float, isTruthy, type PyValue, TemplateObject, Tuple } from '../cheetah/values.js';
+import { isTruthy, PyCallable, PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../cheetah/values.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
-import { nameSanitize, noSanitize, type Sanitize } from '../parameters/sanitizer.js';
+import { noSanitize, sanitizeDatasetName, type TextSanitizer } from '../parameters/sanitizer.js';
 import type { ToolDataset } from '../tool.js';
 
 /** Whether a dataset of `extension` is one of `formats`. */
@@ -29,9 +29,9 @@ export interface DatasetDetailLookups {
 
 export function jsonToPyValue(value: JsonValue): PyValue {
   if (value === null || typeof value === 'boolean' || typeof value === 'string') return value;
-  if (typeof value === 'number') return Number.isSafeInteger(value) ? value : new Float(value);
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? value : new PyFloat(value);
   if (Array.isArray(value)) return value.map(jsonToPyValue);
-  return new Dict(Object.entries(value).map(([key, item]): [PyValue, PyValue] => [key, jsonToPyValue(item)]));
+  return new PyDict(Object.entries(value).map(([key, item]): [PyValue, PyValue] => [key, jsonToPyValue(item)]));
 }
 
 /** Names of the metadata that are files, which tools need as local paths. */
@@ -44,11 +44,11 @@ const METADATA_FILES: ReadonlySet<string> = new Set([
   'bai',
 ]);
 
-class Metadata extends TemplateObject {
+class Metadata extends TemplateHostObject {
   readonly typeName = 'MetadataCollection';
   constructor(
     private readonly values: JsonObject,
-    private readonly clean: Sanitize,
+    private readonly clean: TextSanitizer,
     private readonly file: (name: string) => string | undefined = () => undefined,
   ) {
     super();
@@ -60,14 +60,14 @@ class Metadata extends TemplateObject {
     const path = this.file(name);
     if (path !== undefined) return path;
     if (name === 'element_is_set') {
-      return new Callable('element_is_set', ({ positional: [one] }) => {
+      return new PyCallable('element_is_set', ({ positional: [one] }) => {
         const key = one === undefined ? '' : str(one);
         return Object.hasOwn(this.values, key) || this.file(key) !== undefined;
       });
     }
     if (name === 'items') {
       return defineBuiltin(name, '', () =>
-        Object.keys(this.values).map((key) => new Tuple([this.clean(key), this.attribute(key)])),
+        Object.keys(this.values).map((key) => new PyTuple([this.clean(key), this.attribute(key)])),
       );
     }
     // A metadata file without a local path is None, even if the record has a value for it.
@@ -81,7 +81,7 @@ class Metadata extends TemplateObject {
   }
 }
 
-export class DatasetValue extends TemplateObject {
+export class TemplateInputDataset extends TemplateHostObject {
   readonly typeName = 'DatasetFilenameWrapper';
   private readonly extension: string;
 
@@ -90,7 +90,7 @@ export class DatasetValue extends TemplateObject {
     private readonly path: string,
     private readonly identifier: string | undefined,
     private readonly accepts: DatatypeMatcher,
-    private readonly clean: Sanitize = nameSanitize,
+    private readonly clean: TextSanitizer = sanitizeDatasetName,
     private readonly files: DatasetDetailLookups = {},
   ) {
     super();
@@ -101,8 +101,8 @@ export class DatasetValue extends TemplateObject {
     return this.path;
   }
 
-  private raw(): DatasetValue {
-    return new DatasetValue(this.dataset, this.path, this.identifier, this.accepts, noSanitize, this.files);
+  private raw(): TemplateInputDataset {
+    return new TemplateInputDataset(this.dataset, this.path, this.identifier, this.accepts, noSanitize, this.files);
   }
 
   private sanitized(text: string): PyValue {
@@ -189,11 +189,11 @@ export class DatasetValue extends TemplateObject {
       case 'is_of_type':
         return isOfType(this.extension, this.accepts);
       case 'get_file_name':
-        return new Callable('get_file_name', () => this.path);
+        return new PyCallable('get_file_name', () => this.path);
       case 'size':
         return content?.size ?? 0;
       case 'has_data':
-        return new Callable('has_data', () => (content?.size ?? 0) > 0);
+        return new PyCallable('has_data', () => (content?.size ?? 0) > 0);
       case 'get_size':
         return defineBuiltin(name, 'nice_size? calculate_size?', ([nice = false]) =>
           isTruthy(nice) ? formatGalaxySize(content?.size ?? 0) : (content?.size ?? 0),
@@ -214,7 +214,7 @@ const INDEXES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Placeholder for a `<conversion>` that this node does not perform. It raises an error when used. */
-export class UnavailableConversion extends TemplateObject {
+export class UnavailableConversionStub extends TemplateHostObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(private readonly formats: string) {
     super();
@@ -228,7 +228,7 @@ export class UnavailableConversion extends TemplateObject {
 }
 
 /** A sanitised user string whose original is available as `.unsanitized`. */
-class SafeText extends TemplateObject {
+class SafeText extends TemplateHostObject {
   readonly typeName = 'str';
   constructor(
     private readonly clean: string,
@@ -248,7 +248,7 @@ class SafeText extends TemplateObject {
 }
 
 /** Sanitises text for a template. Returns a plain string if nothing changed, otherwise a `SafeText`. */
-export function toSanitizedValue(text: string, clean: Sanitize): PyValue {
+export function toSanitizedValue(text: string, clean: TextSanitizer): PyValue {
   const harmless = clean(text);
   return harmless === text ? text : new SafeText(harmless, text);
 }
@@ -258,11 +258,11 @@ function groupsOf({ record }: ToolDataset): string[] {
 }
 
 /** The template value of `$input.datatype`, with `file_ext` and `edam_format`. */
-class DatatypeValue extends TemplateObject {
+class DatatypeValue extends TemplateHostObject {
   readonly typeName = 'Datatype';
   constructor(
     private readonly extension: string,
-    private readonly clean: Sanitize,
+    private readonly clean: TextSanitizer,
     private readonly edamFormat: string | undefined,
   ) {
     super();
@@ -276,8 +276,8 @@ class DatatypeValue extends TemplateObject {
   }
 }
 
-function isOfType(extension: string, accepts: DatatypeMatcher): Callable {
-  return new Callable('is_of_type', ({ positional }) =>
+function isOfType(extension: string, accepts: DatatypeMatcher): PyCallable {
+  return new PyCallable('is_of_type', ({ positional }) =>
     accepts(
       positional.map((one) => str(one)),
       extension,
@@ -286,7 +286,7 @@ function isOfType(extension: string, accepts: DatatypeMatcher): Callable {
 }
 
 /** An optional dataset that was not given: false, and `None` as text. */
-export class AbsentDatasetValue extends TemplateObject {
+export class TemplateUnsetDataset extends TemplateHostObject {
   readonly typeName = 'NoneDataset';
   text(): string {
     return 'None';
@@ -308,14 +308,14 @@ export class AbsentDatasetValue extends TemplateObject {
       case 'dbkey':
         return '?';
       case 'metadata':
-        return new Metadata({}, nameSanitize);
+        return new Metadata({}, sanitizeDatasetName);
       case 'dataset':
         return this;
       case 'is_collection':
       case 'has_data':
         return false;
       case 'is_of_type':
-        return new Callable('is_of_type', () => false);
+        return new PyCallable('is_of_type', () => false);
       default:
         // Any other attribute returns this object again, so that chained access on an absent dataset does not fail.
         return this;
@@ -324,7 +324,7 @@ export class AbsentDatasetValue extends TemplateObject {
 }
 
 /** The template value of an output dataset. It prints as the path to write to. */
-export class OutputValue extends TemplateObject {
+export class TemplateOutputDataset extends TemplateHostObject {
   readonly typeName = 'DatasetFilenameWrapper';
   constructor(
     private readonly output: { name: string; label: string; extension: string },
@@ -350,7 +350,7 @@ export class OutputValue extends TemplateObject {
         return /dataset_([0-9a-f]+)\.dat$/.exec(this.path)?.[1];
       case 'name':
       case 'label':
-        return nameSanitize(this.output.label);
+        return sanitizeDatasetName(this.output.label);
       case 'file_name':
         return this.path;
       case 'files_path':
@@ -359,7 +359,7 @@ export class OutputValue extends TemplateObject {
       case 'dataset':
         return this;
       case 'metadata':
-        return new Metadata({ dbkey: '?' }, nameSanitize);
+        return new Metadata({ dbkey: '?' }, sanitizeDatasetName);
       case 'is_of_type':
         return isOfType(this.output.extension, this.accepts);
       default:
@@ -369,7 +369,7 @@ export class OutputValue extends TemplateObject {
 }
 
 /** The template value of the job's user. All its attributes are stripped of shell metacharacters. */
-export class UserValue extends TemplateObject {
+export class TemplateUserObject extends TemplateHostObject {
   readonly typeName = 'User';
   constructor(private readonly user: { id: string; email: string; name: string } | undefined) {
     super();
@@ -402,7 +402,7 @@ function toShellSafe(text = ''): string {
 }
 
 /** The template value of `$tool`, with `id`, `name` and `version`. */
-export class ToolValue extends TemplateObject {
+export class TemplateToolObject extends TemplateHostObject {
   readonly typeName = 'Tool';
   constructor(private readonly tool: { id: string; name: string; version: string }) {
     super();

@@ -20,15 +20,15 @@ import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors
 import { syncPath } from '../../../protocol/runtime/folders.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { formatDuration } from '../../../protocol/runtime/text/amounts.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Tool } from '../tool.js';
 import {
-  findExactEnvironment,
+  findExactCondaEnvironment,
   getCondaEnvironmentName,
+  INCOMPLETE_CONDA_MARKER_SUFFIX,
   lowerCasePackageNames,
-  UNFINISHED_ENV_SUFFIX,
 } from './conda.js';
-import type { Package } from './image-names.js';
+import type { RequiredToolPackage } from './image-names.js';
 import { getRequiredPackages, isLanguageLibrary, type RequirementResolver } from './requirements.js';
 
 export interface CondaSettings {
@@ -40,7 +40,7 @@ export interface CondaSettings {
   environment: Readonly<Record<string, string | undefined>>;
 }
 
-export interface EnvironmentOutcome {
+export interface CondaEnvironmentResult {
   name: string;
   /** Conda package specifications, such as `samtools=1.20`. */
   packages: string[];
@@ -70,7 +70,7 @@ export function needsCondaEnvironment(tool: Tool, programs: Pick<RequirementReso
   return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
 }
 
-export class CondaCreator {
+export class CondaEnvironmentCreator {
   constructor(
     private readonly deps: { clock: Clock; random: Random },
     private readonly settings: CondaSettings,
@@ -81,9 +81,9 @@ export class CondaCreator {
   }
 
   /** Creates one environment per tool, falling back to one per package as Galaxy does. Rejects only if aborted. */
-  async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<EnvironmentOutcome[]> {
-    const outcomes = new Map<string, EnvironmentOutcome>();
-    const once = async (packages: Package[], counter: string) => {
+  async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<CondaEnvironmentResult[]> {
+    const outcomes = new Map<string, CondaEnvironmentResult>();
+    const once = async (packages: RequiredToolPackage[], counter: string) => {
       const name = getCondaEnvironmentName(lowerCasePackageNames(packages));
       const outcome = outcomes.get(name) ?? (await this.environment(name, packages, counter, progress));
       outcomes.set(name, outcome);
@@ -109,21 +109,21 @@ export class CondaCreator {
 
   private async environment(
     name: string,
-    wanted: Package[],
+    wanted: RequiredToolPackage[],
     counter: string,
     { signal, say }: Progress,
-  ): Promise<EnvironmentOutcome> {
+  ): Promise<CondaEnvironmentResult> {
     const packages = lowerCasePackageNames(wanted).map((one) =>
       one.version ? `${one.name}=${one.version}` : one.name,
     );
-    const isPresent = () => existsSync(this.envs) && findExactEnvironment(wanted, new Set(readdirSync(this.envs)));
+    const isPresent = () => existsSync(this.envs) && findExactCondaEnvironment(wanted, new Set(readdirSync(this.envs)));
     try {
       if (isPresent()) return { name, packages, state: 'present' };
       const invalid = packages.find((one) => !SPECIFICATION.test(one));
       if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
       const program = this.program();
       say(`${counter} Creating the environment for ${packages.join(', ')}.`);
-      const state = await within(this.deps.clock, CREATE_MS, signal, async (limit) => {
+      const state = await runWithTimeout(this.deps.clock, CREATE_MS, signal, async (limit) => {
         const progress = { signal: limit, say };
         const lock = await this.lock(progress);
         try {
@@ -173,7 +173,7 @@ export class CondaCreator {
    * Waits for a conda process that outlived a killed installation. The marker file holds its process id and start time.
    */
   private async waitForOrphan(name: string, { signal, say }: Progress): Promise<void> {
-    const marker = join(this.envs, name + UNFINISHED_ENV_SUFFIX);
+    const marker = join(this.envs, name + INCOMPLETE_CONDA_MARKER_SUFFIX);
     const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
     const isRunning = () => started !== undefined && isLockOwnerAlive({ pid: Number(pid), started });
     if (isRunning()) say(`  Waiting for process ${pid}, which an interrupted installation left running.`);
@@ -182,7 +182,7 @@ export class CondaCreator {
 
   private async create(program: string, name: string, packages: string[], progress: Progress): Promise<void> {
     const prefix = join(this.envs, name);
-    const marker = prefix + UNFINISHED_ENV_SUFFIX;
+    const marker = prefix + INCOMPLETE_CONDA_MARKER_SUFFIX;
     const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
     const attempt = async (...more: string[]) => {
       await remove();

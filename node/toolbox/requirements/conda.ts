@@ -5,13 +5,13 @@
  */
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
-import type { Package } from './image-names.js';
+import type { RequiredToolPackage } from './image-names.js';
 import { quoteSetupScriptArgument } from './set-up.js';
 
 /**
  * Returns Galaxy's environment name: `__NAME@VERSION` for one package, or a hash of such names in the wrapper's order.
  */
-export function getCondaEnvironmentName(packages: readonly Package[]): string {
+export function getCondaEnvironmentName(packages: readonly RequiredToolPackage[]): string {
   const names = packages.map(({ name, version }) => `__${name}@${version ?? '_uv_'}`).join('');
   return packages.length === 1 ? names : `mulled-v1-${createHash('sha256').update(names).digest('hex')}`;
 }
@@ -20,10 +20,13 @@ export function getCondaEnvironmentName(packages: readonly Package[]): string {
  * Finds the environment with these exact package versions, or else the unversioned one. Mixed-case names, as created by
  * Galaxy before 23.1, also match.
  */
-export function findEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
+export function findCondaEnvironment(
+  packages: readonly RequiredToolPackage[],
+  present: ReadonlySet<string>,
+): string | undefined {
   return (
-    findExactEnvironment(packages, present) ??
-    findExactEnvironment(
+    findExactCondaEnvironment(packages, present) ??
+    findExactCondaEnvironment(
       packages.map(({ name }) => ({ name, version: undefined })),
       present,
     )
@@ -33,14 +36,17 @@ export function findEnvironment(packages: readonly Package[], present: ReadonlyS
 /**
  * Suffix of the marker file next to an incomplete environment. Conda environments cannot be built elsewhere and moved.
  */
-export const UNFINISHED_ENV_SUFFIX = '.unfinished';
+export const INCOMPLETE_CONDA_MARKER_SUFFIX = '.unfinished';
 
-export function findExactEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
+export function findExactCondaEnvironment(
+  packages: readonly RequiredToolPackage[],
+  present: ReadonlySet<string>,
+): string | undefined {
   const names = [getCondaEnvironmentName(lowerCasePackageNames(packages)), getCondaEnvironmentName(packages)];
-  return names.find((name) => present.has(name) && !present.has(name + UNFINISHED_ENV_SUFFIX));
+  return names.find((name) => present.has(name) && !present.has(name + INCOMPLETE_CONDA_MARKER_SUFFIX));
 }
 
-export function lowerCasePackageNames(packages: readonly Package[]): Package[] {
+export function lowerCasePackageNames(packages: readonly RequiredToolPackage[]): RequiredToolPackage[] {
   return packages.map(({ name, version }) => ({ name: name.toLowerCase(), version }));
 }
 
@@ -48,7 +54,7 @@ export function lowerCasePackageNames(packages: readonly Package[]): Package[] {
  * Shell code that activates the conda environment (/usr/local) of a BioContainers image. As in Galaxy, compiler scripts
  * are skipped.
  */
-export const IMAGE_ACTIVATION_SCRIPT = `export CONDA_PREFIX=/usr/local
+export const CONTAINER_CONDA_ACTIVATE_SCRIPT = `export CONDA_PREFIX=/usr/local
 for galaxy_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
   case "$galaxy_script" in */activate-*) continue ;; esac
   if [ -f "$galaxy_script" ]; then . "$galaxy_script"; fi

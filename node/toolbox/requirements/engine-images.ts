@@ -1,6 +1,6 @@
 /** Lists the local images of podman or docker through their common command line, without contacting a registry. */
 import { execFile } from 'node:child_process';
-import { LISTING_TIMEOUT_MS } from './listing.js';
+import { SOFTWARE_LISTING_TIMEOUT_MS } from './listing.js';
 
 const OUTPUT_BYTES_MAX = 32 * 2 ** 20;
 
@@ -10,7 +10,12 @@ export function listEngineImages(
   environment: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const limits = { maxBuffer: OUTPUT_BYTES_MAX, timeout: LISTING_TIMEOUT_MS, killSignal: 'SIGKILL' as const, signal };
+  const limits = {
+    maxBuffer: OUTPUT_BYTES_MAX,
+    timeout: SOFTWARE_LISTING_TIMEOUT_MS,
+    killSignal: 'SIGKILL' as const,
+    signal,
+  };
   return new Promise((resolve, reject) => {
     execFile(engine, ['images', '--format={{.Repository}}:{{.Tag}}'], { ...limits, env: environment }, (error, out) =>
       error === null ? resolve(out.split('\n')) : reject(error),

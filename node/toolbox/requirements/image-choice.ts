@@ -9,15 +9,15 @@ import { join } from 'node:path';
 import {
   BIOCONTAINERS_PREFIX,
   bioContainersName,
+  type ContainerImageTagIndex,
   formatImageQuery,
   getImageQueryForPackages,
-  type ImageNames,
-  type Package,
+  type RequiredToolPackage,
 } from './image-names.js';
 import { type ContainerEngine, hasImageStore, type ImagePullPolicy } from './requirement-engine.js';
-import type { Container } from './requirement-xml.js';
+import type { ToolContainerRequirement } from './requirement-xml.js';
 
-export interface ImageRules {
+export interface ContainerImagePolicy {
   engine: ContainerEngine;
   /** Images by package name, for wrappers that specify no image. */
   images: Readonly<Record<string, string>>;
@@ -27,38 +27,42 @@ export interface ImageRules {
   pull?: ImagePullPolicy | undefined;
 }
 
-export interface LocalImages {
-  inFolder: ImageNames | undefined;
+export interface LocalContainerImages {
+  inFolder: ContainerImageTagIndex | undefined;
   /** The BioContainers images in the local store of podman or docker. */
-  inEngine: ImageNames | undefined;
+  inEngine: ContainerImageTagIndex | undefined;
 }
 
-export interface ImageRequirements {
-  containers: readonly Container[];
-  packages: readonly Package[];
+export interface ContainerImageRequirements {
+  containers: readonly ToolContainerRequirement[];
+  packages: readonly RequiredToolPackage[];
   /** The required packages that were not found on PATH. */
-  lacking: readonly Package[];
+  lacking: readonly RequiredToolPackage[];
   isConfined: boolean;
 }
 
-export type ImageSource = 'wrapper' | 'images' | 'folder' | 'engine' | 'registry';
+export type ContainerImageSource = 'wrapper' | 'images' | 'folder' | 'engine' | 'registry';
 
-export interface ChosenImage {
+export interface ChosenContainerImage {
   image: string;
-  from: ImageSource;
+  from: ContainerImageSource;
   /** Whether the container engine may pull the image. */
   pull: boolean;
 }
 
-export interface ImageSelection {
-  chosen: ChosenImage | undefined;
+export interface ContainerImageSelection {
+  chosen: ChosenContainerImage | undefined;
   /** Messages that explain why other image sources could not be used. */
   passed: string[];
 }
 
 const REMOTE = /^[a-z][a-z-]*:\/\//;
 
-export function chooseImage(rules: ImageRules, localImages: LocalImages, needs: ImageRequirements): ImageSelection {
+export function chooseContainerImage(
+  rules: ContainerImagePolicy,
+  localImages: LocalContainerImages,
+  needs: ContainerImageRequirements,
+): ContainerImageSelection {
   const { engine, pull = 'named' } = rules;
   const passed: string[] = [];
   const named = [
@@ -85,14 +89,14 @@ export function chooseImage(rules: ImageRules, localImages: LocalImages, needs: 
 
 /** Finds the BioContainers image that contains all of a tool's packages. */
 export function findImageForPackages(
-  { engine, folder, pull }: ImageRules,
-  { inFolder, inEngine }: LocalImages,
-  { packages, isConfined }: Pick<ImageRequirements, 'packages' | 'isConfined'>,
-): ImageSelection {
+  { engine, folder, pull }: ContainerImagePolicy,
+  { inFolder, inEngine }: LocalContainerImages,
+  { packages, isConfined }: Pick<ContainerImageRequirements, 'packages' | 'isConfined'>,
+): ContainerImageSelection {
   const wanted = getImageQueryForPackages(packages);
   const listed = inFolder?.best(wanted);
   const none = (reason: string) => ({ chosen: undefined, passed: [reason] });
-  const one = (image: string, from: ImageSource) => ({
+  const one = (image: string, from: ContainerImageSource) => ({
     chosen: { image, from, pull: from === 'registry' },
     passed: [],
   });
@@ -114,7 +118,10 @@ export function findImageForPackages(
 }
 
 /** Returns the wrapper's container image that the given engine can run. */
-export function getImageForEngine(engine: ContainerEngine, containers: readonly Container[]): string | undefined {
+export function getImageForEngine(
+  engine: ContainerEngine,
+  containers: readonly ToolContainerRequirement[],
+): string | undefined {
   const docker = containers.find(({ type }) => type === 'docker')?.image.replace(/^docker:\/\//, '');
   if (hasImageStore(engine)) return docker;
   const own = containers.find(({ type }) => type === 'singularity')?.image;
@@ -122,7 +129,10 @@ export function getImageForEngine(engine: ContainerEngine, containers: readonly 
 }
 
 /** Returns the configured image if all the packages map to the same one, since a job runs in a single image. */
-export function findCommonImage(packages: readonly Package[], images: ImageRules['images']): string | undefined {
+export function findCommonImage(
+  packages: readonly RequiredToolPackage[],
+  images: ContainerImagePolicy['images'],
+): string | undefined {
   const named = new Set(packages.map(({ name }) => (Object.hasOwn(images, name) ? images[name] : undefined)));
   const [only] = named;
   return named.size === 1 ? only : undefined;

@@ -7,12 +7,12 @@ import { createHash } from 'node:crypto';
 
 export const BIOCONTAINERS_PREFIX = 'quay.io/biocontainers/';
 
-export interface Package {
+export interface RequiredToolPackage {
   name: string;
   version: string | undefined;
 }
 
-export interface ImageQuery {
+export interface BioContainersImageQuery {
   repository: string;
   /** The required version. Undefined accepts any. */
   version: string | undefined;
@@ -25,7 +25,7 @@ const MULLED = 'mulled-v2-';
 const natural = new Intl.Collator('en', { numeric: true });
 
 /** Computes the BioContainers repository and version for a non-empty list of packages. */
-export function getImageQueryForPackages(packages: readonly Package[]): ImageQuery {
+export function getImageQueryForPackages(packages: readonly RequiredToolPackage[]): BioContainersImageQuery {
   const sorted = packages
     .map(({ name, version }) => ({ name: name.toLowerCase(), version }))
     .sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
@@ -39,7 +39,7 @@ export function getImageQueryForPackages(packages: readonly Package[]): ImageQue
 }
 
 /** Formats an image name without its build, for messages. */
-export function formatImageQuery({ repository, version }: ImageQuery): string {
+export function formatImageQuery({ repository, version }: BioContainersImageQuery): string {
   return version === undefined ? repository : `${repository}:${version}`;
 }
 
@@ -53,7 +53,7 @@ export function bioContainersName(image: string): string | undefined {
 }
 
 /** An index of image tags by repository, so that a lookup only scans the tags of one repository. */
-export class ImageNames {
+export class ContainerImageTagIndex {
   private readonly tags = new Map<string, string[]>();
 
   /** Adds an image name. Names that are not of the form `NAME:TAG` are ignored. */
@@ -73,7 +73,7 @@ export class ImageNames {
   /**
    * Returns the image with the highest build of the requested version, or of the highest version if none is requested.
    */
-  best({ repository, version }: ImageQuery): string | undefined {
+  best({ repository, version }: BioContainersImageQuery): string | undefined {
     let best: Tag | undefined;
     for (const text of this.tags.get(repository) ?? []) {
       if (version !== undefined && !text.startsWith(version)) continue;

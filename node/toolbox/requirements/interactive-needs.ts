@@ -4,7 +4,7 @@ import type { ContainerEngine } from './requirement-engine.js';
 /** The program used to enter a container's network namespace (node/jobs/interactive/connector.ts). */
 export const NSENTER_PROGRAM = 'nsenter';
 
-export interface InteractivePrerequisites {
+export interface InteractiveToolPrerequisites {
   isOn: boolean;
   isConfined: boolean;
   /** The container engine that the administrator has configured. */
@@ -14,7 +14,7 @@ export interface InteractivePrerequisites {
 }
 
 /** Returns a clause that explains why an interactive tool cannot run, or undefined if it can. */
-export function checkInteractivePrerequisites(info: InteractivePrerequisites): string | undefined {
+export function checkInteractivePrerequisites(info: InteractiveToolPrerequisites): string | undefined {
   if (info.isConfined) return 'user-defined tools cannot be interactive';
   if (!info.isOn) return 'interactive tools are disabled (interactive.enabled)';
   if (info.engine !== 'podman') return 'interactive tools need podman as the engine of tools.container';

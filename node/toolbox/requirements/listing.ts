@@ -6,9 +6,9 @@
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { getErrorMessage } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
-import { raceWithAbortSignal, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 
-export interface ListingSource<T> {
+export interface SoftwareListingSource<T> {
   /** Description of the source for messages: a folder path, or an engine's images. */
   what: string;
   everyMs: number;
@@ -20,9 +20,9 @@ export interface ListingSource<T> {
 }
 
 /** Timeout for one listing. It is long, because a cold CVMFS must first download the folder's catalogue. */
-export const LISTING_TIMEOUT_MS = 60_000;
+export const SOFTWARE_LISTING_TIMEOUT_MS = 60_000;
 
-export class CachedListing<T> {
+export class CachedSoftwareListing<T> {
   value: T | undefined;
   /** The error message of the last refresh, if it failed. */
   problem: string | undefined;
@@ -31,7 +31,7 @@ export class CachedListing<T> {
 
   constructor(
     private readonly deps: { clock: Clock; log: Logger },
-    readonly source: ListingSource<T>,
+    readonly source: SoftwareListingSource<T>,
   ) {}
 
   /**
@@ -44,7 +44,9 @@ export class CachedListing<T> {
     });
     const { inProgress } = this;
     try {
-      await within(this.deps.clock, LISTING_TIMEOUT_MS, signal, (limit) => raceWithAbortSignal(inProgress, limit));
+      await runWithTimeout(this.deps.clock, SOFTWARE_LISTING_TIMEOUT_MS, signal, (limit) =>
+        raceWithAbortSignal(inProgress, limit),
+      );
     } catch (error) {
       if (!signal.aborted) this.failed(error);
     }

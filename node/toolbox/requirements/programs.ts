@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { TOOL_FOLDERS } from '../tool-folders.js';
-import { engineEnvironment } from './requirement-engine.js';
+import { filterContainerEngineEnv } from './requirement-engine.js';
 import { RequirementResolver, type ToolContainerConfig } from './requirements.js';
 import { SoftwareInventory, type SoftwareInventoryDeps } from './software-inventory.js';
 
@@ -44,7 +44,7 @@ export function createRequirementResolver(
       options['tools.dataManagerFolder'],
     ].flatMap((one) => one || []),
     interactive: options['interactive.enabled'] ?? false,
-    engineEnvironment: engineEnvironment(environment),
+    engineEnvironment: filterContainerEngineEnv(environment),
   };
   const stock = new SoftwareInventory(deps, settings);
   return { programs: new RequirementResolver({ clock: deps.clock, stock }, settings), stock };

@@ -26,7 +26,9 @@ const VARIABLES = [
   ...['APPTAINER_CACHEDIR', 'APPTAINER_TMPDIR', 'APPTAINER_CONFIGDIR', 'SINGULARITY_CACHEDIR', 'SINGULARITY_TMPDIR'],
 ];
 
-export function engineEnvironment(environment: Readonly<Record<string, string | undefined>>): Record<string, string> {
+export function filterContainerEngineEnv(
+  environment: Readonly<Record<string, string | undefined>>,
+): Record<string, string> {
   const given: Record<string, string> = {};
   for (const name of VARIABLES) {
     const value = environment[name];

@@ -5,14 +5,14 @@ import { unsupportedFeatureError } from '../errors.js';
 import type { WrapperWarning } from '../problem.js';
 import { childElements, elementText, parseXmlBoolean, type XmlElement } from '../wrapper/wrapper-xml.js';
 
-export interface Requirement {
+export interface ToolSoftwareRequirement {
   name: string;
   version: string | undefined;
   /** The type as written in the wrapper: `package`, `docker`, `singularity`, … */
   type: string;
 }
 
-export interface Container {
+export interface ToolContainerRequirement {
   type: 'docker' | 'singularity';
   /** An image, or for singularity a path or `docker://` image. */
   image: string;
@@ -36,8 +36,8 @@ const RESOURCES = new Set([
 /** The recognised requirement types, including legacy ones that name a program or module. */
 const KNOWN_TYPES = new Set(['package', 'binary', 'python-module', 'set_environment', 'fabfile']);
 
-export function parseRequirements(parent: XmlElement | undefined, notes: WrapperWarning[]): Requirement[] {
-  const requirements: Requirement[] = [];
+export function parseRequirements(parent: XmlElement | undefined, notes: WrapperWarning[]): ToolSoftwareRequirement[] {
+  const requirements: ToolSoftwareRequirement[] = [];
   for (const child of childElements(parent)) {
     const text = elementText(child).trim();
     switch (child.name) {

@@ -18,24 +18,24 @@ import type { ResolvedPackage, Tool } from '../tool.js';
 import { stripToolIdVersion } from '../tool-address.js';
 import {
   buildCondaActivationScript,
-  findEnvironment,
-  findExactEnvironment,
+  CONTAINER_CONDA_ACTIVATE_SCRIPT,
+  findCondaEnvironment,
+  findExactCondaEnvironment,
   getCondaEnvironmentName,
-  IMAGE_ACTIVATION_SCRIPT,
   lowerCasePackageNames,
 } from './conda.js';
 import {
-  type ChosenImage,
-  chooseImage,
+  type ChosenContainerImage,
+  type ContainerImagePolicy,
+  type ContainerImageSelection,
+  type ContainerImageSource,
+  chooseContainerImage,
   findCommonImage,
   findImageForPackages,
   getImageForEngine,
-  type ImageRules,
-  type ImageSelection,
-  type ImageSource,
-  type LocalImages,
+  type LocalContainerImages,
 } from './image-choice.js';
-import { BIOCONTAINERS_PREFIX, type Package } from './image-names.js';
+import { BIOCONTAINERS_PREFIX, type RequiredToolPackage } from './image-names.js';
 import { checkInteractivePrerequisites, NSENTER_PROGRAM } from './interactive-needs.js';
 import type { ContainerEngine } from './requirement-engine.js';
 import {
@@ -45,12 +45,12 @@ import {
   PYTHON_LIBRARIES,
   SYSTEM_LIBRARIES,
 } from './requirement-programs.js';
-import type { Container, Requirement } from './requirement-xml.js';
+import type { ToolContainerRequirement, ToolSoftwareRequirement } from './requirement-xml.js';
 import { buildPackageSetupScript } from './set-up.js';
 
 export { buildPackageSetupScript, getImageForEngine };
 
-export interface ToolContainerConfig extends ImageRules {
+export interface ToolContainerConfig extends ContainerImagePolicy {
   /** Folders that every container may read: reference data. */
   readable: readonly string[];
   /** Whether containers have network access. */
@@ -63,7 +63,7 @@ export interface ToolContainerConfig extends ImageRules {
   arguments?: readonly string[] | undefined;
 }
 
-export interface RequirementOptions {
+export interface RequirementResolverOptions {
   /** The PATH of jobs. */
   path: string;
   /** A shell command template with `{name}` and `{version}`, run once for each package that is not on PATH. */
@@ -82,7 +82,7 @@ export interface RequirementOptions {
 }
 
 /** The container images and conda environments found by the latest listing. */
-export interface InstalledSoftware extends LocalImages {
+export interface InstalledSoftware extends LocalContainerImages {
   /** Names of conda environments. */
   environments: ReadonlySet<string> | undefined;
   /** Error messages for the sources that could not be listed. */
@@ -103,7 +103,7 @@ export interface RequirementResolution {
   /** The image of a wrapper without packages, if it is not available locally and may not be pulled. */
   missingImage?: string;
   /** How the container's image was found. */
-  imageFrom?: ImageSource;
+  imageFrom?: ContainerImageSource;
   /** Messages that explain where a missing requirement was searched for. */
   reasons?: string[];
 }
@@ -151,7 +151,7 @@ export class RequirementResolver {
 
   constructor(
     private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: InstalledSoftware },
-    private readonly options: RequirementOptions,
+    private readonly options: RequirementResolverOptions,
   ) {
     this.inventory = deps.stock ?? EMPTY_INVENTORY;
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
@@ -173,7 +173,7 @@ export class RequirementResolver {
         chosen.image === this.packageImage(tool)?.image || chosen.image.includes(BIOCONTAINERS_PREFIX);
       return {
         ...named,
-        setUp: isOfPackages ? IMAGE_ACTIVATION_SCRIPT : '',
+        setUp: isOfPackages ? CONTAINER_CONDA_ACTIVATE_SCRIPT : '',
         packages: inside,
         container: use,
         imageFrom: chosen.from,
@@ -183,7 +183,7 @@ export class RequirementResolver {
     const given = this.withConda(
       tool,
       packages,
-      lacking.length > 0 || hasLibrary ? findEnvironment : findExactEnvironment,
+      lacking.length > 0 || hasLibrary ? findCondaEnvironment : findExactCondaEnvironment,
     );
     const rest = given.filter(({ by }) => by === 'nothing');
     const activation = buildCondaActivationScript(condaPrefixes(given));
@@ -205,7 +205,7 @@ export class RequirementResolver {
   }
 
   /** Returns the BioContainers image for the tool's packages, even if another source takes precedence. */
-  packageImage(tool: ToolWithRequirements): ChosenImage | undefined {
+  packageImage(tool: ToolWithRequirements): ChosenContainerImage | undefined {
     const { container } = this.options;
     const packages = getRequiredPackages(tool);
     if (container === null || packages.length === 0) return undefined;
@@ -252,7 +252,7 @@ export class RequirementResolver {
     return this.has(SANDBOX_PROGRAM) ? 'sandbox' : 'nowhere';
   }
 
-  private onPath({ name, version, type }: Requirement): ResolvedPackage {
+  private onPath({ name, version, type }: ToolSoftwareRequirement): ResolvedPackage {
     const programs = type === 'python-module' ? ['python3|python'] : getPackagePrograms(name);
     const absent = programs.filter((program) => !program.split('|').some((one) => this.has(one)));
     const known = { name, version };
@@ -292,25 +292,28 @@ export class RequirementResolver {
   /**
    * Selects a local image in preference to PATH if an image folder is configured, to get the wrapper's exact versions.
    */
-  private imageBeforePath(tool: ToolWithRequirements, lacking: readonly Package[]): ImageSelection {
+  private imageBeforePath(
+    tool: ToolWithRequirements,
+    lacking: readonly RequiredToolPackage[],
+  ): ContainerImageSelection {
     const isWanted = this.options.container?.folder !== undefined && this.options.environment === null;
     const chosen = isWanted ? this.image(tool, lacking).chosen : undefined;
     const isLocal = chosen?.from === 'folder' || chosen?.from === 'engine' || chosen?.image.startsWith('/');
     return { chosen: isLocal ? chosen : undefined, passed: [] };
   }
 
-  private image(tool: ToolWithRequirements, lacking: readonly Package[]): ImageSelection {
+  private image(tool: ToolWithRequirements, lacking: readonly RequiredToolPackage[]): ContainerImageSelection {
     const { container } = this.options;
     if (container === null) return { chosen: undefined, passed: [] };
     const isConfined = tool.confine !== undefined;
     const needs = { containers: getToolContainers(tool), packages: getRequiredPackages(tool), lacking, isConfined };
-    return chooseImage(container, this.inventory, needs);
+    return chooseContainerImage(container, this.inventory, needs);
   }
 
   private use(
     tool: ToolWithRequirements,
     choice: ToolContainerConfig,
-    { image, pull }: ChosenImage,
+    { image, pull }: ChosenContainerImage,
   ): ResolvedContainer {
     const { engine, readable, limits } = choice;
     const { engineEnvironment = {} } = this.options;
@@ -330,7 +333,7 @@ export class RequirementResolver {
   private withConda(
     tool: ToolWithRequirements,
     resolved: ResolvedPackage[],
-    find: typeof findEnvironment,
+    find: typeof findCondaEnvironment,
   ): ResolvedPackage[] {
     const { conda } = this.options;
     const { environments } = this.inventory;
@@ -338,7 +341,8 @@ export class RequirementResolver {
     if (!conda || environments === undefined || packages.length === 0) return resolved;
     const together = find(packages, environments);
     // Several libraries cannot come from separate environments: each has its own interpreter, which sees only its own.
-    const isApart = (one: Package) => !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
+    const isApart = (one: RequiredToolPackage) =>
+      !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
     return resolved.map((one) => {
       if (!packages.some(({ name }) => name === one.name)) return one;
       const name = together ?? (isApart(one) ? find([one], environments) : undefined);
@@ -348,7 +352,7 @@ export class RequirementResolver {
             ...one,
             by: 'conda',
             prefix: join(conda, 'envs', name),
-            exact: name === findExactEnvironment(together ? packages : [one], environments),
+            exact: name === findExactCondaEnvironment(together ? packages : [one], environments),
           };
     });
   }
@@ -371,23 +375,23 @@ export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
 }
 
 /** Returns a tool's package requirements without duplicates, which macros often introduce. */
-export function getRequiredPackages({ requirements }: Pick<Tool, 'requirements'>): Package[] {
+export function getRequiredPackages({ requirements }: Pick<Tool, 'requirements'>): RequiredToolPackage[] {
   const packages = requirements.filter(({ type }) => type === 'package');
   return [...new Map(packages.map((one) => [`${one.name}\n${one.version}`, one])).values()];
 }
 
-export function isLanguageLibrary({ name }: Package): boolean {
+export function isLanguageLibrary({ name }: RequiredToolPackage): boolean {
   const plain = name.toLowerCase();
   if (PACKAGE_PROGRAMS.has(plain)) return false;
   return PYTHON_LIBRARIES.has(plain) || [...LIBRARY_INTERPRETERS.keys()].some((pattern) => pattern.test(plain));
 }
 
-export function isContainerType(type: string): type is Container['type'] {
+export function isContainerType(type: string): type is ToolContainerRequirement['type'] {
   return type === 'docker' || type === 'singularity';
 }
 
 /** Returns the container images that a tool declares, in order. */
-export function getToolContainers({ requirements }: Pick<Tool, 'requirements'>): Container[] {
+export function getToolContainers({ requirements }: Pick<Tool, 'requirements'>): ToolContainerRequirement[] {
   return requirements.flatMap(({ type, name }) => (isContainerType(type) ? [{ type, image: name }] : []));
 }
 

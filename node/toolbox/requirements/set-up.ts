@@ -1,11 +1,11 @@
 /** Builds the shell setup code that is sourced before a tool's command. */
-import type { Package } from './image-names.js';
+import type { RequiredToolPackage } from './image-names.js';
 
 /**
  * Expands a template such as `module load {name}/{version}` for each package, into a script that stops at the first
  * failure. Names and versions are quoted to prevent injection.
  */
-export function buildPackageSetupScript(template: string, packages: readonly Package[]): string {
+export function buildPackageSetupScript(template: string, packages: readonly RequiredToolPackage[]): string {
   const lines = packages.map(({ name, version }) => {
     // Without a version, drop the separator too: `samtools/` is not a valid module name.
     const fitting = version === undefined ? template.replace(/[/=@:-]\{version\}/g, '') : template;

@@ -9,10 +9,10 @@ import { type Clock, sleep, yieldToEventLoop } from '../../../protocol/runtime/c
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { listEngineImages } from './engine-images.js';
-import { BIOCONTAINERS_PREFIX, ImageNames } from './image-names.js';
-import { CachedListing, type ListingSource } from './listing.js';
+import { BIOCONTAINERS_PREFIX, ContainerImageTagIndex } from './image-names.js';
+import { CachedSoftwareListing, type SoftwareListingSource } from './listing.js';
 import { hasImageStore } from './requirement-engine.js';
-import type { InstalledSoftware, RequirementOptions } from './requirements.js';
+import type { InstalledSoftware, RequirementResolverOptions } from './requirements.js';
 
 export interface SoftwareInventoryDeps {
   clock: Clock;
@@ -34,39 +34,39 @@ const NAMES_MAX = 1_000_000;
 const NAMES_PER_BATCH = 2000;
 
 export class SoftwareInventory implements InstalledSoftware {
-  private readonly folder: CachedListing<ImageNames> | undefined;
-  private readonly engine: CachedListing<ImageNames> | undefined;
-  private readonly conda: CachedListing<Set<string>> | undefined;
+  private readonly folder: CachedSoftwareListing<ContainerImageTagIndex> | undefined;
+  private readonly engine: CachedSoftwareListing<ContainerImageTagIndex> | undefined;
+  private readonly conda: CachedSoftwareListing<Set<string>> | undefined;
   private readonly background: BackgroundTasks;
   private started: Promise<void> | undefined;
 
   constructor(
     private readonly deps: SoftwareInventoryDeps,
-    { path, container, conda, isCondaOptional = false, engineEnvironment }: RequirementOptions,
+    { path, container, conda, isCondaOptional = false, engineEnvironment }: RequirementResolverOptions,
   ) {
     this.background = new BackgroundTasks(deps);
     if (container?.folder !== undefined) {
-      this.folder = new CachedListing(
+      this.folder = new CachedSoftwareListing(
         deps,
-        folderSource(deps, container.folder, () => new ImageNames()),
+        folderSource(deps, container.folder, () => new ContainerImageTagIndex()),
       );
     }
     if (conda)
-      this.conda = new CachedListing(deps, {
+      this.conda = new CachedSoftwareListing(deps, {
         ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
         isOptional: isCondaOptional,
       });
     const engine = container?.engine;
     if (engine !== undefined && hasImageStore(engine)) {
-      this.engine = new CachedListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
+      this.engine = new CachedSoftwareListing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
     }
   }
 
-  get inFolder(): ImageNames | undefined {
+  get inFolder(): ContainerImageTagIndex | undefined {
     return this.folder?.value;
   }
 
-  get inEngine(): ImageNames | undefined {
+  get inEngine(): ContainerImageTagIndex | undefined {
     return this.engine?.value;
   }
 
@@ -94,14 +94,14 @@ export class SoftwareInventory implements InstalledSoftware {
     return this.background.stop();
   }
 
-  private async poll(listing: CachedListing<unknown>, signal: AbortSignal): Promise<void> {
+  private async poll(listing: CachedSoftwareListing<unknown>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.deps.clock, listing.source.everyMs, signal);
       await listing.look(signal);
     }
   }
 
-  private listings(): CachedListing<unknown>[] {
+  private listings(): CachedSoftwareListing<unknown>[] {
     return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
   }
 }
@@ -111,7 +111,11 @@ interface Names {
 }
 
 /** Creates a listing source for a folder. Reads only names, because entry types would cost a file system call each. */
-function folderSource<T extends Names>(deps: SoftwareInventoryDeps, folder: string, empty: () => T): ListingSource<T> {
+function folderSource<T extends Names>(
+  deps: SoftwareInventoryDeps,
+  folder: string,
+  empty: () => T,
+): SoftwareListingSource<T> {
   const { clock, disk = { stat, readdir } } = deps;
   return {
     what: folder,
@@ -124,7 +128,10 @@ function folderSource<T extends Names>(deps: SoftwareInventoryDeps, folder: stri
   };
 }
 
-function engineSource(engine: 'podman' | 'docker', environment: Record<string, string>): ListingSource<ImageNames> {
+function engineSource(
+  engine: 'podman' | 'docker',
+  environment: Record<string, string>,
+): SoftwareListingSource<ContainerImageTagIndex> {
   return {
     what: `The images of ${engine}`,
     everyMs: ENGINE_EVERY_MS,
@@ -134,7 +141,7 @@ function engineSource(engine: 'podman' | 'docker', environment: Record<string, s
         name.startsWith(BIOCONTAINERS_PREFIX),
       );
       const names = ours.map((name) => name.slice(BIOCONTAINERS_PREFIX.length));
-      return addInBatches(new ImageNames(), names, signal);
+      return addInBatches(new ContainerImageTagIndex(), names, signal);
     },
   };
 }

@@ -12,14 +12,14 @@ import { decompressFile } from '../../formats/archives/decompress.js';
 import { readTarEntries } from '../../formats/archives/tar.js';
 import { UnreadableArchiveError } from '../../formats/archives/unreadable-archive-error.js';
 import { shedErrors } from './errors.js';
-import { formatRepositoryLabel, type Revision } from './names.js';
+import { formatRepositoryLabel, type ToolShedRevision } from './names.js';
 
-export interface RepositoryArchiveLimits {
+export interface ToolShedArchiveLimits {
   filesMax: number;
   bytesMax: number;
 }
 
-export const REPOSITORY_ARCHIVE_LIMITS: RepositoryArchiveLimits = { filesMax: 20_000, bytesMax: 2 * 2 ** 30 };
+export const TOOL_SHED_ARCHIVE_LIMITS: ToolShedArchiveLimits = { filesMax: 20_000, bytesMax: 2 * 2 ** 30 };
 const LEVELS_MAX = 20;
 const LINKS_MAX = 500;
 /** Allowance per file for the tar header, padding and a long name. */
@@ -33,14 +33,14 @@ class InvalidArchiveError extends Error {}
  * Extracts an archive into the new folder `target`, fsyncs the files and returns their paths.
  * @throws `shed/bad-archive`
  */
-export async function unpackRepository(
+export async function unpackToolShedArchive(
   archive: string,
   target: string,
   {
     of,
     signal,
-    bounds = REPOSITORY_ARCHIVE_LIMITS,
-  }: { of: Revision; signal: AbortSignal; bounds?: RepositoryArchiveLimits },
+    bounds = TOOL_SHED_ARCHIVE_LIMITS,
+  }: { of: ToolShedRevision; signal: AbortSignal; bounds?: ToolShedArchiveLimits },
 ): Promise<string[]> {
   const tree = new Tree(target, bounds);
   try {
@@ -62,7 +62,7 @@ export async function unpackRepository(
 }
 
 /** Limits the size of the decompressed stream. Skipped entries count too, so endless headers cannot evade the limit. */
-async function* limitSize(source: AsyncIterable<Buffer>, bounds: RepositoryArchiveLimits, signal: AbortSignal) {
+async function* limitSize(source: AsyncIterable<Buffer>, bounds: ToolShedArchiveLimits, signal: AbortSignal) {
   let left = bounds.bytesMax + bounds.filesMax * OVERHEAD_BYTES;
   for await (const chunk of source) {
     signal.throwIfAborted();
@@ -72,7 +72,7 @@ async function* limitSize(source: AsyncIterable<Buffer>, bounds: RepositoryArchi
   }
 }
 
-function tooLarge({ bytesMax }: RepositoryArchiveLimits): InvalidArchiveError {
+function tooLarge({ bytesMax }: ToolShedArchiveLimits): InvalidArchiveError {
   return new InvalidArchiveError(`its files exceed ${formatBytes(bytesMax)} in total`);
 }
 
@@ -133,7 +133,7 @@ class Tree {
 
   constructor(
     readonly root: string,
-    private readonly bounds: RepositoryArchiveLimits,
+    private readonly bounds: ToolShedArchiveLimits,
   ) {}
 
   async write(path: string, mode: number, content: AsyncIterable<Buffer>): Promise<void> {

@@ -10,16 +10,16 @@ import { z } from 'zod';
 import { createFoldersDurably, syncPath } from '../../../protocol/runtime/folders.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
+  changesetRevisionSchema,
   getShedRepositoryKey,
-  type Repository,
-  type Revision,
-  revision,
   shedHost,
   shedNameSchema,
   shedUrlSchema,
+  type ToolShedRepository,
+  type ToolShedRevision,
 } from './names.js';
 
-export const REPOSITORY_RECORD_FILE = 'repository.json';
+export const SHED_INSTALL_RECORD_FILE = 'repository.json';
 const FILES_NAME = 'files';
 const REVISIONS_MAX = 50_000;
 const STAGING_FOLDER = /^\.aside-(\d+)-/;
@@ -28,8 +28,13 @@ const requestedSection = z.object({ id: z.string().max(255).optional(), label: z
 /** The tool panel section requested at installation. It is resolved each time the toolbox loads. */
 export type RequestedPanelSection = z.output<typeof requestedSection>;
 
-const oneRevision = z.object({ shed: shedUrlSchema, owner: shedNameSchema, name: shedNameSchema, revision });
-export const repositoryRecord = oneRevision.extend({
+const oneRevision = z.object({
+  shed: shedUrlSchema,
+  owner: shedNameSchema,
+  name: shedNameSchema,
+  revision: changesetRevisionSchema,
+});
+export const shedInstallRecordSchema = oneRevision.extend({
   /** The revision's sequence number in the repository's history. */
   number: z.number().int().nonnegative(),
   installedAt: z.number(),
@@ -38,26 +43,26 @@ export const repositoryRecord = oneRevision.extend({
   /** The revision's direct repository dependencies, as reported by the Tool Shed. */
   needs: z.array(oneRevision),
 });
-export type RepositoryRecord = z.output<typeof repositoryRecord>;
+export type ShedInstallRecord = z.output<typeof shedInstallRecordSchema>;
 
-export interface InstalledRepository extends RepositoryRecord {
+export interface InstalledShedRepository extends ShedInstallRecord {
   /** The folder that contains the repository's files. */
   files: string;
 }
 
 /** The id of a revision in Galaxy's API. */
-export function getRevisionApiId(one: Revision): string {
+export function getShedRevisionApiId(one: ToolShedRevision): string {
   return createHash('sha256')
     .update(`${getShedRepositoryKey(one)}@${one.revision}`)
     .digest('hex')
     .slice(0, 16);
 }
 
-export function getRevisionFilesFolder(folder: string): string {
+export function getShedRevisionFilesFolder(folder: string): string {
   return join(folder, FILES_NAME);
 }
 
-export class ShedFolder {
+export class ToolShedRepositoryStore {
   private readonly root: string;
 
   /** `tools` is the folder of installed tools. The leading dot hides `.shed` from the scan for standalone wrappers. */
@@ -68,10 +73,10 @@ export class ShedFolder {
   /**
    * Lists all installed revisions, grouped by repository and oldest first. Unreadable records are reported to `failed`.
    */
-  async all(failed: (file: string, error: unknown) => void = () => {}): Promise<InstalledRepository[]> {
+  async all(failed: (file: string, error: unknown) => void = () => {}): Promise<InstalledShedRepository[]> {
     let folders = [this.root];
     for (let level = 0; level < 3; level++) folders = (await Promise.all(folders.map(foldersIn))).flat();
-    const found: InstalledRepository[] = [];
+    const found: InstalledShedRepository[] = [];
     for (const folder of folders) {
       if (found.length < REVISIONS_MAX) found.push(...(await revisionsIn(folder, failed)));
     }
@@ -79,7 +84,7 @@ export class ShedFolder {
   }
 
   /** Lists the installed revisions of a repository, oldest first. */
-  revisionsOf(repository: Repository): Promise<InstalledRepository[]> {
+  revisionsOf(repository: ToolShedRepository): Promise<InstalledShedRepository[]> {
     return revisionsIn(this.folderOf(repository), () => {});
   }
 
@@ -94,7 +99,7 @@ export class ShedFolder {
   }
 
   /** Moves a staged revision into place. Returns undefined if another process has just installed the same revision. */
-  async put(staged: string, record: RepositoryRecord): Promise<InstalledRepository | undefined> {
+  async put(staged: string, record: ShedInstallRecord): Promise<InstalledShedRepository | undefined> {
     const parent = this.folderOf(record);
     const folder = join(parent, record.revision);
     await createFoldersDurably(parent, 0o700);
@@ -108,10 +113,10 @@ export class ShedFolder {
       await rename(staged, folder);
     }
     await syncPath(parent);
-    return { ...record, files: getRevisionFilesFolder(folder) };
+    return { ...record, files: getShedRevisionFilesFolder(folder) };
   }
 
-  async remove(one: Revision): Promise<void> {
+  async remove(one: ToolShedRevision): Promise<void> {
     const folder = this.revisionFolder(one);
     const staging = await this.aside();
     try {
@@ -124,12 +129,12 @@ export class ShedFolder {
     }
   }
 
-  revisionFolder(one: Revision): string {
+  revisionFolder(one: ToolShedRevision): string {
     return join(this.folderOf(one), one.revision);
   }
 
   /** Returns a repository's folder. The host is sanitised, because a colon would break container mount options. */
-  private folderOf({ shed, owner, name }: Repository): string {
+  private folderOf({ shed, owner, name }: ToolShedRepository): string {
     return join(this.root, shedHost(shed).replace(/[^\w.-]/g, '_'), owner, name);
   }
 }
@@ -137,14 +142,14 @@ export class ShedFolder {
 async function revisionsIn(
   repository: string,
   failed: (file: string, error: unknown) => void,
-): Promise<InstalledRepository[]> {
-  const found: InstalledRepository[] = [];
+): Promise<InstalledShedRepository[]> {
+  const found: InstalledShedRepository[] = [];
   for (const folder of await foldersIn(repository)) {
-    const file = join(folder, REPOSITORY_RECORD_FILE);
+    const file = join(folder, SHED_INSTALL_RECORD_FILE);
     try {
-      const { data, problem } = validateWithSchema(repositoryRecord, JSON.parse(await readFile(file, 'utf8')));
+      const { data, problem } = validateWithSchema(shedInstallRecordSchema, JSON.parse(await readFile(file, 'utf8')));
       if (problem !== undefined) throw new Error(formatSchemaProblem(problem));
-      found.push({ ...data, files: getRevisionFilesFolder(folder) });
+      found.push({ ...data, files: getShedRevisionFilesFolder(folder) });
     } catch (cause) {
       failed(file, new Error('The record of this repository cannot be read. Install the revision again.', { cause }));
     }

@@ -14,28 +14,28 @@ import { NOT_INSTALLED_SECTION } from '../requirements/requirement-notice.js';
 import { createToolbox, type ToolboxDeps } from '../toolbox.js';
 import { shedErrors } from './errors.js';
 import {
-  getRevisionFilesFolder,
-  type InstalledRepository,
-  REPOSITORY_RECORD_FILE,
-  type RepositoryRecord,
+  getShedRevisionFilesFolder,
+  type InstalledShedRepository,
   type RequestedPanelSection,
-  ShedFolder,
+  SHED_INSTALL_RECORD_FILE,
+  type ShedInstallRecord,
+  ToolShedRepositoryStore,
 } from './installed.js';
 import type { MercurialDeps } from './mercurial.js';
 import {
   formatRepositoryLabel,
   getShedRepositoryKey,
-  type Revision,
-  type RevisionSelector,
   requireAllowedShed,
+  type ToolShedRevision,
+  type ToolShedRevisionSelector,
 } from './names.js';
-import { fetchRevisionFiles, type RepositoryFetchOptions } from './repository-files.js';
-import { installRepositoryTables } from './repository-tables.js';
-import { type RevisionInfo, ShedClient } from './shed-client.js';
+import { fetchRevisionFiles, type ToolShedFetchOptions } from './repository-files.js';
+import { installShedDataTables } from './repository-tables.js';
+import { ToolShedClient, type ToolShedRevisionInfo } from './shed-client.js';
 
-export type InstallerDeps = MercurialDeps & Pick<ToolboxDeps, 'datatypes'>;
+export type ToolShedInstallerDeps = MercurialDeps & Pick<ToolboxDeps, 'datatypes'>;
 
-export interface InstallerOptions {
+export interface ToolShedInstallerOptions {
   /** The folder of installed tools. */
   tools: string;
   tables: Pick<DataTablesOptions, 'folder' | 'adopted'>;
@@ -43,12 +43,12 @@ export interface InstallerOptions {
   sheds: readonly string[];
 }
 
-export interface RepositoryInstallRequest extends RevisionSelector {
+export interface ToolShedInstallRequest extends ToolShedRevisionSelector {
   section?: RequestedPanelSection | undefined;
   withDependencies: boolean;
 }
 
-export interface NewRepository extends InstalledRepository {
+export interface NewlyInstalledShedRepository extends InstalledShedRepository {
   /** The full ids of the repository's tools. */
   tools: string[];
   /** Names of the data tables that this installation defined. */
@@ -57,16 +57,16 @@ export interface NewRepository extends InstalledRepository {
   notes: string[];
 }
 
-export interface RepositoryInstallResult {
+export interface ToolShedInstallResult {
   /** The revision that the request resolved to. */
-  wanted: Revision;
+  wanted: ToolShedRevision;
   /** The newly installed revisions. Empty if all were already installed. */
-  added: NewRepository[];
+  added: NewlyInstalledShedRepository[];
 }
 
 interface StagedRevision {
   folder: string;
-  record: RepositoryRecord;
+  record: ShedInstallRecord;
   paths: string[];
   tools: string[];
   notes: string[];
@@ -75,23 +75,23 @@ interface StagedRevision {
 const REPOSITORIES_MAX = 500;
 const INSTALL_TIMEOUT_MS = 60 * 60 * 1000;
 
-export class Installer {
-  readonly folder: ShedFolder;
-  readonly client: ShedClient;
+export class ToolShedInstaller {
+  readonly folder: ToolShedRepositoryStore;
+  readonly client: ToolShedClient;
 
   constructor(
-    private readonly deps: InstallerDeps,
-    private readonly options: InstallerOptions,
+    private readonly deps: ToolShedInstallerDeps,
+    private readonly options: ToolShedInstallerOptions,
   ) {
-    this.folder = new ShedFolder(options.tools);
-    this.client = new ShedClient(deps);
+    this.folder = new ToolShedRepositoryStore(options.tools);
+    this.client = new ToolShedClient(deps);
   }
 
   /**
    * Installs a repository revision and, if requested, its dependencies.
    * @throws a `shed` error, or the signal's abort reason
    */
-  async install(request: RepositoryInstallRequest, fetching: RepositoryFetchOptions): Promise<RepositoryInstallResult> {
+  async install(request: ToolShedInstallRequest, fetching: ToolShedFetchOptions): Promise<ToolShedInstallResult> {
     const { signal, cancel } = startDeadline(this.deps.clock, INSTALL_TIMEOUT_MS, fetching.signal);
     let staging: string | undefined;
     try {
@@ -106,7 +106,7 @@ export class Installer {
         staged.push(await this.stage(info, request, join(staging, String(index)), { ...fetching, signal }));
       }
       signal.throwIfAborted();
-      const added: NewRepository[] = [];
+      const added: NewlyInstalledShedRepository[] = [];
       for (const one of staged) added.push(...(await this.commit(one)));
       return { wanted, added };
     } catch (cause) {
@@ -126,14 +126,14 @@ export class Installer {
    * Lists the revisions that are not yet installed, dependencies first. Each revision is visited once, so cycles end.
    */
   private async plan(
-    request: RepositoryInstallRequest,
+    request: ToolShedInstallRequest,
     signal: AbortSignal,
-  ): Promise<{ wanted: Revision; missing: RevisionInfo[] }> {
+  ): Promise<{ wanted: ToolShedRevision; missing: ToolShedRevisionInfo[] }> {
     const { shed, owner, name } = request;
     const seen = new Set<string>();
-    const isNew = (one: Revision) => seen.size < seen.add(`${getShedRepositoryKey(one)}@${one.revision}`).size;
-    const missing: RevisionInfo[] = [];
-    const visit = async (requested: Revision): Promise<string> => {
+    const isNew = (one: ToolShedRevision) => seen.size < seen.add(`${getShedRepositoryKey(one)}@${one.revision}`).size;
+    const missing: ToolShedRevisionInfo[] = [];
+    const visit = async (requested: ToolShedRevision): Promise<string> => {
       if (!isNew(requested)) return requested.revision;
       if (seen.size > REPOSITORIES_MAX) {
         throw shedErrors('too-many', { repository: formatRepositoryLabel(request), max: REPOSITORIES_MAX });
@@ -156,19 +156,19 @@ export class Installer {
   }
 
   private async stage(
-    info: RevisionInfo,
-    request: RepositoryInstallRequest,
+    info: ToolShedRevisionInfo,
+    request: ToolShedInstallRequest,
     folder: string,
-    fetching: RepositoryFetchOptions,
+    fetching: ToolShedFetchOptions,
   ): Promise<StagedRevision> {
     const { shed, owner, name, revision, number, needs } = info;
     await mkdir(folder, { mode: 0o700 });
-    const files = getRevisionFilesFolder(folder);
+    const files = getShedRevisionFilesFolder(folder);
     const { by: fetchedBy, paths } = await fetchRevisionFiles(this.deps, info, files, fetching);
     const section = normalizeSection(request.section) ?? (await this.folder.revisionsOf(info)).at(-1)?.section;
     const installedAt = this.deps.clock.now();
     const record = { shed, owner, name, revision, number, installedAt, fetchedBy, section, needs };
-    writeDurably(folder, REPOSITORY_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
+    writeDurably(folder, SHED_INSTALL_RECORD_FILE, `${JSON.stringify(record, null, 2)}\n`);
     const toolbox = await createToolbox(
       { datatypes: this.deps.datatypes, log: silentLogger },
       { folders: [], bundled: false, repositories: [{ ...record, files }] },
@@ -189,8 +189,14 @@ export class Installer {
   /**
    * Moves a staged revision into place. Its data tables are defined first, so a crash never leaves a tool without them.
    */
-  private async commit({ folder, record, paths, tools, notes }: StagedRevision): Promise<NewRepository[]> {
-    const created = installRepositoryTables(record, getRevisionFilesFolder(folder), paths, this.options.tables);
+  private async commit({
+    folder,
+    record,
+    paths,
+    tools,
+    notes,
+  }: StagedRevision): Promise<NewlyInstalledShedRepository[]> {
+    const created = installShedDataTables(record, getShedRevisionFilesFolder(folder), paths, this.options.tables);
     const installed = await this.folder.put(folder, record);
     return installed ? [{ ...installed, tools, tables: created.tables, notes: [...notes, ...created.notes] }] : [];
   }

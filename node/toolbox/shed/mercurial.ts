@@ -7,7 +7,7 @@ import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
-import type { Revision } from './names.js';
+import type { ToolShedRevision } from './names.js';
 
 export interface MercurialDeps {
   clock: Clock;
@@ -24,7 +24,7 @@ const OUTPUT_BYTES_MAX = 2 ** 20;
  */
 export async function cloneRevisionToArchive(
   { clock, path }: MercurialDeps,
-  { shed, owner, name, revision }: Revision,
+  { shed, owner, name, revision }: ToolShedRevision,
   archive: string,
   {
     signal,

@@ -9,24 +9,24 @@ export const MAIN_TOOL_SHED_URL = 'https://toolshed.g2.bx.psu.edu';
 
 export const shedNameSchema = z.string().regex(/^\w[\w.+-]{0,99}$/, 'must contain only letters, digits and _ . + -');
 /** Schema of a changeset id. Normalises Mercurial's 40 digits to the first 12, which Tool Sheds use. */
-export const revision = z
+export const changesetRevisionSchema = z
   .string()
   .regex(/^(?:[0-9a-f]{12}|[0-9a-f]{40})$/i, 'must be the 12 hexadecimal digits of a revision')
   .transform((text) => text.slice(0, 12).toLowerCase());
 
-export interface Repository {
+export interface ToolShedRepository {
   /** The Tool Shed's origin: `https://host`, with an optional port. */
   shed: string;
   owner: string;
   name: string;
 }
 
-export interface Revision extends Repository {
+export interface ToolShedRevision extends ToolShedRepository {
   revision: string;
 }
 
 /** Selects a repository revision, directly or by tool version. With neither, it selects the newest revision. */
-export interface RevisionSelector extends Repository {
+export interface ToolShedRevisionSelector extends ToolShedRepository {
   revision?: string | undefined;
   /** Selects the newest revision that contains this version of this tool. */
   tool?: { id: string; version: string } | undefined;
@@ -79,19 +79,19 @@ export function formatRepositoryLabel({
   owner,
   name,
   revision: at,
-}: Pick<RevisionSelector, 'owner' | 'name' | 'revision'>): string {
+}: Pick<ToolShedRevisionSelector, 'owner' | 'name' | 'revision'>): string {
   return `${owner}/${name}${at === undefined ? '' : `@${at}`}`;
 }
 
 /** Returns `HOST/repos/OWNER/NAME`, which identifies a repository across revisions. */
-export function getShedRepositoryKey({ shed, owner, name }: Repository): string {
+export function getShedRepositoryKey({ shed, owner, name }: ToolShedRepository): string {
   return `${shedHost(shed)}/repos/${owner}/${name}`;
 }
 
-const named = z.object({ owner: shedNameSchema, name: shedNameSchema, revision: revision.optional() });
+const named = z.object({ owner: shedNameSchema, name: shedNameSchema, revision: changesetRevisionSchema.optional() });
 
 /** Parses `OWNER/NAME[@REVISION]`. Returns undefined for any other text. */
-export function parseRepositoryName(text: string): z.output<typeof named> | undefined {
+export function parseShedRepositoryName(text: string): z.output<typeof named> | undefined {
   const [, owner, name, at] = /^([^/@]+)\/([^/@]+)(?:@(.*))?$/.exec(text) ?? [];
   return named.safeParse({ owner, name, revision: at }).data;
 }
@@ -99,7 +99,7 @@ export function parseRepositoryName(text: string): z.output<typeof named> | unde
 /**
  * Parses a full tool id, `SHED/repos/OWNER/NAME/TOOL/VERSION`, into a revision selector. Undefined for any other text.
  */
-export function toolIdToRevisionSelector(text: string): RevisionSelector | undefined {
+export function toolIdToRevisionSelector(text: string): ToolShedRevisionSelector | undefined {
   const [host = '', repos, owner, name, id, version, ...more] = text.split('/');
   const shed = tryParseShedOrigin(host);
   const repository = named.safeParse({ owner, name }).data;

@@ -7,13 +7,13 @@ import { rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { download } from '../../remote/download.js';
-import { REPOSITORY_ARCHIVE_LIMITS, unpackRepository } from './archive.js';
+import { TOOL_SHED_ARCHIVE_LIMITS, unpackToolShedArchive } from './archive.js';
 import { shedErrors } from './errors.js';
 import { cloneRevisionToArchive, type MercurialDeps } from './mercurial.js';
-import { formatRepositoryLabel, type Revision } from './names.js';
+import { formatRepositoryLabel, type ToolShedRevision } from './names.js';
 import { getShedPrivateHosts } from './shed-client.js';
 
-export interface RepositoryFetchOptions {
+export interface ToolShedFetchOptions {
   signal: AbortSignal;
   say(line: string): void;
   onBytes?: ((arrived: number, size: number | undefined) => void) | undefined;
@@ -25,12 +25,12 @@ export interface RepositoryFetchOptions {
  */
 export async function fetchRevisionFiles(
   deps: MercurialDeps,
-  of: Revision,
+  of: ToolShedRevision,
   target: string,
-  { signal, say, onBytes = () => {} }: RepositoryFetchOptions,
+  { signal, say, onBytes = () => {} }: ToolShedFetchOptions,
 ): Promise<{ by: 'archive' | 'hg'; paths: string[] }> {
   const archive = `${target}.tar.gz`;
-  const { bytesMax } = REPOSITORY_ARCHIVE_LIMITS;
+  const { bytesMax } = TOOL_SHED_ARCHIVE_LIMITS;
   const url = `${of.shed}/repos/${of.owner}/${of.name}/archive/${of.revision}.tar.gz`;
   const sentence = (error: unknown) => describeError(error).replace(/\.?$/, '.');
   let by: 'archive' | 'hg' = 'hg';
@@ -51,7 +51,7 @@ export async function fetchRevisionFiles(
       throw shedErrors('no-files', { repository: formatRepositoryLabel(of), ...reasons }, { cause });
     });
   }
-  const paths = await unpackRepository(archive, target, { of, signal });
+  const paths = await unpackToolShedArchive(archive, target, { of, signal });
   await rm(archive);
   return { by, paths };
 }

@@ -8,23 +8,23 @@ import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { isDataTableConfigName, readDataTableConfig } from '../data-tables/data-table-conf.js';
 import { createDataTables, type DataTablesOptions, LOC_FILE_BYTES_MAX } from '../data-tables/data-tables.js';
-import { defineSampleTables, SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
+import { defineDataTablesFromSampleConfigs, SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
 import { columnNames } from '../data-tables/table-fields.js';
-import type { Repository } from './names.js';
+import type { ToolShedRepository } from './names.js';
 
-export interface InstalledRepositoryTables {
+export interface InstalledShedDataTables {
   /** Names of the newly defined data tables. */
   tables: string[];
   notes: string[];
 }
 
 /** Installs a repository's data tables and sample files. `paths` lists its files, relative to the folder `files`. */
-export function installRepositoryTables(
-  { owner, name }: Pick<Repository, 'owner' | 'name'>,
+export function installShedDataTables(
+  { owner, name }: Pick<ToolShedRepository, 'owner' | 'name'>,
   files: string,
   paths: readonly string[],
   place: Pick<DataTablesOptions, 'folder' | 'adopted'>,
-): InstalledRepositoryTables {
+): InstalledShedDataTables {
   const { folder } = place;
   const notes: string[] = [];
   const own = paths.filter((path) => !/(?:^|\/)test[-_]data\//.test(path));
@@ -40,7 +40,7 @@ export function installRepositoryTables(
     });
   makeFolder(folder);
   const samples = read.map(({ file }) => file);
-  const tables = defineSampleTables(samples, folder, `${owner}_${name}`, place.adopted);
+  const tables = defineDataTablesFromSampleConfigs(samples, folder, `${owner}_${name}`, place.adopted);
   const known = createDataTables(place);
   // Map the repository's `.loc` file names to this node's, which may differ for the same table.
   const targets = new Map<string, string | undefined>();

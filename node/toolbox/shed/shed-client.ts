@@ -3,26 +3,26 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
-import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../../protocol/runtime/waiting/deadline.js';
 import { getBareHostname } from '../../remote/allowed-hosts.js';
 import { fetchText } from '../../remote/text.js';
 import { shedErrors } from './errors.js';
 import {
+  changesetRevisionSchema,
   formatRepositoryLabel,
   parseShedOrigin,
-  type Repository,
-  type Revision,
-  type RevisionSelector,
-  revision,
   shedHost,
   shedNameSchema,
   shedUrlSchema,
+  type ToolShedRepository,
+  type ToolShedRevision,
+  type ToolShedRevisionSelector,
 } from './names.js';
 
-export interface RevisionInfo extends Revision {
+export interface ToolShedRevisionInfo extends ToolShedRevision {
   number: number;
   isDeprecated: boolean;
-  needs: Revision[];
+  needs: ToolShedRevision[];
   tools: { id: string; version: string }[];
 }
 
@@ -31,9 +31,9 @@ const RESPONSE_TIMEOUT_MS = 120_000;
 const RESPONSE_BYTES_MAX = 32 * 2 ** 20;
 const REVISIONS_MAX = 1000;
 
-const revisions = z.array(revision).max(REVISIONS_MAX);
+const revisions = z.array(changesetRevisionSchema).max(REVISIONS_MAX);
 /** A dependency tuple: Tool Shed, name, owner, revision, "install first" flag and "only needed to compile" flag. */
-const dependency = z.tuple([shedUrlSchema, shedNameSchema, shedNameSchema, revision], z.unknown());
+const dependency = z.tuple([shedUrlSchema, shedNameSchema, shedNameSchema, changesetRevisionSchema], z.unknown());
 /** Dependency lists by repository key. `root_key` holds the key of the requested repository. */
 const dependenciesByKey = z.record(z.string(), z.union([z.array(dependency), z.string(), z.null()]));
 /** The install info tuple: description, clone URL, revision, revision number, owner, dependencies. */
@@ -41,7 +41,7 @@ const installation = z.tuple(
   [
     z.unknown(),
     z.unknown(),
-    revision,
+    changesetRevisionSchema,
     z.coerce.number().int().nonnegative(),
     z.unknown(),
     dependenciesByKey.nullable(),
@@ -62,14 +62,14 @@ export function getShedPrivateHosts(shed: string): string[] {
   return [getBareHostname(new URL(shed))];
 }
 
-export class ShedClient {
+export class ToolShedClient {
   constructor(private readonly deps: { clock: Clock }) {}
 
   /**
    * Lists a repository's installable revisions, oldest first.
    * @throws `shed/no-repository`, `shed/unreachable`, `shed/bad-answer`
    */
-  async revisions({ shed, owner, name }: Repository, signal: AbortSignal): Promise<string[]> {
+  async revisions({ shed, owner, name }: ToolShedRepository, signal: AbortSignal): Promise<string[]> {
     const found = await this.request(shed, 'get_ordered_installable_revisions', { name, owner }, revisions, signal);
     if (found?.length) return found;
     throw shedErrors('no-repository', { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }) });
@@ -79,7 +79,10 @@ export class ShedClient {
    * Fetches a revision's metadata. If a later revision superseded it without changing tool versions, returns that one.
    * @throws `shed/no-revision`, `shed/malicious`, `shed/unreachable`, `shed/bad-answer`
    */
-  async info({ shed, owner, name, revision: requested }: Revision, signal: AbortSignal): Promise<RevisionInfo> {
+  async info(
+    { shed, owner, name, revision: requested }: ToolShedRevision,
+    signal: AbortSignal,
+  ): Promise<ToolShedRevisionInfo> {
     const query = { name, owner, changeset_revision: requested };
     const response = await this.request(shed, 'get_repository_revision_install_info', query, installInfo, signal);
     const about = { shed: shedHost(shed), repository: formatRepositoryLabel({ owner, name }), revision: requested };
@@ -103,7 +106,7 @@ export class ShedClient {
    * Returns the newest revision, or the newest that contains the requested tool version.
    * @throws `shed/no-version`, and the errors of `revisions`
    */
-  async choose(wanted: RevisionSelector, signal: AbortSignal): Promise<string> {
+  async choose(wanted: ToolShedRevisionSelector, signal: AbortSignal): Promise<string> {
     const { tool } = wanted;
     for (const one of (await this.revisions(wanted, signal)).reverse()) {
       if (tool === undefined) return one;
@@ -128,7 +131,7 @@ export class ShedClient {
     const url = `${shed}/api/repositories/${call}?${new URLSearchParams(query)}`;
     let text: string;
     try {
-      text = await within(this.deps.clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
+      text = await runWithTimeout(this.deps.clock, RESPONSE_TIMEOUT_MS, signal, (limit) =>
         fetchText(
           this.deps,
           { url },
@@ -155,7 +158,7 @@ export class ShedClient {
 }
 
 /** Extracts a repository's direct dependencies. The installer queries each of them for its own. */
-function getDirectDependencies(byKey: z.output<typeof dependenciesByKey>): Revision[] {
+function getDirectDependencies(byKey: z.output<typeof dependenciesByKey>): ToolShedRevision[] {
   const own = typeof byKey.root_key === 'string' ? byKey[byKey.root_key] : undefined;
   return (Array.isArray(own) ? [own] : Object.values(byKey))
     .flatMap((list) => (Array.isArray(list) ? list : []))

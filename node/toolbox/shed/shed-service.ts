@@ -6,20 +6,20 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { LifecycleService } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
-import type { EnvironmentOutcome } from '../requirements/conda-create.js';
+import type { CondaEnvironmentResult } from '../requirements/conda-create.js';
 import type { Toolbox } from '../tool.js';
 import { shedErrors } from './errors.js';
-import { getRevisionApiId, type InstalledRepository } from './installed.js';
+import { getShedRevisionApiId, type InstalledShedRepository } from './installed.js';
 import {
-  Installer,
-  type InstallerDeps,
-  type InstallerOptions,
-  type RepositoryInstallRequest,
-  type RepositoryInstallResult,
+  ToolShedInstaller,
+  type ToolShedInstallerDeps,
+  type ToolShedInstallerOptions,
+  type ToolShedInstallRequest,
+  type ToolShedInstallResult,
 } from './installer.js';
-import { formatRepositoryLabel, type Revision, requireAllowedShed, shedHost } from './names.js';
+import { formatRepositoryLabel, requireAllowedShed, shedHost, type ToolShedRevision } from './names.js';
 
-export interface RepositoryState extends Revision {
+export interface ToolShedInstallStatus extends ToolShedRevision {
   id: string;
   number?: number;
   status: 'Installed' | 'Cloning' | 'Error';
@@ -29,23 +29,23 @@ export interface RepositoryState extends Revision {
 const WAITING_MAX = 32;
 const FINISHED_MAX = 200;
 
-export class ShedService implements LifecycleService {
-  private readonly installer: Installer;
+export class ToolShedInstallService implements LifecycleService {
+  private readonly installer: ToolShedInstaller;
   private readonly mutex = new KeyedMutex();
   private readonly stopping = new AbortController();
-  private readonly waiting = new Set<RepositoryState>();
+  private readonly waiting = new Set<ToolShedInstallStatus>();
   /** Results of installations that failed or resolved to another revision, by the id of the requested revision. */
-  private readonly finished = new Map<string, RepositoryState>();
+  private readonly finished = new Map<string, ToolShedInstallStatus>();
 
   constructor(
-    private readonly deps: InstallerDeps & {
+    private readonly deps: ToolShedInstallerDeps & {
       toolbox: Pick<Toolbox, 'reload'> & Partial<Pick<Toolbox, 'tools'>>;
       log: Logger;
-      createPrograms?(tools: readonly string[], signal: AbortSignal): Promise<EnvironmentOutcome[]>;
+      createPrograms?(tools: readonly string[], signal: AbortSignal): Promise<CondaEnvironmentResult[]>;
     },
-    private readonly options: InstallerOptions,
+    private readonly options: ToolShedInstallerOptions,
   ) {
-    this.installer = new Installer(deps, options);
+    this.installer = new ToolShedInstaller(deps, options);
   }
 
   async stop(): Promise<void> {
@@ -54,13 +54,13 @@ export class ShedService implements LifecycleService {
   }
 
   /** Lists installed and pending repositories. Failed ones are omitted, or Ephemeris would consider them installed. */
-  async list(): Promise<RepositoryState[]> {
+  async list(): Promise<ToolShedInstallStatus[]> {
     const all = [...(await this.installer.folder.all()).map(stateOf), ...this.waiting];
     // A pending entry overrides the one on disk: a repository is only installed once the toolbox has loaded it.
     return [...new Map(all.map((one) => [one.id, one])).values()];
   }
 
-  async get(id: string): Promise<RepositoryState | undefined> {
+  async get(id: string): Promise<ToolShedInstallStatus | undefined> {
     return (await this.list()).find((one) => one.id === id) ?? this.finished.get(id);
   }
 
@@ -69,19 +69,26 @@ export class ShedService implements LifecycleService {
    * @throws a `shed` error
    */
   async install(
-    requested: RepositoryInstallRequest & Revision,
+    requested: ToolShedInstallRequest & ToolShedRevision,
     { withPrograms = false } = {},
-  ): Promise<RepositoryState[]> {
+  ): Promise<ToolShedInstallStatus[]> {
     const request = { ...requested, shed: requireAllowedShed(requested.shed, this.options.sheds) };
     if (this.waiting.size >= WAITING_MAX) throw shedErrors('busy', { max: WAITING_MAX });
     const { shed, owner, name, revision } = request;
-    const state: RepositoryState = { shed, owner, name, revision, id: getRevisionApiId(request), status: 'Cloning' };
+    const state: ToolShedInstallStatus = {
+      shed,
+      owner,
+      name,
+      revision,
+      id: getShedRevisionApiId(request),
+      status: 'Cloning',
+    };
     this.waiting.add(state);
     this.finished.delete(state.id);
     try {
       const { wanted, added } = await this.runExclusive(() => this.run(request));
       if (wanted.revision !== revision)
-        this.remember(state.id, { ...wanted, id: getRevisionApiId(wanted), status: 'Installed' });
+        this.remember(state.id, { ...wanted, id: getShedRevisionApiId(wanted), status: 'Installed' });
       if (!withPrograms) return added.map(stateOf);
       // Include an already installed revision: an earlier request may have stopped before creating its conda
       // environments.
@@ -108,11 +115,11 @@ export class ShedService implements LifecycleService {
     );
   }
 
-  remove(one: Revision): Promise<void> {
+  remove(one: ToolShedRevision): Promise<void> {
     return this.runExclusive(async () => {
       await this.installer.folder.remove(one);
       for (const [requested, { id }] of this.finished)
-        if (id === getRevisionApiId(one)) this.finished.delete(requested);
+        if (id === getShedRevisionApiId(one)) this.finished.delete(requested);
       await this.deps.toolbox.reload();
       this.deps.log.info({ repository: formatRepositoryLabel(one), shed: one.shed }, 'removed a Tool Shed repository');
     });
@@ -122,12 +129,12 @@ export class ShedService implements LifecycleService {
    * Queries the Tool Shed for a repository's newest revision.
    * @throws a `shed` error
    */
-  newest({ shed, owner, name }: Revision): Promise<string> {
+  newest({ shed, owner, name }: ToolShedRevision): Promise<string> {
     const listed = requireAllowedShed(shed, this.options.sheds);
     return this.installer.client.choose({ shed: listed, owner, name }, this.stopping.signal);
   }
 
-  private async run(request: RepositoryInstallRequest): Promise<RepositoryInstallResult> {
+  private async run(request: ToolShedInstallRequest): Promise<ToolShedInstallResult> {
     const { signal } = this.stopping;
     signal.throwIfAborted();
     // Check again: the Tool Shed may have been removed from `tools.sheds` while the request was queued.
@@ -140,7 +147,7 @@ export class ShedService implements LifecycleService {
     return done;
   }
 
-  private toolsOf(wanted: Revision): string[] {
+  private toolsOf(wanted: ToolShedRevision): string[] {
     return (this.deps.toolbox.tools?.() ?? [])
       .filter(
         ({ repository }) =>
@@ -154,21 +161,21 @@ export class ShedService implements LifecycleService {
     return this.mutex.take('repositories', work);
   }
 
-  private remember(id: string, state: RepositoryState): void {
+  private remember(id: string, state: ToolShedInstallStatus): void {
     this.finished.set(id, state);
     const [oldest] = this.finished.keys();
     if (this.finished.size > FINISHED_MAX && oldest !== undefined) this.finished.delete(oldest);
   }
 }
 
-function stateOf({ shed, owner, name, revision, number }: InstalledRepository): RepositoryState {
+function stateOf({ shed, owner, name, revision, number }: InstalledShedRepository): ToolShedInstallStatus {
   return {
     shed,
     owner,
     name,
     revision,
     number,
-    id: getRevisionApiId({ shed, owner, name, revision }),
+    id: getShedRevisionApiId({ shed, owner, name, revision }),
     status: 'Installed',
   };
 }

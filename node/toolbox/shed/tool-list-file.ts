@@ -8,12 +8,18 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { findClosestName } from '../../../protocol/runtime/text/near-miss.js';
 import { formatSchemaProblem, validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import { shedErrors } from './errors.js';
-import type { InstalledRepository, RequestedPanelSection } from './installed.js';
-import type { RepositoryInstallRequest } from './installer.js';
-import { getShedRepositoryKey, parseShedOrigin, revision, shedNameSchema, shedUrlSchema } from './names.js';
+import type { InstalledShedRepository, RequestedPanelSection } from './installed.js';
+import type { ToolShedInstallRequest } from './installer.js';
+import {
+  changesetRevisionSchema,
+  getShedRepositoryKey,
+  parseShedOrigin,
+  shedNameSchema,
+  shedUrlSchema,
+} from './names.js';
 
 /** A parsed tool list entry: an install request (`wish`), or an error that affects only this entry. */
-export type ToolListEntry = { wish: RepositoryInstallRequest } | { label: string; error: unknown };
+export type EphemerisToolListEntry = { wish: ToolShedInstallRequest } | { label: string; error: unknown };
 
 const ENTRIES_MAX = 20_000;
 const ALIASES_MAX = 100_000;
@@ -39,8 +45,8 @@ const whole = shared.extend({ tools: z.array(z.unknown()).max(ENTRIES_MAX) });
 const entry = shared.extend({
   name: shedNameSchema,
   owner: shedNameSchema,
-  revisions: maybe(z.array(revision).max(1000)),
-  changeset_revision: maybe(revision),
+  revisions: maybe(z.array(changesetRevisionSchema).max(1000)),
+  changeset_revision: maybe(changesetRevisionSchema),
 });
 /** Keys that Ephemeris uses to connect to Galaxy. They are accepted and ignored. */
 const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
@@ -52,8 +58,8 @@ const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
 export function readToolList(
   text: string,
   file: string,
-  defaults: Pick<RepositoryInstallRequest, 'shed' | 'section' | 'withDependencies'>,
-): { entries: ToolListEntry[]; notes: string[] } {
+  defaults: Pick<ToolShedInstallRequest, 'shed' | 'section' | 'withDependencies'>,
+): { entries: EphemerisToolListEntry[]; notes: string[] } {
   const refuse = (reason: string) => shedErrors('bad-list', { file, reason });
   let document: unknown;
   try {
@@ -64,7 +70,7 @@ export function readToolList(
   const { data: top, problem } = validateWithSchema(whole, document);
   if (problem !== undefined) throw refuse(formatSchemaProblem(problem));
   const notes = new Set(unknownKeys(document, [...Object.keys(whole.shape), ...FOR_EPHEMERIS]));
-  const entries = top.tools.flatMap((given, index): ToolListEntry[] => {
+  const entries = top.tools.flatMap((given, index): EphemerisToolListEntry[] => {
     const { data: one, problem: wrong } = validateWithSchema(entry, given);
     if (wrong !== undefined)
       return [{ label: `entry ${index + 1}`, error: refuse(formatSchemaProblem(wrong, 'the entry')) }];
@@ -100,7 +106,7 @@ function unknownKeys(given: unknown, known: readonly string[]): string[] {
 /**
  * Serialises installed revisions as a tool list that reproduces them. Each repository's revisions must be oldest first.
  */
-export function serializeToolList(installed: readonly InstalledRepository[]): string {
+export function serializeToolList(installed: readonly InstalledShedRepository[]): string {
   const tools = new Map<string, { revisions: string[]; [key: string]: unknown }>();
   for (const one of installed) {
     tools.set(getShedRepositoryKey(one), {

@@ -1,9 +1,9 @@
 /** The levels of a bigWig file: the items themselves, and summaries of them for each zoom factor. */
 import { deflateSync } from 'node:zlib';
-import { type BigWigBlock, encodeUintsLE, type Region } from './bigwig-trees.js';
+import { type BigWigBlock, encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
 import { LineWriter } from './lines.js';
 
-export interface BigWigItem extends Region {
+export interface BigWigItem extends GenomicRegion {
   value: number;
 }
 
@@ -39,7 +39,7 @@ export class BigWigStatistics {
 }
 
 /** Packs records into blocks, which go to a temporary file. Only the list of blocks stays in memory. */
-export abstract class BigWigLevel<T extends Region> {
+export abstract class BigWigLevel<T extends GenomicRegion> {
   readonly blocks: BigWigBlock[] = [];
   recordCount = 0;
   bytes = 0;
@@ -66,7 +66,7 @@ export abstract class BigWigLevel<T extends Region> {
     this.out.close();
   }
 
-  protected abstract encode(records: T[], region: Region): Buffer;
+  protected abstract encode(records: T[], region: GenomicRegion): Buffer;
 
   private flush(): void {
     const [first, last] = [this.pending[0], this.pending.at(-1)];
@@ -83,7 +83,7 @@ export abstract class BigWigLevel<T extends Region> {
 }
 
 export class BigWigDataLevel extends BigWigLevel<BigWigItem> {
-  protected encode(items: BigWigItem[], { chrom, start, end }: Region): Buffer {
+  protected encode(items: BigWigItem[], { chrom, start, end }: GenomicRegion): Buffer {
     const body = Buffer.alloc(items.length * ITEM_BYTES);
     let at = 0;
     for (const item of items) {
@@ -99,9 +99,9 @@ export class BigWigDataLevel extends BigWigLevel<BigWigItem> {
   }
 }
 
-type Summary = Region & { statistics: BigWigStatistics };
+type Summary = GenomicRegion & { statistics: BigWigStatistics };
 
-export class ZoomLevel extends BigWigLevel<Summary> {
+export class BigWigZoomLevel extends BigWigLevel<Summary> {
   private current: Summary | undefined;
 
   /** One summary covers at most `reduction` bases. */

@@ -5,13 +5,13 @@ const BLOCK_TREE_MAGIC = 0x2468ace0;
 const NODE_HEADER_BYTES = 4;
 
 /** A genomic interval. `chrom` is the chromosome's index in name order. */
-export interface Region {
+export interface GenomicRegion {
   chrom: number;
   start: number;
   end: number;
 }
 
-export interface BigWigBlock extends Region {
+export interface BigWigBlock extends GenomicRegion {
   offset: number;
   size: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Writes bigWig (Kent et al. 2010, doi:10.1093/bioinformatics/btq351) from a sorted bedGraph file in two passes, so that a
- * node needs none of UCSC's programs. Temporary files are made beside the input, in the job's working folder.
+ * Writes bigWig (Kent et al. 2010, doi:10.1093/bioinformatics/btq351) from a sorted bedGraph file in two passes, so
+ * that a node needs none of UCSC's programs. Temporary files are made beside the input, in the job's working folder.
  */
 import {
   BigWigDataLevel,
@@ -8,9 +8,9 @@ import {
   type BigWigLevel,
   type BigWigSettings,
   BigWigStatistics,
-  ZoomLevel,
+  BigWigZoomLevel,
 } from './bigwig-levels.js';
-import { encodeBlockRTree, encodeChromosomeTree, encodeUintsLE, type Region } from './bigwig-trees.js';
+import { encodeBlockRTree, encodeChromosomeTree, encodeUintsLE, type GenomicRegion } from './bigwig-trees.js';
 import { eachLine, excerpt, type LineWriter, readLineChunks } from './lines.js';
 
 const MAGIC = 0x888ffc26;
@@ -46,7 +46,7 @@ export function writeBigWig(
   const tree = encodeChromosomeTree(chromosomes, settings.blockSize, treeOffset);
   let end = treeOffset + tree.length;
   // Writes one level of the bigWig file (the data or a zoom level): a count, its blocks and their index.
-  const place = ({ path, blocks, bytes }: BigWigLevel<Region>, count: Buffer) => {
+  const place = ({ path, blocks, bytes }: BigWigLevel<GenomicRegion>, count: Buffer) => {
     const dataOffset = end;
     const indexOffset = dataOffset + count.length + bytes;
     const moved = blocks.map((block) => ({ ...block, offset: dataOffset + count.length + block.offset }));
@@ -99,15 +99,15 @@ function eachItem(sorted: string, visit: (item: BigWigItem) => void): string[] {
 /**
  * Builds the zoom levels that at least halve the record count. Always returns at least one, which some readers need.
  */
-function summarize(sorted: string, itemCount: number, bases: number, settings: BigWigSettings): ZoomLevel[] {
+function summarize(sorted: string, itemCount: number, bases: number, settings: BigWigSettings): BigWigZoomLevel[] {
   const finest = Math.min(Math.ceil(bases / itemCount) * ITEMS_PER_FINEST_SUMMARY, REDUCTION_MAX);
   const levels = Array.from({ length: ZOOM_LEVELS_MAX }, (_, level) => finest * ZOOM_FACTOR ** level)
     .filter((reduction) => reduction <= REDUCTION_MAX)
-    .map((reduction) => new ZoomLevel(`${sorted}.${reduction}`, settings, reduction));
+    .map((reduction) => new BigWigZoomLevel(`${sorted}.${reduction}`, settings, reduction));
   eachItem(sorted, (item) => {
     for (const level of levels) level.add(item);
   });
-  const kept: ZoomLevel[] = [];
+  const kept: BigWigZoomLevel[] = [];
   for (const level of levels) {
     level.close();
     if (2 * level.recordCount <= (kept.at(-1)?.recordCount ?? itemCount)) kept.push(level);

@@ -1,4 +1,6 @@
-/** Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes. */
+/**
+ * Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes.
+ */
 import { indexByCodePoint } from '../cheetah/text.js';
 import { eachLine, type LineWriter, PYTHON_WHITESPACE, strip, transformByteString } from './lines.js';
 

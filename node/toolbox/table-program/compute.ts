@@ -3,17 +3,17 @@ import { formatPythonFloat } from '../cheetah/decimal.js';
 import { PythonError, typeError } from '../cheetah/errors.js';
 import { defineBuiltin } from '../cheetah/functions.js';
 import { str } from '../cheetah/text.js';
-import { Float, type PyValue, toJsNumber } from '../cheetah/values.js';
+import { PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
 import {
   decodeByteString,
   eachLine,
   encodeByteString,
   excerpt,
-  InvalidLines,
+  InvalidLineCounter,
   isBlankOrComment,
   type LineWriter,
 } from './lines.js';
-import { cellValue, RowExpression } from './row-expression.js';
+import { cellValue, TabularRowExpression } from './row-expression.js';
 
 interface Operation {
   cond: string;
@@ -32,7 +32,7 @@ interface ComputeParameters {
 }
 
 interface Step extends Operation {
-  expression: RowExpression;
+  expression: TabularRowExpression;
   /** The number of columns that a line has before this step. */
   width: number;
 }
@@ -53,7 +53,7 @@ export function runComputeTool(
   const { action, default_value: replacement } = handling.non_computable;
   const types = declaredTypes.map((type) => (handling.auto_col_types ? type : 'str'));
   const steps = stepsOf(ops.expressions, types.length);
-  const invalid = new InvalidLines();
+  const invalid = new InvalidLineCounter();
   let computed = 0;
 
   const computeLine = (line: string, number: number) => {
@@ -99,7 +99,7 @@ function stepsOf(operations: readonly Operation[], columns: number): Step[] {
     if (mode !== 'R') nextWidth += 1;
     else if (columns > 0 && Number(pos) > width)
       throw new Error(`Cannot replace column ${pos} of a table with ${width} columns.`);
-    const expression = new RowExpression(operation.cond, [['format_float_positional', FORMAT_POSITIONAL]]);
+    const expression = new TabularRowExpression(operation.cond, [['format_float_positional', FORMAT_POSITIONAL]]);
     return { ...operation, width, expression };
   });
 }
@@ -141,7 +141,7 @@ function place<T>({ add_column: { mode, pos } }: Operation, row: T[], value: T):
 
 function cellText(value: PyValue, isPositional: boolean): string {
   if (Array.isArray(value)) return value.map((item) => cellText(item, isPositional)).join(',');
-  return isPositional && value instanceof Float ? positional(value.value) : str(value);
+  return isPositional && value instanceof PyFloat ? positional(value.value) : str(value);
 }
 
 /** Formats a float with the shortest digits and no exponent. As in NumPy, an integer ends with a decimal point. */

@@ -1,8 +1,8 @@
 /** Filter (`Filter1`): keeps the lines for which a condition is true. */
 import { PythonError } from '../cheetah/errors.js';
 import { isTruthy } from '../cheetah/values.js';
-import { eachLine, getTabularCell, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
-import { RowExpression } from './row-expression.js';
+import { eachLine, getTabularCell, InvalidLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
+import { TabularRowExpression } from './row-expression.js';
 
 /** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
 const ESCAPES = new Map(
@@ -16,9 +16,9 @@ export function runFilterTool(
   types: readonly string[],
 ): string {
   const source = parameters.cond.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
-  const condition = new RowExpression(source);
+  const condition = new TabularRowExpression(source);
   const lastColumn = Math.max(0, ...condition.uses.map(({ column }) => column));
-  const invalid = new InvalidLines();
+  const invalid = new InvalidLineCounter();
   let hasColumns = lastColumn <= types.length;
   let kept = 0;
   let comments = 0;

@@ -4,7 +4,7 @@ import { getTabularCell, type LineReader } from './lines.js';
 const BYTES_MAX = 96 * 1024 * 1024;
 const LINES_MAX = 3_000_000;
 
-export class JoinBlock {
+export class HashJoinBlock {
   private bytes = Buffer.allocUnsafe(BYTES_MAX);
   /**
    * End offset of each line: line n spans `ends[n - 1]` to `ends[n]`. Numbering starts at 1, so that 0 ends a hash

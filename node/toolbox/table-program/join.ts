@@ -1,12 +1,12 @@
 /**
- * Join (`join1`), in the order of the first table and then the second. The second table is loaded one block at a time, and
- * the first is read once for each block. The matches of all blocks but the last wait in files.
+ * Join (`join1`), in the order of the first table and then the second. The second table is loaded one block at a time,
+ * and the first is read once for each block. The matches of all blocks but the last wait in files.
  */
 import { join as joinPath } from 'node:path';
-import { JoinBlock } from './join-block.js';
+import { HashJoinBlock } from './join-block.js';
 import { eachLine, encodeByteString, getTabularCell, LineReader, LineWriter } from './lines.js';
 
-export interface JoinParameters {
+export interface JoinToolParameters {
   field1: [number];
   field2: [number];
   unmatched: string | null;
@@ -26,7 +26,7 @@ export interface JoinParameters {
 export function runJoinTool(
   [first, second]: [string, string],
   out: LineWriter,
-  parameters: JoinParameters,
+  parameters: JoinToolParameters,
   widths: readonly number[],
   { folder = '.', blockLinesMax }: { folder?: string; blockLinesMax?: number } = {},
 ): string {
@@ -34,7 +34,7 @@ export function runJoinTool(
   const isHeader = (number: number) => number === 1 && Boolean(parameters.header);
   const reader = new LineReader(second);
   const secondHeader = (reader.peek() ?? '').replace(/^#/, '');
-  const block = new JoinBlock(parameters.field2[0], blockLinesMax);
+  const block = new HashJoinBlock(parameters.field2[0], blockLinesMax);
   const saved: SavedMatches[] = [];
   for (block.load(reader); reader.peek() !== undefined; block.load(reader)) {
     const path = joinPath(folder, `matches-${saved.length}`);
@@ -84,7 +84,7 @@ class SavedMatches {
 }
 
 /** The fill value of each column of the two tables. */
-function fillValues(parameters: JoinParameters, [width1, width2]: readonly number[]): [string[], string[]] {
+function fillValues(parameters: JoinToolParameters, [width1, width2]: readonly number[]): [string[], string[]] {
   const fill = parameters.fill_empty_columns.do_fill_empty_columns;
   if (fill === undefined) return [[], []];
   const first = new Array<string | null | undefined>(width1 || 0).fill(fill.fill_value);

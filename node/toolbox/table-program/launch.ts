@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 
-export function tableProgramCommand(): string {
+export function getTabularToolsLaunchCommand(): string {
   const words = [
     join(packageRoot(), 'node/toolbox/tools/shared/nodejs.sh'),
     process.execPath,

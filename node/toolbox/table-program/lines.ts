@@ -1,6 +1,6 @@
 /**
- * Reads and writes lines as byte strings, with one character for each byte. Cells therefore pass through unchanged in any
- * encoding, and only the cells whose characters matter are decoded.
+ * Reads and writes lines as byte strings, with one character for each byte. Cells therefore pass through unchanged in
+ * any encoding, and only the cells whose characters matter are decoded.
  */
 import { isUtf8 } from 'node:buffer';
 import { closeSync, openSync, readSync, writeFileSync } from 'node:fs';
@@ -140,7 +140,7 @@ export function excerpt(bytes: string): string {
 }
 
 /** Counts the lines on which an expression failed, so that the job's report can name them. */
-export class InvalidLines {
+export class InvalidLineCounter {
   count = 0;
   private first = '';
 

@@ -1,4 +1,6 @@
-/** MT19937 of Matsumoto and Nishimura, seeded so that it gives the sequence of Python's `random.seed(n)` and `random()`. */
+/**
+ * MT19937 of Matsumoto and Nishimura, seeded so that it gives the sequence of Python's `random.seed(n)` and `random()`.
+ */
 
 const WORDS = 624;
 const SHIFT = 397;

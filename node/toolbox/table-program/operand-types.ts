@@ -2,7 +2,7 @@
  * Finds the operands that can only be text or only be numbers. A column of the other type would raise an error there on
  * every line, so reading it as the needed type changes no result that Python could have given. Pure.
  */
-import type { Expression } from '../cheetah/syntax.js';
+import type { PythonExpressionNode } from '../cheetah/syntax.js';
 import { toJsNumber } from '../cheetah/values.js';
 
 export type OperandType = 'text' | 'number';
@@ -12,14 +12,17 @@ const TAKES_NUMBERS = /^(?:abs|ceil|exp|floor|log|log2|log10|pow|round|sqrt)$/;
 const ARITHMETIC = new Set(['-', '/', '//', '**']);
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);
 
-export function textOperands(node: Expression): Expression[] {
+export function findOperandsRequiringText(node: PythonExpressionNode): PythonExpressionNode[] {
   if (node.kind === 'attribute' || node.kind === 'index' || node.kind === 'slice') return [node.object];
   if (node.kind !== 'compare') return calledName(node) === 'len' ? operands(node) : [];
   return node.rest.filter(({ operator }) => operator === 'in' || operator === 'not in').map(({ right }) => right);
 }
 
 /** Returns the operands of `node` that must be numbers. `needed` is the type that its parent requires of `node`. */
-export function numberOperands(node: Expression, needed: OperandType | undefined): Expression[] {
+export function findOperandsRequiringNumbers(
+  node: PythonExpressionNode,
+  needed: OperandType | undefined,
+): PythonExpressionNode[] {
   const all = operands(node);
   const passesTypeOn = node.kind === 'binary' || (/^(?:min|max)$/.test(calledName(node)) && all.length > 1);
   const isOrdering = node.kind === 'compare' && node.rest.every(({ operator }) => ORDERINGS.has(operator));
@@ -27,33 +30,33 @@ export function numberOperands(node: Expression, needed: OperandType | undefined
 }
 
 /** The operands of `==`, `!=` or `in` against literals, each with the type of those literals. */
-export function equalityOperands(node: Expression): [Expression, OperandType][] {
+export function equalityOperands(node: PythonExpressionNode): [PythonExpressionNode, OperandType][] {
   if (node.kind !== 'compare' || node.rest.some(({ operator }) => ORDERINGS.has(operator))) return [];
   const values = operands(node).flatMap((one) => (one.kind === 'list' || one.kind === 'tuple' ? one.items : [one]));
   if (values.some(isNumber)) return values.map((one) => [one, 'number']);
   return values.some(({ kind }) => kind === 'literal') ? values.map((one) => [one, 'text']) : [];
 }
 
-function isCalculation(node: Expression): boolean {
+function isCalculation(node: PythonExpressionNode): boolean {
   if (node.kind !== 'binary') return node.kind === 'sign' || TAKES_NUMBERS.test(calledName(node));
   return node.rest.some(({ operator }) =>
     operator === '+' ? operands(node).some(isLiteralNumber) : ARITHMETIC.has(operator),
   );
 }
 
-function isLiteralNumber(node: Expression): boolean {
+function isLiteralNumber(node: PythonExpressionNode): boolean {
   return node.kind === 'literal' && toJsNumber(node.value) !== undefined;
 }
 
-function isNumber(node: Expression): boolean {
+function isNumber(node: PythonExpressionNode): boolean {
   return isLiteralNumber(node) || isCalculation(node) || /^(?:float|int|len)$/.test(calledName(node));
 }
 
-function calledName(node: Expression): string {
+function calledName(node: PythonExpressionNode): string {
   return node.kind === 'call' && node.callee.kind === 'name' ? node.callee.name : '';
 }
 
-function operands(node: Expression): Expression[] {
+function operands(node: PythonExpressionNode): PythonExpressionNode[] {
   if (node.kind === 'binary' || node.kind === 'compare') return [node.first, ...node.rest.map(({ right }) => right)];
   if (node.kind === 'call') return node.args.map(({ value }) => value);
   return node.kind === 'sign' ? [node.operand] : [];

@@ -1,18 +1,23 @@
 /**
- * A user's Python expression over the columns c1, c2, … of one line. It runs in the bounded interpreter of the templates,
- * which generates no code and reaches nothing but the values that it is given.
+ * A user's Python expression over the columns c1, c2, … of one line. It runs in the bounded interpreter of the
+ * templates, which generates no code and reaches nothing but the values that it is given.
  */
-import { type ExpressionClosure, ExpressionCompiler } from '../cheetah/compile-expression.js';
+import { type ExpressionClosure, PythonExpressionCompiler } from '../cheetah/compile-expression.js';
 import { InterpreterError, PythonError, valueError } from '../cheetah/errors.js';
-import { type Frame, InterpreterState } from '../cheetah/machine.js';
+import { type InterpreterFrame, InterpreterState } from '../cheetah/machine.js';
 import { getBoundMethod } from '../cheetah/methods.js';
 import { MATH_MODULE } from '../cheetah/module-math.js';
-import type { Expression } from '../cheetah/syntax.js';
-import { DEFAULT_LIMITS, parseExpression } from '../cheetah/template.js';
-import { Float, type PyValue } from '../cheetah/values.js';
+import type { PythonExpressionNode } from '../cheetah/syntax.js';
+import { DEFAULT_INTERPRETER_LIMITS, parseExpression } from '../cheetah/template.js';
+import { PyFloat, type PyValue } from '../cheetah/values.js';
 import { decodeByteString, excerpt, getTabularCell } from './lines.js';
 import { parseFloatCell, parseIntegerCell } from './numbers.js';
-import { equalityOperands, numberOperands, type OperandType, textOperands } from './operand-types.js';
+import {
+  equalityOperands,
+  findOperandsRequiringNumbers,
+  findOperandsRequiringText,
+  type OperandType,
+} from './operand-types.js';
 
 const BUILTINS = new Set(
   `abs all any bin bool chr divmod float format hex int len list map max min oct ord pow range reversed round set sorted
@@ -20,7 +25,7 @@ const BUILTINS = new Set(
 );
 const MATH_FUNCTIONS = MATH_MODULE.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
 /** Interpreter limits per line. A cell may hold a whole sequence, so values may be longer than in a template. */
-const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
+const LIMITS = { ...DEFAULT_INTERPRETER_LIMITS, valueUnitsMax: 16_000_000 };
 
 /** One reference to a column in an expression. The caller sets `value` before each evaluation. */
 export interface ColumnReference {
@@ -31,9 +36,9 @@ export interface ColumnReference {
   value: PyValue | undefined;
 }
 
-export class RowExpression {
+export class TabularRowExpression {
   readonly uses: ColumnReference[];
-  private readonly frame: Frame;
+  private readonly frame: InterpreterFrame;
   private readonly run: ExpressionClosure;
 
   constructor(source: string, functions: Iterable<readonly [string, PyValue]> = []) {
@@ -103,7 +108,7 @@ export function cellValue(cell: string, type: string | undefined): PyValue | und
   const whole = type === 'float' ? undefined : parseIntegerCell(cell);
   if (whole !== undefined) return whole;
   const number = parseFloatCell(cell);
-  if (number !== undefined) return new Float(number);
+  if (number !== undefined) return new PyFloat(number);
   return type === 'int' || type === 'float' ? undefined : decodeByteString(cell);
 }
 
@@ -111,10 +116,10 @@ export function cellValue(cell: string, type: string | undefined): PyValue | und
  * Compiles column references and rejects unknown names up front. As per-line errors, they would just give an empty
  * output.
  */
-class RowCompiler extends ExpressionCompiler {
+class RowCompiler extends PythonExpressionCompiler {
   readonly uses: ColumnReference[] = [];
-  private readonly needs = new Map<Expression, OperandType>();
-  private readonly equals = new Map<Expression, OperandType>();
+  private readonly needs = new Map<PythonExpressionNode, OperandType>();
+  private readonly equals = new Map<PythonExpressionNode, OperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
 
@@ -122,9 +127,9 @@ class RowCompiler extends ExpressionCompiler {
     super(3, new Map());
   }
 
-  override compile(node: Expression): ExpressionClosure {
-    for (const operand of textOperands(node)) this.needs.set(operand, 'text');
-    for (const operand of numberOperands(node, this.needs.get(node))) this.needs.set(operand, 'number');
+  override compile(node: PythonExpressionNode): ExpressionClosure {
+    for (const operand of findOperandsRequiringText(node)) this.needs.set(operand, 'text');
+    for (const operand of findOperandsRequiringNumbers(node, this.needs.get(node))) this.needs.set(operand, 'number');
     for (const [operand, type] of equalityOperands(node)) this.equals.set(operand, type);
     if (node.kind === 'name') {
       if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
@@ -149,7 +154,7 @@ class RowCompiler extends ExpressionCompiler {
     }
   }
 
-  private column(name: string, node: Expression): ExpressionClosure {
+  private column(name: string, node: PythonExpressionNode): ExpressionClosure {
     const use: ColumnReference = {
       column: Number(name.slice(1)),
       needs: this.needs.get(node),

@@ -1,7 +1,7 @@
 /** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
 import { PythonError, typeError } from '../cheetah/errors.js';
-import { Callable, Float, type PyValue, toJsNumber } from '../cheetah/values.js';
-import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { PyCallable, PyFloat, type PyValue, toJsNumber } from '../cheetah/values.js';
+import { eachLine, InvalidLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
 import {
   formatFullPrecision,
   formatSignificantDigits,
@@ -10,7 +10,7 @@ import {
   standardDeviation,
   sum,
 } from './numbers.js';
-import { RowExpression } from './row-expression.js';
+import { TabularRowExpression } from './row-expression.js';
 
 const NAMED_AS_IN_JAVASCRIPT = [
   'sign',
@@ -43,19 +43,19 @@ const R_FUNCTIONS = [
 
 /** Defines an R maths function, which returns infinity or NaN out of range instead of raising as Python does. */
 function rFunction(name: string, body: (...numbers: number[]) => number): [string, PyValue] {
-  const callable = new Callable(name, ({ positional, named }) => {
+  const callable = new PyCallable(name, ({ positional, named }) => {
     const numbers = positional.map(toJsNumber);
     if (named.size > 0 || numbers.includes(undefined)) throw typeError(`${name}() takes only numbers`);
-    return new Float(body(...numbers.map(Number)));
+    return new PyFloat(body(...numbers.map(Number)));
   });
   return [name, callable];
 }
 
 export function runSummaryStatisticsTool(input: string, out: LineWriter, { cond }: { cond: string }): string {
   const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
-  const expression = new RowExpression(source, R_FUNCTIONS);
+  const expression = new TabularRowExpression(source, R_FUNCTIONS);
   const list = new NumberList();
-  const invalid = new InvalidLines();
+  const invalid = new InvalidLineCounter();
   eachLine(input, (line, number) => {
     if (isBlankOrComment(line)) return;
     const result = expression.evaluateLine(line, []);

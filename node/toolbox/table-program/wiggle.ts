@@ -1,6 +1,6 @@
 /** Reads wiggle and bedGraph text, and checks it against the lengths of the chromosomes. */
 import { existsSync } from 'node:fs';
-import { eachLine, excerpt, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { eachLine, excerpt, InvalidLineCounter, isBlankOrComment, type LineWriter } from './lines.js';
 import { parseFloatCell } from './numbers.js';
 
 /** BigWig stores positions in 32 bits. */
@@ -39,7 +39,7 @@ export function wiggleToBedGraph(
   lengths: ReadonlyMap<string, number>,
   clips: boolean,
 ): string {
-  const clipped = new InvalidLines();
+  const clipped = new InvalidLineCounter();
   let section: Section | undefined;
   const convert = (line: string, number: number) => {
     const words = line.match(/[^\t ]+/g) ?? [];

@@ -5,14 +5,14 @@
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
 import type { LoadedTool, UserToolCommand } from '../loaded.js';
-import type { ExpandedJob, PreparedCommand, ToolContext } from '../tool.js';
-import { type EvaluatedExpression, ISOLATE_LIMITS, type Isolate } from './evaluation.js';
-import type { Expression, TextOrExpression } from './expression.js';
+import type { ExpandedJobParameters, PreparedCommand, ToolContext } from '../tool.js';
+import { type EvaluatedJsExpression, type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
+import type { EmbeddedJsExpression, TextOrExpression } from './expression.js';
 import { addTaintMarks, splitByTaint, TAINT_MODES } from './marks.js';
-import { buildExpressionInputs, type InputTransforms } from './runtime-inputs.js';
-import { buildSafeShellScript, type ShellPart } from './shell-text.js';
+import { buildExpressionInputs, type TaintMarkTransforms } from './runtime-inputs.js';
+import { buildSafeShellScript, type ShellScriptFragment } from './shell-text.js';
 
-export interface UserCommandFiles {
+export interface UserToolCommandPaths {
   inputPath(dataset: string): string;
   workFolder: string;
   cores?: number;
@@ -25,21 +25,25 @@ const CONFIG_FOLDER = '.configs';
  * Evaluates a user-defined tool's expressions and returns the job's script and config files.
  * @throws `toolbox/expression`
  */
-export async function prepareUserCommand(
-  isolate: Isolate,
+export async function prepareUserToolCommand(
+  isolate: JavaScriptIsolate,
   tool: LoadedTool,
   command: UserToolCommand,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
-  files: UserCommandFiles,
+  files: UserToolCommandPaths,
 ): Promise<PreparedCommand> {
   const { inputPath, workFolder } = files;
-  const inputs = (clean: InputTransforms) =>
+  const inputs = (clean: TaintMarkTransforms) =>
     JSON.stringify(buildExpressionInputs(tool.inputs, job, { context, inputPath, clean }));
   const plain = inputs({ text: (text) => text, path: (path) => path });
-  if (plain.length > ISOLATE_LIMITS.inputBytes) {
+  if (plain.length > JS_ISOLATE_LIMITS.inputBytes) {
     const { file } = tool;
-    throw toolErrors('expression', { file, line: 1, reason: `its inputs exceed ${ISOLATE_LIMITS.inputBytes} bytes` });
+    throw toolErrors('expression', {
+      file,
+      line: 1,
+      reason: `its inputs exceed ${JS_ISOLATE_LIMITS.inputBytes} bytes`,
+    });
   }
   const expressions = expressionsOf(command);
   const runtime = {
@@ -57,7 +61,7 @@ export async function prepareUserCommand(
     ),
     runtime: JSON.stringify(runtime),
   });
-  const resultOf = (expression: Expression) => values.get(expression) as EvaluatedExpression;
+  const resultOf = (expression: EmbeddedJsExpression) => values.get(expression) as EvaluatedJsExpression;
   const { script, shown } = buildSafeShellScript(command.parts.map((part) => shellPart(part, resultOf)));
   const configFiles = command.configFiles.map(({ name, filename, parts }) => ({
     path: filename ? join(workFolder, filename) : join(workFolder, CONFIG_FOLDER, name),
@@ -80,24 +84,24 @@ export async function prepareUserCommand(
  * Checks the syntax of a tool's expressions without running them.
  * @throws `toolbox/expression`
  */
-export async function checkExpressions(isolate: Isolate, command: UserToolCommand): Promise<void> {
+export async function checkExpressions(isolate: JavaScriptIsolate, command: UserToolCommand): Promise<void> {
   const expressions = expressionsOf(command);
   const emptyInputs = { plain: '{}', marked: [], runtime: '{}' };
   await evaluateAll(isolate, command, expressions, { ...emptyInputs, checkOnly: true });
 }
 
 /** Lists the expressions in the command and then in the config files. */
-function expressionsOf({ parts, configFiles }: UserToolCommand): Expression[] {
+function expressionsOf({ parts, configFiles }: UserToolCommand): EmbeddedJsExpression[] {
   const all = [parts, ...configFiles.map((file) => file.parts)].flat();
   return all.flatMap((part) => ('expression' in part ? [part.expression] : []));
 }
 
 async function evaluateAll(
-  isolate: Isolate,
+  isolate: JavaScriptIsolate,
   { libraries }: UserToolCommand,
-  expressions: readonly Expression[],
+  expressions: readonly EmbeddedJsExpression[],
   inputs: { plain: string; marked: string[]; runtime: string; checkOnly?: boolean },
-): Promise<Map<Expression, EvaluatedExpression>> {
+): Promise<Map<EmbeddedJsExpression, EvaluatedJsExpression>> {
   if (expressions.length === 0) return new Map();
   const result = await isolate.evaluate({
     ...inputs,
@@ -109,10 +113,13 @@ async function evaluateAll(
     const spot = where === 'library' ? libraries[index] : expressions[index]?.spot;
     throw toolErrors('expression', { file: spot?.file ?? '', line: (spot?.line ?? 1) + line, reason });
   }
-  return new Map(expressions.map((expression, index) => [expression, result.values[index] as EvaluatedExpression]));
+  return new Map(expressions.map((expression, index) => [expression, result.values[index] as EvaluatedJsExpression]));
 }
 
-function shellPart(part: TextOrExpression, resultOf: (expression: Expression) => EvaluatedExpression): ShellPart {
+function shellPart(
+  part: TextOrExpression,
+  resultOf: (expression: EmbeddedJsExpression) => EvaluatedJsExpression,
+): ShellScriptFragment {
   if ('text' in part) return part;
   const { plain, marked, isText } = resultOf(part.expression);
   return { pieces: splitByTaint(plain, marked, isText), spot: part.expression.spot };

@@ -1,6 +1,6 @@
 /** The requests and responses of the JavaScript isolate. They are plain data, because they cross a thread boundary. */
 
-export interface EvaluationRequest {
+export interface JsEvaluationRequest {
   /** The tool's own functions (`expression_lib`). */
   libraries: string[];
   /** The `inputs` object as JSON. `marked` holds variants with user text marked for taint tracking (marks.ts). */
@@ -15,14 +15,14 @@ export interface EvaluationRequest {
   isMutable?: boolean;
 }
 
-export interface EvaluatedExpression {
+export interface EvaluatedJsExpression {
   plain: string;
   marked: string[];
   /** Whether the result is a string, rather than another value serialised as JSON. */
   isText: boolean;
 }
 
-export type ExpressionFailure = {
+export type JsExpressionFailure = {
   /** Whether `index` refers to a library or to an expression. */
   where: 'expression' | 'library';
   index: number;
@@ -31,15 +31,15 @@ export type ExpressionFailure = {
   reason: string;
 };
 
-export type EvaluationResult = { values: EvaluatedExpression[] } | { fault: ExpressionFailure };
+export type JsEvaluationResult = { values: EvaluatedJsExpression[] } | { fault: JsExpressionFailure };
 
 /** A sandbox that evaluates tools' JavaScript expressions. */
-export interface Isolate {
+export interface JavaScriptIsolate {
   /** Evaluates the expressions. Errors in them are returned as `fault`, not thrown. */
-  evaluate(request: EvaluationRequest): Promise<EvaluationResult>;
+  evaluate(request: JsEvaluationRequest): Promise<JsEvaluationResult>;
 }
 
-export const ISOLATE_LIMITS = {
+export const JS_ISOLATE_LIMITS = {
   /** Limit for a single string or array: in WebAssembly, QuickJS cannot track its total allocation. */
   memoryBytes: 32 * 1024 * 1024,
   /** Limit on total WebAssembly memory, including the engine and the inputs. */

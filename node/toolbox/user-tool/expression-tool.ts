@@ -4,13 +4,13 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getMergedMetadata } from '../../../protocol/account/records.js';
 import { getEffectiveExtension, getEffectiveGenomeBuild } from '../dataset-attributes.js';
 import { toolErrors } from '../errors.js';
-import type { LoadedParameter, LoadedTool } from '../loaded.js';
+import type { LoadedTool, LoadedToolParameter } from '../loaded.js';
 import { isObject, parseJson } from '../parameters/data-reference.js';
 import { resolveParameterDatasets } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
 import { toTypedParameterValue } from '../rendering/inputs-json.js';
-import type { DatasetHeadReader, ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
-import { ISOLATE_LIMITS, type Isolate } from './evaluation.js';
+import type { DatasetHeadReader, ExpandedJobParameters, ToolContext, ToolDataset } from '../tool.js';
+import { type JavaScriptIsolate, JS_ISOLATE_LIMITS } from './evaluation.js';
 
 const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
 
@@ -19,9 +19,9 @@ const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null
  * @throws `toolbox/expression`, `toolbox/expression-failed`
  */
 export async function evaluateExpressionTool(
-  isolate: Isolate,
+  isolate: JavaScriptIsolate,
   tool: LoadedTool,
-  job: ExpandedJob,
+  job: ExpandedJobParameters,
   context: ToolContext,
   readStart: DatasetHeadReader,
 ): Promise<JsonObject> {
@@ -30,7 +30,7 @@ export async function evaluateExpressionTool(
   const failure = (reason: string) =>
     toolErrors('expression-failed', { tool: tool.name, reason: reason.replace(/\.$/, '') });
   // Collect the parameters first and read datasets afterwards, because `mapToolState` is synchronous.
-  const leaves: [LoadedParameter, JsonValue][] = [];
+  const leaves: [LoadedToolParameter, JsonValue][] = [];
   mapToolState(tool.inputs, job.state, (parameter, stored) => leaves.push([parameter, stored]));
   const values: JsonValue[] = [];
   let size = 0;
@@ -43,7 +43,7 @@ export async function evaluateExpressionTool(
     else if (stored === null && parameter.optional && parameter.type === 'text') values.push(null);
     else values.push(toTypedParameterValue(tool, parameter, stored, context));
     size += JSON.stringify(values.at(-1)).length;
-    if (size > ISOLATE_LIMITS.inputBytes) throw failure(`its inputs exceed ${ISOLATE_LIMITS.inputBytes} bytes`);
+    if (size > JS_ISOLATE_LIMITS.inputBytes) throw failure(`its inputs exceed ${JS_ISOLATE_LIMITS.inputBytes} bytes`);
   }
   values.reverse();
   const evaluated = await isolate.evaluate({
@@ -72,13 +72,13 @@ export async function evaluateExpressionTool(
 /** Builds the JavaScript object for a dataset. The output of a skipped step becomes null, like an unset input. */
 async function datasetObject(
   dataset: ToolDataset,
-  { attributes }: LoadedParameter,
+  { attributes }: LoadedToolParameter,
   readStart: DatasetHeadReader,
 ): Promise<JsonValue> {
   const { record, content } = dataset;
   const extension = getEffectiveExtension(dataset);
   if (extension === 'expression.json' && (await readStart(dataset, 5)).trim() === 'null') return null;
-  const bytes = Math.min(Number(attributes.load_contents) || 0, ISOLATE_LIMITS.inputBytes);
+  const bytes = Math.min(Number(attributes.load_contents) || 0, JS_ISOLATE_LIMITS.inputBytes);
   return {
     file_ext: extension,
     file_size: content?.size ?? 0,

@@ -5,13 +5,13 @@
  */
 import { invalidWrapperError, type WrapperLocation } from '../errors.js';
 
-export interface Expression {
+export interface EmbeddedJsExpression {
   kind: 'expression' | 'body';
   code: string;
   spot: WrapperLocation;
 }
 
-export type TextOrExpression = { text: string } | { expression: Expression };
+export type TextOrExpression = { text: string } | { expression: EmbeddedJsExpression };
 
 const EXPRESSIONS_MAX = 200;
 const CLOSES: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };

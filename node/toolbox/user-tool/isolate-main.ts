@@ -1,11 +1,11 @@
 /** Entry point of the worker thread that evaluates tool expressions, one request at a time. */
 import { parentPort } from 'node:worker_threads';
-import type { EvaluationRequest } from './evaluation.js';
+import type { JsEvaluationRequest } from './evaluation.js';
 import { createQuickJsEngine } from './quickjs.js';
 
 let opening = createQuickJsEngine();
 
-parentPort?.on('message', async (request: EvaluationRequest) => {
+parentPort?.on('message', async (request: JsEvaluationRequest) => {
   const engine = await opening;
   const result = engine.evaluate(request);
   if (engine.isSpent()) opening = createQuickJsEngine();

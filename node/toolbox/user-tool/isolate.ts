@@ -7,9 +7,14 @@ import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { WorkerThreadQueue } from '../../../protocol/runtime/thread.js';
 import { toolErrors } from '../errors.js';
-import { type EvaluationRequest, type EvaluationResult, ISOLATE_LIMITS, type Isolate } from './evaluation.js';
+import {
+  type JavaScriptIsolate,
+  JS_ISOLATE_LIMITS,
+  type JsEvaluationRequest,
+  type JsEvaluationResult,
+} from './evaluation.js';
 
-export interface IsolateOptions {
+export interface WorkerJsIsolateOptions {
   /** The thread's script; by default isolate-main.js beside this file. */
   entry?: string;
   wallMs?: number;
@@ -21,24 +26,24 @@ export interface IsolateOptions {
  */
 const RESOURCES = { stackSizeMb: 8, maxOldGenerationSizeMb: 64 };
 
-export class ThreadIsolate implements Isolate {
-  private readonly thread: WorkerThreadQueue<EvaluationRequest, EvaluationResult>;
+export class WorkerJsIsolate implements JavaScriptIsolate {
+  private readonly thread: WorkerThreadQueue<JsEvaluationRequest, JsEvaluationResult>;
 
-  constructor(deps: { clock: Pick<Clock, 'after'> }, options: IsolateOptions = {}) {
+  constructor(deps: { clock: Pick<Clock, 'after'> }, options: WorkerJsIsolateOptions = {}) {
     this.thread = new WorkerThreadQueue(deps, {
       entry: options.entry ?? fileURLToPath(new URL('./isolate-main.js', import.meta.url)),
-      wallMs: options.wallMs ?? ISOLATE_LIMITS.wallMs,
+      wallMs: options.wallMs ?? JS_ISOLATE_LIMITS.wallMs,
       resourceLimits: RESOURCES,
     });
   }
 
-  async evaluate(request: EvaluationRequest): Promise<EvaluationResult> {
+  async evaluate(request: JsEvaluationRequest): Promise<JsEvaluationResult> {
     if (this.thread.isFull) throw toolErrors('expressions-busy');
     const result = await this.thread.ask(request);
     return typeof result === 'string' ? faultOf(result) : result;
   }
 }
 
-function faultOf(reason: string): EvaluationResult {
+function faultOf(reason: string): JsEvaluationResult {
   return { fault: { where: 'expression', index: 0, line: 0, reason } };
 }

@@ -13,15 +13,15 @@ import {
   type QuickJSWASMModule,
 } from 'quickjs-emscripten-core';
 import {
-  type EvaluatedExpression,
-  type EvaluationRequest,
-  type EvaluationResult,
-  type ExpressionFailure,
-  ISOLATE_LIMITS,
+  type EvaluatedJsExpression,
+  JS_ISOLATE_LIMITS,
+  type JsEvaluationRequest,
+  type JsEvaluationResult,
+  type JsExpressionFailure,
 } from './evaluation.js';
 
 export interface JavaScriptEngine {
-  evaluate(request: EvaluationRequest): EvaluationResult;
+  evaluate(request: JsEvaluationRequest): JsEvaluationResult;
   /** Whether the engine must be replaced, because an error left it in an unknown state or its memory is nearly full. */
   isSpent(): boolean;
 }
@@ -42,7 +42,7 @@ export async function createQuickJsEngine(): Promise<JavaScriptEngine> {
   const variant = 'default' in quickjsVariant ? (quickjsVariant as { default: unknown }).default : quickjsVariant;
   const memory = new WebAssembly.Memory({
     initial: INITIAL_BYTES / PAGE_BYTES,
-    maximum: ISOLATE_LIMITS.engineBytes / PAGE_BYTES,
+    maximum: JS_ISOLATE_LIMITS.engineBytes / PAGE_BYTES,
   });
   const bounded = newVariant(variant as QuickJSSyncVariant, { wasmMemory: memory });
   return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(bounded), memory);
@@ -64,8 +64,8 @@ class QuickjsEngine implements JavaScriptEngine {
     return this.spent || this.isNearlyFull;
   }
 
-  evaluate(request: EvaluationRequest): EvaluationResult {
-    const values: EvaluatedExpression[] = [];
+  evaluate(request: JsEvaluationRequest): JsEvaluationResult {
+    const values: EvaluatedJsExpression[] = [];
     for (const [index] of request.expressions.entries()) {
       const plain = this.one(request, index, request.plain);
       if ('reason' in plain) return { fault: plain };
@@ -83,17 +83,17 @@ class QuickjsEngine implements JavaScriptEngine {
   }
 
   private one(
-    request: EvaluationRequest,
+    request: JsEvaluationRequest,
     index: number,
     inputs: string,
-  ): { text: string; isText: boolean } | ExpressionFailure {
-    const failure = (reason: string, line = 0): ExpressionFailure => ({ where: 'expression', index, line, reason });
+  ): { text: string; isText: boolean } | JsExpressionFailure {
+    const failure = (reason: string, line = 0): JsExpressionFailure => ({ where: 'expression', index, line, reason });
     const runtime = this.module.newRuntime({
-      memoryLimitBytes: ISOLATE_LIMITS.memoryBytes,
-      maxStackSizeBytes: ISOLATE_LIMITS.stackBytes,
+      memoryLimitBytes: JS_ISOLATE_LIMITS.memoryBytes,
+      maxStackSizeBytes: JS_ISOLATE_LIMITS.stackBytes,
     });
     let interruptChecks = 0;
-    runtime.setInterruptHandler(() => ++interruptChecks > ISOLATE_LIMITS.asksMax);
+    runtime.setInterruptHandler(() => ++interruptChecks > JS_ISOLATE_LIMITS.asksMax);
     let context: QuickJSContext | undefined;
     try {
       context = runtime.newContext();
@@ -118,12 +118,12 @@ class QuickjsEngine implements JavaScriptEngine {
 
   /** Whether memory is above 90% of the limit. It never shrinks, and grows in steps of at least 5%. */
   private get isNearlyFull(): boolean {
-    return this.memory.buffer.byteLength > 0.9 * ISOLATE_LIMITS.engineBytes;
+    return this.memory.buffer.byteLength > 0.9 * JS_ISOLATE_LIMITS.engineBytes;
   }
 
-  private run(context: QuickJSContext, request: EvaluationRequest, index: number, inputs: string) {
-    const { kind, code } = request.expressions[index] as EvaluationRequest['expressions'][number];
-    const fault = (where: ExpressionFailure['where'], at: number, error: unknown): ExpressionFailure => {
+  private run(context: QuickJSContext, request: JsEvaluationRequest, index: number, inputs: string) {
+    const { kind, code } = request.expressions[index] as JsEvaluationRequest['expressions'][number];
+    const fault = (where: JsExpressionFailure['where'], at: number, error: unknown): JsExpressionFailure => {
       const { reason, line } = describeThrown(error);
       // Clamp the line: errors at the end of the code are reported in the wrapper lines after it.
       const last = ((where === 'library' ? request.libraries[at] : code)?.split('\n').length ?? 1) - 1;
@@ -154,8 +154,10 @@ class QuickjsEngine implements JavaScriptEngine {
     if (request.checkOnly) return { text: '', isText: true };
     const written = outcome.value as { text?: unknown; isText?: unknown };
     if (typeof written?.text !== 'string') return fault('expression', index, { message: 'it returns no value' });
-    if (written.text.length > ISOLATE_LIMITS.resultChars) {
-      return fault('expression', index, { message: `it returns more than ${ISOLATE_LIMITS.resultChars} characters` });
+    if (written.text.length > JS_ISOLATE_LIMITS.resultChars) {
+      return fault('expression', index, {
+        message: `it returns more than ${JS_ISOLATE_LIMITS.resultChars} characters`,
+      });
     }
     return { text: written.text, isText: written.isText === true };
   }
@@ -167,7 +169,7 @@ type Outcome = { thrown: unknown } | { value: unknown };
  * Returns the code that defines the globals. `inputs` and `runtime` are frozen by default, so expressions stay
  * independent.
  */
-function preludeText(inputs: string, { runtime, isMutable }: EvaluationRequest): string {
+function preludeText(inputs: string, { runtime, isMutable }: JsEvaluationRequest): string {
   return `'use strict';
 (() => {
   const { stringify, parse } = JSON;

@@ -4,37 +4,37 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { getEffectiveExtension } from '../dataset-attributes.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import { parseDataReferences } from '../parameters/data-reference.js';
 import { resolveCollectionReference } from '../parameters/scope.js';
 import { mapToolState } from '../parameters/state-map.js';
-import type { ExpandedJob, ToolContext, ToolDataset, ToolElement } from '../tool.js';
+import type { ExpandedJobParameters, ToolContext, ToolDataset, ToolInputCollectionElement } from '../tool.js';
 
-export interface RuntimeInputsOptions {
+export interface JsExpressionInputsOptions {
   context: ToolContext;
   inputPath(dataset: string): string;
-  clean: InputTransforms;
+  clean: TaintMarkTransforms;
 }
 
 /** Transformations applied to user-supplied text and to paths, used for taint marking. */
-export interface InputTransforms {
+export interface TaintMarkTransforms {
   text(text: string): string;
   path(path: string): string;
 }
 
 export function buildExpressionInputs(
-  parameters: readonly LoadedParameter[],
-  job: ExpandedJob,
-  options: RuntimeInputsOptions,
+  parameters: readonly LoadedToolParameter[],
+  job: ExpandedJobParameters,
+  options: JsExpressionInputsOptions,
 ): JsonObject {
   const converter = new ValueConverter(options);
   return mapToolState(parameters, job.state, (parameter, stored) => converter.one(parameter, stored));
 }
 
 class ValueConverter {
-  constructor(private readonly options: RuntimeInputsOptions) {}
+  constructor(private readonly options: JsExpressionInputsOptions) {}
 
-  one(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+  one(parameter: LoadedToolParameter, stored: JsonValue): JsonValue {
     switch (parameter.type) {
       case 'data':
         return this.data(parameter, stored);
@@ -53,13 +53,13 @@ class ValueConverter {
   }
 
   /** Returns a select's value without taint marks, because its options are defined by the tool's author. */
-  private choice(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+  private choice(parameter: LoadedToolParameter, stored: JsonValue): JsonValue {
     if (!parameter.multiple) return stored === null ? null : String(stored);
     if (stored === null || stored === '') return [];
     return Array.isArray(stored) ? stored.map(String) : String(stored).split(',');
   }
 
-  private data(parameter: LoadedParameter, stored: JsonValue): JsonValue {
+  private data(parameter: LoadedToolParameter, stored: JsonValue): JsonValue {
     const { context } = this.options;
     const read = parseDataReferences(stored);
     const files = ('references' in read ? read.references : []).flatMap(({ id, src, elementIdentifier }) => {
@@ -80,7 +80,12 @@ class ValueConverter {
     return this.collected(found.name, found.collectionType, found.tree ?? found.elements, found.tags ?? []);
   }
 
-  private collected(name: string, type: string, elements: readonly ToolElement[], tags: readonly string[]): JsonObject {
+  private collected(
+    name: string,
+    type: string,
+    elements: readonly ToolInputCollectionElement[],
+    tags: readonly string[],
+  ): JsonObject {
     const clean = this.options.clean.text;
     const written = elements.map((element): [string, JsonValue] => [
       clean(element.identifier),

@@ -13,7 +13,7 @@ export type ShellScanMode =
   | 'document';
 
 /** One simple command of a pipeline, as parsed so far. */
-export interface PipelineStage {
+export interface ShellPipelineStage {
   words: ShellWord[];
   word: ShellWord | undefined;
   /** Set if the next word is the target of a redirection or a here-string. */
@@ -30,7 +30,7 @@ export interface PipelineStage {
 }
 
 /** A sequence of commands joined by `|`. */
-export interface Pipeline {
+export interface ShellPipeline {
   from: number;
   /** Index of the first user value in the pipeline's here-documents. */
   document?: number;
@@ -42,8 +42,8 @@ export interface ShellScanFrame {
   depth: number;
   /** If set, the reason why no user value is allowed in this context. */
   refused: string | undefined;
-  stage: PipelineStage;
-  pipeline: Pipeline;
+  stage: ShellPipelineStage;
+  pipeline: ShellPipeline;
   /** Index of the first user value in this context. */
   from: number;
   /** Number of open `case` statements. */
@@ -57,8 +57,8 @@ export interface HereDocument {
   quoted: boolean;
   /** Whether leading tabs are stripped, as with `<<-`. */
   tabs: boolean;
-  stage: PipelineStage;
-  pipeline: Pipeline;
+  stage: ShellPipelineStage;
+  pipeline: ShellPipeline;
 }
 
 export type ShellQuotingContext =
@@ -69,7 +69,7 @@ export type ShellQuotingContext =
  * Placeholder for a user value in a scanned line. NUL never occurs in text, so the line cannot match a here-document
  * delimiter.
  */
-export const USER_VALUE_PLACEHOLDER = '\u0000';
+export const SHELL_USER_VALUE_PLACEHOLDER = '\u0000';
 
 /** The state of parsing the here-document delimiter after `<<`. */
 export interface HereDocDelimiter {
@@ -80,11 +80,11 @@ export interface HereDocDelimiter {
   quote: string;
 }
 
-export function describeExecutedInput(name: string): string {
+export function describeStdinExecutedAsCode(name: string): string {
   return `in text that ${name} executes as code`;
 }
 
-export function createPipelineStage(from: number, isPiped: boolean): PipelineStage {
+export function createShellPipelineStage(from: number, isPiped: boolean): ShellPipelineStage {
   return { words: [], word: undefined, redirected: '', hasInput: false, isPiped, texts: [], from };
 }
 

@@ -6,16 +6,16 @@
  */
 import {
   createHereDocDelimiter,
-  createPipelineStage,
-  describeExecutedInput,
+  createShellPipelineStage,
+  describeStdinExecutedAsCode,
   type HereDocDelimiter,
   type HereDocument,
-  type PipelineStage,
+  SHELL_USER_VALUE_PLACEHOLDER,
+  type ShellPipelineStage,
   type ShellQuotingContext,
   type ShellScanFrame,
   type ShellScanMode,
   scanHereDocDelimiter,
-  USER_VALUE_PLACEHOLDER,
 } from './shell-frames.js';
 import { analyzeShellCommand, type ShellCommandAnalysis } from './shell-readers.js';
 
@@ -62,7 +62,7 @@ export class ShellScanner {
     for (const { document } of this.documents) document.pipeline.document ??= this.values;
     this.values += 1;
     this.before = 'x';
-    this.line += USER_VALUE_PLACEHOLDER;
+    this.line += SHELL_USER_VALUE_PLACEHOLDER;
     return place;
   }
 
@@ -79,7 +79,7 @@ export class ShellScanner {
     for (const { document } of this.documents) {
       if (document.quoted) return { refused: 'in a here-document with a quoted delimiter' };
       const runBy = document.stage.runBy ?? document.pipeline.runBy;
-      if (runBy !== undefined) return { refused: describeExecutedInput(runBy) };
+      if (runBy !== undefined) return { refused: describeStdinExecutedAsCode(runBy) };
     }
     if (this.escaped) return { refused: 'after a backslash' };
     if (this.modes.some(({ mode }) => mode === 'arithmetic')) return { refused: 'in arithmetic' };
@@ -227,7 +227,7 @@ export class ShellScanner {
     const { input, name } = analyzeShellCommand(stage.words);
     const isSource = stage.words.some(({ text }) => text === '.' || text === 'source');
     this.append('x');
-    this.enter('plain', input || isSource ? describeExecutedInput(name) : undefined);
+    this.enter('plain', input || isSource ? describeStdinExecutedAsCode(name) : undefined);
     this.before = '(';
   }
 
@@ -263,7 +263,7 @@ export class ShellScanner {
     stage.word.text += text;
   }
 
-  private endWord(stage: PipelineStage): void {
+  private endWord(stage: ShellPipelineStage): void {
     if (stage.word === undefined) return;
     if (stage.word.isTarget) stage.redirected = '';
     stage.words.push(stage.word);
@@ -295,7 +295,7 @@ export class ShellScanner {
     const isCompound = frame.isCompound || /^(?:\}|done|fi|esac)$/.test(frame.stage.words[0]?.text ?? '');
     if (isCompound) frame.pipeline.from = frame.from;
     frame.isCompound = false;
-    frame.stage = createPipelineStage(this.values, true);
+    frame.stage = createShellPipelineStage(this.values, true);
   }
 
   private endPipeline(frame: ShellScanFrame): void {
@@ -305,7 +305,7 @@ export class ShellScanner {
   }
 
   private restart(frame: ShellScanFrame): void {
-    frame.stage = createPipelineStage(this.values, false);
+    frame.stage = createShellPipelineStage(this.values, false);
     frame.pipeline = { from: this.values };
   }
 
@@ -325,13 +325,13 @@ export class ShellScanner {
     } else if (isOwn) {
       // The interpreter inherits its group's input, which could contain any value, as in `echo … | (cd dir && sh)`.
       const root = this.modes[0] as ShellScanFrame;
-      root.refused ??= describeExecutedInput(name);
+      root.refused ??= describeStdinExecutedAsCode(name);
       if (this.values > 0) this.deferRejection(0, name);
     }
   }
 
   private deferRejection(value: number, name: string): void {
-    this.deferredRejection ??= { value, refused: describeExecutedInput(name) };
+    this.deferredRejection ??= { value, refused: describeStdinExecutedAsCode(name) };
   }
 
   private inDelimiter(char: string, reading: HereDocDelimiter): void {
@@ -397,7 +397,7 @@ export class ShellScanner {
 
   private enter(mode: ShellScanMode, refused?: string): void {
     const from = this.values;
-    const stage = createPipelineStage(from, false);
+    const stage = createShellPipelineStage(from, false);
     this.modes.push({ mode, depth: 0, refused, stage, pipeline: { from }, from, cases: 0, isCompound: false });
   }
 

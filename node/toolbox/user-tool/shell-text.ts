@@ -8,7 +8,7 @@ import type { TaintFragment } from './marks.js';
 import type { ShellQuotingContext } from './shell-frames.js';
 import { ShellScanner } from './shell-scanner.js';
 
-export type ShellPart = { text: string } | { pieces: readonly TaintFragment[]; spot: WrapperLocation };
+export type ShellScriptFragment = { text: string } | { pieces: readonly TaintFragment[]; spot: WrapperLocation };
 
 export interface SafeShellScript {
   /** The script to run: the variable assignments followed by the command. */
@@ -27,7 +27,7 @@ const SCALAR = /^(?:-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|true|false|null)$/i;
  * Builds the script and the display form of a command.
  * @throws `toolbox/expression` if a value would be executed as code
  */
-export function buildSafeShellScript(parts: readonly ShellPart[]): SafeShellScript {
+export function buildSafeShellScript(parts: readonly ShellScriptFragment[]): SafeShellScript {
   const scanner = new ShellScanner();
   const names = new Map<string, string>();
   const spots: WrapperLocation[] = [];

@@ -3,7 +3,7 @@
  * Anything unconvertible is a problem of that test only.
  */
 import { sanitiseForDisplay } from '../../../protocol/runtime/errors.js';
-import type { LoadedParameter } from '../loaded.js';
+import type { LoadedToolParameter } from '../loaded.js';
 import type { ToolTest } from '../wrapper/test-case.js';
 import { parseTests } from '../wrapper/test-xml.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
@@ -28,7 +28,7 @@ const DEPTH_MAX = 20;
 
 export function readTests(
   given: readonly Fields[],
-  parameters: readonly LoadedParameter[],
+  parameters: readonly LoadedToolParameter[],
   source: YamlSource,
 ): ToolTest[] {
   const problems: string[][] = [];
@@ -53,7 +53,7 @@ class TestWriter {
     this.writer = new UserToolXmlBuilder(source);
   }
 
-  test(test: Fields, parameters: readonly LoadedParameter[], path: YamlPath): XmlElement {
+  test(test: Fields, parameters: readonly LoadedToolParameter[], path: YamlPath): XmlElement {
     for (const key of Object.keys(test)) if (!KNOWN.has(key)) this.addProblem(`the field "${key}" is not known`);
     const { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure } = test;
     const attributes = { expect_exit_code, expect_failure, expect_num_outputs, expect_test_failure };
@@ -66,7 +66,12 @@ class TestWriter {
     ]);
   }
 
-  private group(given: Fields, parameters: readonly LoadedParameter[], path: YamlPath, depth: number): XmlElement[] {
+  private group(
+    given: Fields,
+    parameters: readonly LoadedToolParameter[],
+    path: YamlPath,
+    depth: number,
+  ): XmlElement[] {
     if (depth > DEPTH_MAX) {
       this.addProblem('its inputs are nested too deeply');
       return [];

@@ -11,7 +11,7 @@ import { parseInputs } from '../parameters/parameter-xml.js';
 import type { WrapperWarning } from '../problem.js';
 import { parseCitations, parseXrefs } from '../wrapper/about-xml.js';
 import { parseFailureRules } from '../wrapper/failure-rules.js';
-import { resolveProfileRules } from '../wrapper/profile.js';
+import { resolveToolProfileBehaviour } from '../wrapper/profile.js';
 import type { ToolTest } from '../wrapper/test-case.js';
 import { UserToolXmlBuilder } from './elements.js';
 import { findReferencedInputs, parseExpressions } from './expression.js';
@@ -47,7 +47,7 @@ export function readUserTool(text: string, options: UserToolOptions): { head: To
   const root = source.spot([]);
   const id = file.id ?? options.id;
   if (id === undefined) throw invalidWrapperError('the tool has no id', root);
-  const profile = resolveProfileRules(file.profile ?? PROFILE, undefined, source.spot(['profile']));
+  const profile = resolveToolProfileBehaviour(file.profile ?? PROFILE, undefined, source.spot(['profile']));
   // An empty text parameter stays an empty string, because JavaScript has no None.
   const rules = { ...profile, emptyTextIsNone: false };
   const inputs = parseInputs(writer.inputs(file), { sanitize: true, check: options.check, rules });

@@ -1,6 +1,6 @@
 /** Parses a tool's `<citations>`, `<creator>` and `<xrefs>`. */
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { ToolCreator } from '../loaded.js';
+import type { ToolAuthorInfo } from '../loaded.js';
 import type { WrapperWarning } from '../problem.js';
 import { childElements, elementText, type XmlElement } from './wrapper-xml.js';
 
@@ -53,8 +53,8 @@ export function parseXrefs(parent: XmlElement | undefined): { reftype: string; v
   });
 }
 
-export function parseCreators(parent: XmlElement | undefined): ToolCreator[] {
-  return childElements(parent).flatMap((child): ToolCreator[] => {
+export function parseCreators(parent: XmlElement | undefined): ToolAuthorInfo[] {
+  return childElements(parent).flatMap((child): ToolAuthorInfo[] => {
     if (child.name !== 'person' && child.name !== 'organization') return [];
     const attributes: Record<string, string> = {};
     for (const [key, value] of Object.entries(child.attributes)) {

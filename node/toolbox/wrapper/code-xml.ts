@@ -1,6 +1,9 @@
-/** `<code>`: a Python file with hooks that Galaxy calls around a job. They run in the bounded interpreter (code-hooks.ts). */
+/**
+ * `<code>`: a Python file with hooks that Galaxy calls around a job. They run in the bounded interpreter
+ * (code-hooks.ts).
+ */
 import { defineBuiltin } from '../cheetah/functions.js';
-import { type CompiledModule, compileModule, TemplateError } from '../cheetah/template.js';
+import { type CompiledPythonModule, compileModule, TemplateError } from '../cheetah/template.js';
 import { unsupportedFeatureError } from '../errors.js';
 import type { WrapperWarning } from '../problem.js';
 import type { ExpandedWrapper } from './macros.js';
@@ -8,20 +11,20 @@ import { childElements, type XmlElement } from './wrapper-xml.js';
 
 const EVENTS = ['validate_input', 'exec_before_job', 'exec_before_process', 'exec_after_process'] as const;
 
-export interface CodeHook {
+export interface ToolPythonHook {
   event: (typeof EVENTS)[number];
   /** Name of the hook function in the Python module. */
   name: string;
-  module: CompiledModule;
+  module: CompiledPythonModule;
 }
 
 /** Alias for `__class__` on the objects passed to hooks, because the interpreter forbids the real name. */
-export const CLASS_ATTRIBUTE_ALIAS = 'its_class';
+export const PYTHON_DUNDER_CLASS_ALIAS = 'its_class';
 const GALAXY_CLASSES = new Map([['DataToolParameter', defineBuiltin('DataToolParameter', '', () => null, true)]]);
 /** Matches hook code that sets an output's datatype or metadata, the only supported kind of `exec_` hook. */
 const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
 
-export function parseHooks({ root, codeText }: ExpandedWrapper, notes: WrapperWarning[]): CodeHook[] {
+export function parseHooks({ root, codeText }: ExpandedWrapper, notes: WrapperWarning[]): ToolPythonHook[] {
   return childElements(root, 'code').flatMap((code) => {
     const text = codeText?.(code);
     if (text === undefined) throw unsupportedFeatureError('<code>', code);
@@ -29,7 +32,7 @@ export function parseHooks({ root, codeText }: ExpandedWrapper, notes: WrapperWa
   });
 }
 
-function hooksIn(code: XmlElement, text: string, notes: WrapperWarning[]): CodeHook[] {
+function hooksIn(code: XmlElement, text: string, notes: WrapperWarning[]): ToolPythonHook[] {
   const note = (message: string) => {
     notes.push({ file: code.file, line: code.line, message });
     return [];
@@ -54,7 +57,7 @@ function hooksIn(code: XmlElement, text: string, notes: WrapperWarning[]): CodeH
   if (refused) throw unsupportedFeatureError(`<code> with the hook ${refused.event}`, code);
   try {
     const place = { file: code.attributes.file ?? code.file, line: 1 };
-    const module = compileModule(text.replaceAll('.__class__', `.${CLASS_ATTRIBUTE_ALIAS}`), place, GALAXY_CLASSES);
+    const module = compileModule(text.replaceAll('.__class__', `.${PYTHON_DUNDER_CLASS_ALIAS}`), place, GALAXY_CLASSES);
     return hooks.map((hook) => ({ ...hook, module }));
   } catch (error) {
     if (!(error instanceof TemplateError)) throw error;

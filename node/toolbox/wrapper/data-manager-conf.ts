@@ -26,19 +26,19 @@ const column = z.object({
   translations: z.array(z.object({ kind: z.enum(['template', 'abspath']), text: z.string() })),
   spot: z.object({ file: z.string(), line: z.number() }),
 });
-export const dataManager = z.object({
+export const dataManagerConfigSchema = z.object({
   tables: z.array(z.object({ name: z.string(), columns: z.array(column) })),
   /** Whether the data manager may write to tables that it does not declare. */
   undeclaredTables: z.boolean(),
 });
-export type DataManager = z.output<typeof dataManager>;
+export type DataManagerConfig = z.output<typeof dataManagerConfigSchema>;
 export type DataManagerColumn = z.output<typeof column>;
 
 /**
  * Reads a wrapper's entry from the nearest `data_manager_conf.xml` in its folder or a parent within `boundary`.
  * @throws `toolbox/wrapper`, `toolbox/unsupported`, `toolbox/template`
  */
-export function readDataManagerConfig(wrapper: WrapperLocation, boundary: string): DataManager {
+export function readDataManagerConfig(wrapper: WrapperLocation, boundary: string): DataManagerConfig {
   const path = resolve(wrapper.file);
   for (let folder = dirname(path); !isOutsideFolder(boundary, folder); folder = dirname(folder)) {
     const entry = findEntry(join(folder, CONF_NAME), path);
@@ -65,7 +65,7 @@ function findEntry(file: string, wrapper: string): XmlElement | undefined {
   );
 }
 
-function parseEntry(entry: XmlElement): DataManager {
+function parseEntry(entry: XmlElement): DataManagerConfig {
   return {
     undeclaredTables: parseXmlBoolean(entry.attributes.undeclared_tables, false),
     tables: childElements(entry, 'data_table').map((table) => ({

@@ -3,10 +3,10 @@
  * returns.
  */
 import { invalidWrapperError } from '../errors.js';
-import type { DataSource, DataSourceParameter, DataSourceTranslation } from '../tool.js';
+import type { DataSourceParameter, DataSourceToolConfig, DataSourceTranslation } from '../tool.js';
 import { childElement, childElements, type XmlElement } from './wrapper-xml.js';
 
-export function parseDataSource(root: XmlElement): DataSource {
+export function parseDataSource(root: XmlElement): DataSourceToolConfig {
   const inputs = childElement(root, 'inputs');
   const url = inputs?.attributes.action ?? '';
   if (!/^https?:\/\/[^/\s]/i.test(url) || !URL.canParse(url)) {

@@ -4,12 +4,12 @@
  */
 import { invalidWrapperError } from '../errors.js';
 import type { WrapperWarning } from '../problem.js';
-import type { EntryPoint } from '../tool.js';
+import type { ToolEntryPointDefinition } from '../tool.js';
 import { compileAttributeTemplate, type WrapperTemplateOptions } from './source-template.js';
 import { childElement, childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
 export const INTERACTIVE_TOOL_TYPE = 'interactive';
-export const INJECT_ENTRY_POINT_PATH = 'entry_point_path_for_label';
+export const ENTRY_POINT_PATH_INJECT_VALUE = 'entry_point_path_for_label';
 
 const ENTRY_POINTS_MAX = 16;
 const HEADER_NAME = /^[A-Za-z][A-Za-z0-9-]{0,99}$/;
@@ -20,7 +20,7 @@ export function parseEntryPoints(
   root: XmlElement,
   rendering: WrapperTemplateOptions,
   notes: WrapperWarning[],
-): EntryPoint[] {
+): ToolEntryPointDefinition[] {
   const given = childElements(childElement(root, 'entry_points'), 'entry_point');
   if (given.length === 0 || given.length > ENTRY_POINTS_MAX) {
     const reason = `tool_type="${INTERACTIVE_TOOL_TYPE}" needs 1 to ${ENTRY_POINTS_MAX} <entry_point> in <entry_points>`;
@@ -28,7 +28,7 @@ export function parseEntryPoints(
   }
   const points = given.map((one) => entryPointOf(one, root.attributes.name ?? '', rendering, notes));
   for (const variable of childElements(childElement(root, 'environment_variables'), 'environment_variable')) {
-    if (variable.attributes.inject !== INJECT_ENTRY_POINT_PATH) continue;
+    if (variable.attributes.inject !== ENTRY_POINT_PATH_INJECT_VALUE) continue;
     const wanted = elementText(variable).trim();
     const point = points.find(({ label }) => label === wanted);
     if (point === undefined) throw invalidWrapperError(`no <entry_point> has the label "${wanted}"`, variable);
@@ -42,7 +42,7 @@ function entryPointOf(
   toolName: string,
   rendering: WrapperTemplateOptions,
   notes: WrapperWarning[],
-): EntryPoint {
+): ToolEntryPointDefinition {
   const { attributes, file, line } = given;
   const port = elementText(childElement(given, 'port')).trim();
   if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535) {

@@ -1,7 +1,7 @@
 /** Parses a wrapper's `<environment_variables>` and `<configfiles>`. */
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
-import type { ConfigFile, EnvironmentVariable } from '../loaded.js';
-import { INJECT_ENTRY_POINT_PATH, INTERACTIVE_TOOL_TYPE } from './entry-point-xml.js';
+import type { ToolConfigFile, ToolEnvironmentVariable } from '../loaded.js';
+import { ENTRY_POINT_PATH_INJECT_VALUE, INTERACTIVE_TOOL_TYPE } from './entry-point-xml.js';
 import { compileElementTemplate, type WrapperTemplateOptions } from './source-template.js';
 import { childElements, elementText, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
@@ -9,11 +9,11 @@ export function parseEnvironment(
   parent: XmlElement | undefined,
   rendering: WrapperTemplateOptions,
   toolType?: string,
-): EnvironmentVariable[] {
+): ToolEnvironmentVariable[] {
   return childElements(parent, 'environment_variable').flatMap((child) => {
     const { name, inject } = child.attributes;
     // Variables that receive an entry point's path are handled in entry-point-xml.ts.
-    const isPath = inject === INJECT_ENTRY_POINT_PATH && toolType === INTERACTIVE_TOOL_TYPE;
+    const isPath = inject === ENTRY_POINT_PATH_INJECT_VALUE && toolType === INTERACTIVE_TOOL_TYPE;
     if (inject !== undefined && inject !== '' && !isPath) {
       // Never inject the user's API key or token: the job could then impersonate the user on any node.
       throw unsupportedFeatureError(`inject="${inject}" (passing the user's secrets or addresses to the job)`, child);
@@ -31,8 +31,8 @@ export function parseEnvironment(
 
 const DATA_STYLES = new Set(['', 'paths', 'staging_path_and_source_path']);
 
-export function parseConfigFiles(parent: XmlElement | undefined, rendering: WrapperTemplateOptions): ConfigFile[] {
-  return childElements(parent).map((child, index): ConfigFile => {
+export function parseConfigFiles(parent: XmlElement | undefined, rendering: WrapperTemplateOptions): ToolConfigFile[] {
+  return childElements(parent).map((child, index): ToolConfigFile => {
     const { filename, name = filename ?? `config_${index}` } = child.attributes;
     if (filename !== undefined && !/^\w[\w.-]*$/.test(filename)) {
       throw invalidWrapperError(`"${filename}" is not a valid config file name`, child);

@@ -2,21 +2,21 @@
 import { invalidWrapperError, unsupportedFeatureError } from '../errors.js';
 import { compilePythonPattern } from '../parameters/python-pattern.js';
 import type { WrapperWarning } from '../problem.js';
-import type { FailureRule } from '../tool.js';
-import type { ProfileRules } from './profile.js';
+import type { ToolFailureRule } from '../tool.js';
+import type { ToolProfileBehaviour } from './profile.js';
 import { childElements, type XmlElement } from './wrapper-xml.js';
 
 /** Finite limits for open-ended exit code ranges, because the rules are serialised for another process. */
 const LOWEST = -2147483648;
 const HIGHEST = 2147483647;
-type Level = FailureRule['level'];
+type Level = ToolFailureRule['level'];
 
-const nonZero: FailureRule[] = [
+const nonZero: ToolFailureRule[] = [
   { when: 'exit-code', from: 1, to: HIGHEST, level: 'fatal', description: '' },
   { when: 'exit-code', from: LOWEST, to: -1, level: 'fatal', description: '' },
 ];
 
-const output = (pattern: string, level: Level, description: string): FailureRule => ({
+const output = (pattern: string, level: Level, description: string): ToolFailureRule => ({
   when: 'output',
   source: 'both',
   pattern,
@@ -24,7 +24,7 @@ const output = (pattern: string, level: Level, description: string): FailureRule
   description,
 });
 
-const AGGRESSIVE: FailureRule[] = [
+const AGGRESSIVE: ToolFailureRule[] = [
   output('MemoryError', 'fatal_oom', 'Out of memory error occurred'),
   output('std::bad_alloc', 'fatal_oom', 'Out of memory error occurred'),
   output('java.lang.OutOfMemoryError', 'fatal_oom', 'Out of memory error occurred'),
@@ -33,7 +33,7 @@ const AGGRESSIVE: FailureRule[] = [
   output('error:', 'fatal', ''),
 ];
 
-const ANY_STDERR: FailureRule = {
+const ANY_STDERR: ToolFailureRule = {
   when: 'output',
   source: 'stderr',
   pattern: '[\\s\\S]',
@@ -48,9 +48,9 @@ const ANY_STDERR: FailureRule = {
 export function parseFailureRules(
   command: XmlElement | undefined,
   stdio: readonly XmlElement[],
-  profile: Pick<ProfileRules, 'stderrIsFailure'>,
+  profile: Pick<ToolProfileBehaviour, 'stderrIsFailure'>,
   notes: WrapperWarning[],
-): FailureRule[] {
+): ToolFailureRule[] {
   const own = stdio.flatMap((one) => childElements(one)).flatMap((child) => parseRule(child, notes));
   const rules = [...own, ...getDetectErrorsRules(command, stdio.length > 0, profile)];
   return rules.length > 0 ? rules : [ANY_STDERR];
@@ -59,8 +59,8 @@ export function parseFailureRules(
 function getDetectErrorsRules(
   command: XmlElement | undefined,
   hasStdio: boolean,
-  profile: Pick<ProfileRules, 'stderrIsFailure'>,
-): FailureRule[] {
+  profile: Pick<ToolProfileBehaviour, 'stderrIsFailure'>,
+): ToolFailureRule[] {
   const detect = command?.attributes.detect_errors || 'default';
   switch (detect) {
     case 'default':
@@ -74,7 +74,7 @@ function getDetectErrorsRules(
   }
 }
 
-function outOfMemory(command: XmlElement | undefined): FailureRule[] {
+function outOfMemory(command: XmlElement | undefined): ToolFailureRule[] {
   const written = command?.attributes.oom_exit_code;
   if (command === undefined || written === undefined) return [];
   const code = Number(written);
@@ -84,7 +84,7 @@ function outOfMemory(command: XmlElement | undefined): FailureRule[] {
   return [{ when: 'exit-code', from: code, to: code, level: 'fatal_oom', description: 'Out of memory error occurred' }];
 }
 
-function parseRule(given: XmlElement, notes: WrapperWarning[]): FailureRule[] {
+function parseRule(given: XmlElement, notes: WrapperWarning[]): ToolFailureRule[] {
   const { file, line } = given;
   const level = levelOf(given);
   const description = given.attributes.desc ?? given.attributes.description ?? '';

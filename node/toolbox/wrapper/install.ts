@@ -12,10 +12,10 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { SAMPLE_TABLE_CONFIG_NAME } from '../data-tables/sample-tables.js';
 import { toolErrors } from '../errors.js';
-import type { ToolProblem } from '../problem.js';
+import type { ToolLoadProblem } from '../problem.js';
 import type { Tool } from '../tool.js';
 import { createToolbox } from '../toolbox.js';
-import { gatherImports, getImportRootFolder, SourceFileCache, type WrapperSources } from './sources.js';
+import { gatherImports, getMacroImportRootFolder, SourceFileCache, type WrapperSources } from './sources.js';
 import { readSections, type ToolboxSection } from './tool-folder.js';
 import { isYaml } from './wrapper-file.js';
 import { parseXml } from './wrapper-xml.js';
@@ -27,14 +27,14 @@ export interface ToolInstallResult {
   /** Whether an earlier installation with the same name was replaced. */
   replaced: boolean;
   /** Wrappers that failed to load and were not installed. */
-  refused: ToolProblem[];
+  refused: ToolLoadProblem[];
   /** Absolute paths of the installed sample data table configurations. */
   sampleTables: string[];
 }
 
 /** The `cause` of a failed installation, listing each wrapper's problem for callers that can display them all. */
 export class InvalidWrappersError extends Error {
-  constructor(readonly problems: readonly ToolProblem[]) {
+  constructor(readonly problems: readonly ToolLoadProblem[]) {
     super(problems.map(({ message }) => message).join('\n'));
   }
 }
@@ -119,7 +119,7 @@ async function loadWrappers(
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; log: Logger },
   path: string,
   displayPath: string,
-): Promise<{ tools: Tool[]; problems: ToolProblem[] }> {
+): Promise<{ tools: Tool[]; problems: ToolLoadProblem[] }> {
   const toolbox = await createToolbox(deps, { folders: [path], bundled: false });
   const tools = toolbox.tools();
   const problems = toolbox.problems();
@@ -143,7 +143,7 @@ export async function planWrapperInstall(path: string): Promise<Plan> {
   const wrapper = await library.read(path);
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
   if (!isYaml(path))
-    await gatherImports(parseXml(wrapper.bytes, path), sources, getImportRootFolder(path, 'file'), library);
+    await gatherImports(parseXml(wrapper.bytes, path), sources, getMacroImportRootFolder(path, 'file'), library);
   const folder = dirname(path);
   const files = new Set([path, ...[...sources.imports.values()].map((one) => one.path)]);
   const above = dirname(folder);
@@ -184,7 +184,7 @@ export async function listInstallableFiles(folder: string, level = 0): Promise<s
 }
 
 async function copyAll({ base, files }: Plan, target: string): Promise<void> {
-  const boundary = await realpath(getImportRootFolder(base, 'folder'));
+  const boundary = await realpath(getMacroImportRootFolder(base, 'folder'));
   let bytes = 0;
   for (const file of files) {
     const real = await realpath(file);

@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import type { ToolMetadata } from '../loaded.js';
-import { importKey, type SourceFile, type SourceFileCache, type WrapperSources } from './sources.js';
+import { getMacroImportKey, type SourceFileCache, type WrapperSourceFile, type WrapperSources } from './sources.js';
 import type { LoadedWrapperFile, WrapperLoadResult } from './wrapper-file.js';
 
 const FORMAT = 1;
@@ -88,7 +88,11 @@ export class WrapperLoadCache {
   /**
    * Returns the cached load result with freshly read imports, or undefined if the wrapper or any import has changed.
    */
-  async find(wrapper: SourceFile, boundary: string, library: SourceFileCache): Promise<LoadedWrapperFile | undefined> {
+  async find(
+    wrapper: WrapperSourceFile,
+    boundary: string,
+    library: SourceFileCache,
+  ): Promise<LoadedWrapperFile | undefined> {
     this.seen.add(wrapper.path);
     const cached = this.records.get(wrapper.path);
     if (!cached || cached.hash !== wrapper.hash || cached.boundary !== boundary) return undefined;
@@ -97,7 +101,7 @@ export class WrapperLoadCache {
     for (const { from, name, path, hash: expected } of cached.imports) {
       const source = await library.read(path).catch(() => undefined);
       if (source?.hash !== expected) return undefined;
-      sources.imports.set(importKey(from, name), source);
+      sources.imports.set(getMacroImportKey(from, name), source);
     }
     return { sources, verdict: cached.verdict as WrapperLoadResult };
   }

@@ -15,8 +15,8 @@ import {
   expandNestedTokens,
   type MacroExpansionBudget,
   type MacroToken,
+  MacroTokenReplacer,
   TOKEN_EXPANSION_CHARS_MAX,
-  TokenReplacer,
 } from './tokens.js';
 import {
   childElements,
@@ -59,7 +59,7 @@ export function expandMacros(root: XmlElement, imported: MacroImportResolver): E
   const budget: MacroExpansionBudget = { elements: ELEMENTS_MAX, steps: STEPS_MAX, chars: TOKEN_EXPANSION_CHARS_MAX };
   const expander = new Expander(definitions.macros, budget);
   const rest = root.children.filter((child) => !isElement(child) || child.name !== 'macros');
-  const replacer = new TokenReplacer(expandNestedTokens([...definitions.tokens.values()], budget), budget);
+  const replacer = new MacroTokenReplacer(expandNestedTokens([...definitions.tokens.values()], budget), budget);
   const expanded = replacer.element({ ...root, children: expander.children(rest, []) });
   const templates = new Map<string, string>();
   for (const [name, text] of definitions.templates) {
@@ -145,7 +145,7 @@ class Expander {
     if (!macro) throw invalidWrapperError(`there is no macro "${name}"${suggestName(name, this.macros.keys())}`, node);
     const body = this.fillYields(macro.children, node);
     const parameters = parametersOf(macro, node);
-    const replaced = parameters.length === 0 ? body : new TokenReplacer(parameters, this.budget).nodes(body);
+    const replaced = parameters.length === 0 ? body : new MacroTokenReplacer(parameters, this.budget).nodes(body);
     return this.children(replaced, [...active, name], depth + 1);
   }
 

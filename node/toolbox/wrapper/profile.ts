@@ -7,14 +7,14 @@
  */
 import { invalidWrapperError, toolErrors, type WrapperLocation } from '../errors.js';
 
-export interface ProfileChange {
+export interface ToolProfileChange {
   since: string;
-  name: keyof ProfileRules | 'data-sources' | 'credentials' | 'template-files' | 'extra-files';
+  name: keyof ToolProfileBehaviour | 'data-sources' | 'credentials' | 'template-files' | 'extra-files';
   what: string;
 }
 
 /** The behaviour switches that follow from a wrapper's profile. */
-export interface ProfileRules {
+export interface ToolProfileBehaviour {
   /** The declared profile version, or the oldest if none is declared. */
   profile: string;
   /** Whether, by default, output on standard error means failure rather than a non-zero exit code. */
@@ -45,12 +45,12 @@ export interface ProfileRules {
   testNamesStrict: boolean;
 }
 
-export const OLDEST_PROFILE = '16.01';
-/** The newest supported profile. Releases after the last entry of `PROFILE_CHANGES` changed nothing. */
-export const NEWEST_PROFILE = '26.1';
+export const OLDEST_TOOL_PROFILE = '16.01';
+/** The newest supported profile. Releases after the last entry of `TOOL_PROFILE_CHANGES` changed nothing. */
+export const NEWEST_TOOL_PROFILE = '26.1';
 
 /** The behaviour changes of each profile, oldest first. The linter shows `what` to tool authors. */
-export const PROFILE_CHANGES: readonly ProfileChange[] = [
+export const TOOL_PROFILE_CHANGES: readonly ToolProfileChange[] = [
   { since: '16.04', name: 'extra-files', what: 'extra outputs are found by <discover_datasets> only' },
   { since: '16.04', name: 'interpreter', what: 'interpreter= is replaced by $__tool_directory__' },
   { since: '16.04', name: 'template-files', what: '$param_file is replaced by <configfile>' },
@@ -72,7 +72,7 @@ export const PROFILE_CHANGES: readonly ProfileChange[] = [
 ];
 
 /** Compares profile versions; negative if `a` is older. `16.4` equals `16.04`. */
-export function compareProfiles(a: string, b: string): number {
+export function compareToolProfileVersions(a: string, b: string): number {
   const [year = 0, month = 0] = a.split('.').map(Number);
   const [otherYear = 0, otherMonth = 0] = b.split('.').map(Number);
   return year - otherYear || month - otherMonth;
@@ -82,19 +82,21 @@ export function compareProfiles(a: string, b: string): number {
  * Returns the behaviour switches for a wrapper's profile.
  * @throws `toolbox/profile` if the profile is too new, `toolbox/wrapper` if it is invalid
  */
-export function resolveProfileRules(
+export function resolveToolProfileBehaviour(
   written: string | undefined,
   pythonVersion: string | undefined,
   spot: WrapperLocation,
-): ProfileRules {
-  const profile = written?.trim() || OLDEST_PROFILE;
+): ToolProfileBehaviour {
+  const profile = written?.trim() || OLDEST_TOOL_PROFILE;
   if (!/^\d{1,2}(?:\.\d{1,2}){0,3}$/.test(profile))
     throw invalidWrapperError(`profile="${profile}" is not a valid Galaxy version`, spot);
-  if (compareProfiles(profile, NEWEST_PROFILE) > 0) {
-    throw toolErrors('profile', { file: spot.file, line: spot.line, profile, newest: NEWEST_PROFILE });
+  if (compareToolProfileVersions(profile, NEWEST_TOOL_PROFILE) > 0) {
+    throw toolErrors('profile', { file: spot.file, line: spot.line, profile, newest: NEWEST_TOOL_PROFILE });
   }
-  const has = (name: ProfileChange['name']) =>
-    PROFILE_CHANGES.some((change) => change.name === name && compareProfiles(profile, change.since) >= 0);
+  const has = (name: ToolProfileChange['name']) =>
+    TOOL_PROFILE_CHANGES.some(
+      (change) => change.name === name && compareToolProfileVersions(profile, change.since) >= 0,
+    );
   return {
     profile,
     stderrIsFailure: !has('stderrIsFailure'),

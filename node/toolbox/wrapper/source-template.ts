@@ -4,9 +4,9 @@
  */
 import {
   type CompiledExpression,
+  type CompiledTemplate,
   compileExpression,
   compileTemplate,
-  type Template,
   TemplateError,
 } from '../cheetah/template.js';
 import { translateTemplateErrors, type WrapperLocation } from '../errors.js';
@@ -19,7 +19,7 @@ export interface WrapperTemplateOptions {
   python: 2 | 3;
 }
 
-export function compileElementTemplate(given: XmlElement, { check, python }: WrapperTemplateOptions): Template {
+export function compileElementTemplate(given: XmlElement, { check, python }: WrapperTemplateOptions): CompiledTemplate {
   const { text, place } = getTextWithLocation(given);
   const where = (line: number) => getTextLineLocation(given, line - place.line);
   return template(() => compileTemplate(text, place, { python }), where, check);
@@ -30,7 +30,7 @@ export function compileAttributeTemplate(
   text: string,
   spot: WrapperLocation,
   { check, python }: WrapperTemplateOptions,
-): Template {
+): CompiledTemplate {
   return template(
     () => compileTemplate(text, spot, { python }),
     () => spot,
@@ -46,7 +46,7 @@ export function compileElementExpression(given: XmlElement, check: boolean): Com
   return { evaluate: (names, limits) => use((compiled) => compiled.evaluate(names, limits)) };
 }
 
-function template(compile: () => Template, where: LineMapper, check: boolean): Template {
+function template(compile: () => CompiledTemplate, where: LineMapper, check: boolean): CompiledTemplate {
   const use = lazily(compile, where, check);
   return { render: (names, limits) => use((compiled) => compiled.render(names, limits)) };
 }

@@ -27,22 +27,22 @@ const LEVELS_MAX = 8;
 /** Number of parent folders that a single wrapper outside a repository may import from: `../../macros.xml`. */
 const LEVELS_ABOVE_FILE = 2;
 
-export interface SourceFile {
+export interface WrapperSourceFile {
   path: string;
   bytes: Buffer;
   hash: string;
 }
 
 export interface WrapperSources {
-  wrapper: SourceFile;
-  /** The imported files, keyed by importing file and import name (`importKey`). */
-  imports: Map<string, SourceFile>;
+  wrapper: WrapperSourceFile;
+  /** The imported files, keyed by importing file and import name (`getMacroImportKey`). */
+  imports: Map<string, WrapperSourceFile>;
   /** Paths that were tried for an import but did not exist. Creating one of them invalidates the cached tool. */
   absent: string[];
 }
 
 /** Returns the folder that a wrapper's imports must stay inside. */
-export function getImportRootFolder(path: string, kind: 'file' | 'folder'): string {
+export function getMacroImportRootFolder(path: string, kind: 'file' | 'folder'): string {
   const start = resolve(kind === 'file' ? dirname(path) : path);
   let folder = start;
   for (let level = 0; level < LEVELS_MAX; level++) {
@@ -61,17 +61,17 @@ export function getImportRootFolder(path: string, kind: 'file' | 'folder'): stri
   return above;
 }
 
-export function importKey(file: string, name: string): string {
+export function getMacroImportKey(file: string, name: string): string {
   return `${file}\0${name}`;
 }
 
 /** A cache that reads each source file once during its lifetime. */
 export class SourceFileCache {
-  private readonly files = new Map<string, Promise<SourceFile>>();
+  private readonly files = new Map<string, Promise<WrapperSourceFile>>();
   private readonly real = new Map<string, Promise<string>>();
 
   /** Reads and hashes a file. Rejects with file system errors, or with `toolbox/wrapper` if the file is too large. */
-  read(path: string): Promise<SourceFile> {
+  read(path: string): Promise<WrapperSourceFile> {
     let reading = this.files.get(path);
     if (!reading) {
       reading = readSource(path);
@@ -94,7 +94,7 @@ export class SourceFileCache {
 }
 
 /** Reads a file through one handle to minimise system calls, because startup reads thousands of wrappers. */
-async function readSource(path: string): Promise<SourceFile> {
+async function readSource(path: string): Promise<WrapperSourceFile> {
   const file = await open(path);
   try {
     const { size } = await file.stat();
@@ -114,7 +114,7 @@ async function readSource(path: string): Promise<SourceFile> {
   }
 }
 
-export function createHashedSourceFile(path: string, bytes: Buffer): SourceFile {
+export function createHashedSourceFile(path: string, bytes: Buffer): WrapperSourceFile {
   return { path, bytes, hash: createHash('sha256').update(bytes).digest('base64url') };
 }
 
@@ -122,8 +122,8 @@ export function createHashedSourceFile(path: string, bytes: Buffer): SourceFile 
 const parsed = new LruCache<string, XmlElement>(PARSED_MAX);
 
 /** Returns the element that holds a file's macro definitions: the root, or `<macros>` if the file is another tool. */
-export function parsedMacros(source: SourceFile): XmlElement {
-  const root = parsed.getOrMake(importKey(source.path, source.hash), () => parseXml(source.bytes, source.path));
+export function parsedMacros(source: WrapperSourceFile): XmlElement {
+  const root = parsed.getOrMake(getMacroImportKey(source.path, source.hash), () => parseXml(source.bytes, source.path));
   return root.name === 'tool' ? (childElement(root, 'macros') ?? root) : root;
 }
 
@@ -140,7 +140,7 @@ export async function gatherImports(
   const walk = async (macros: XmlElement): Promise<void> => {
     for (const importing of childElements(macros, 'import')) {
       const name = elementText(importing).trim();
-      const key = importKey(importing.file, name);
+      const key = getMacroImportKey(importing.file, name);
       if (imports.has(key)) continue;
       if (imports.size >= IMPORTS_MAX) throw importError(importing, name, `there are more than ${IMPORTS_MAX} imports`);
       const source = await find(importing, name);
@@ -148,7 +148,7 @@ export async function gatherImports(
       await walk(parsedMacros(source));
     }
   };
-  const find = async (importing: XmlElement, name: string): Promise<SourceFile> => {
+  const find = async (importing: XmlElement, name: string): Promise<WrapperSourceFile> => {
     if (name === '') throw importError(importing, name, 'the file name is empty');
     if (isAbsolute(name)) throw importError(importing, name, 'the path must be relative to the wrapper');
     const places = new Set([dirname(wrapper.path), dirname(importing.file)].map((folder) => join(folder, name)));
@@ -174,7 +174,7 @@ export async function gatherImports(
     const name = code.attributes.file?.trim();
     // An unreadable <code> file is rejected later, by `parseHooks`.
     const source = name ? await find(code, name).catch(ignoreImportError) : undefined;
-    if (name && source) imports.set(importKey(code.file, name), source);
+    if (name && source) imports.set(getMacroImportKey(code.file, name), source);
   }
 }
 
@@ -196,7 +196,7 @@ function importError({ file, line }: XmlElement, name: string, reason: string) {
 export function createImportResolver(sources: WrapperSources): (importing: XmlElement) => XmlElement {
   return (importing) => {
     const name = elementText(importing).trim();
-    const source = sources.imports.get(importKey(importing.file, name));
+    const source = sources.imports.get(getMacroImportKey(importing.file, name));
     if (!source) throw importError(importing, name, 'the imported file was not loaded');
     return parsedMacros(source);
   };

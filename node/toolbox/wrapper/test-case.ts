@@ -7,28 +7,28 @@ export interface ToolTest {
   number: number;
   spot: WrapperLocation;
   /** Parse errors that prevent the test from running. The other fields hold whatever could be parsed. */
-  problems: TestProblem[];
-  inputs: TestInput[];
-  outputs: TestOutput[];
-  collections: TestOutputCollection[];
+  problems: ToolTestParseError[];
+  inputs: ToolTestInput[];
+  outputs: ExpectedToolTestOutput[];
+  collections: ExpectedOutputCollection[];
   expectFailure: boolean;
   /** Whether the test itself is expected to fail. Used to test the test runner. */
   expectTestFailure: boolean;
   expectExitCode: number | undefined;
   expectNumOutputs: number | undefined;
   maxSeconds: number | undefined;
-  command: Assertion[] | undefined;
-  commandVersion: Assertion[] | undefined;
-  stdout: Assertion[] | undefined;
-  stderr: Assertion[] | undefined;
+  command: ToolTestAssertion[] | undefined;
+  commandVersion: ToolTestAssertion[] | undefined;
+  stdout: ToolTestAssertion[] | undefined;
+  stderr: ToolTestAssertion[] | undefined;
 }
 
-export interface TestProblem extends WrapperLocation {
+export interface ToolTestParseError extends WrapperLocation {
   message: string;
 }
 
 /** The value that a test gives a parameter. For data parameters, `value` names files. */
-export interface TestInput {
+export interface ToolTestInput {
   spot: WrapperLocation;
   /** The parameter path, such as `a|b_0|c`. A bare name may also refer to a nested parameter. */
   path: string;
@@ -48,17 +48,17 @@ export interface TestInput {
   compositeData: string[];
   /** Changes to the uploaded dataset's attributes, from `<edit_attributes type="name" value="x"/>`. */
   edits: { type: string; value: string }[];
-  collection: TestCollection | undefined;
+  collection: ToolTestInputCollection | undefined;
 }
 
-export interface TestCollection {
+export interface ToolTestInputCollection {
   type: string;
   name: string;
-  elements: { identifier: string; input?: TestInput; collection?: TestCollection }[];
+  elements: { identifier: string; input?: ToolTestInput; collection?: ToolTestInputCollection }[];
 }
 
 /** The checks that a test applies to an output dataset. */
-export interface TestExpectation {
+export interface ToolTestDatasetChecks {
   spot: WrapperLocation;
   file: string | undefined;
   location: string | undefined;
@@ -80,8 +80,8 @@ export interface TestExpectation {
   /** The expected number of datasets or elements. */
   count: number | undefined;
   metadata: Record<string, string>;
-  assertions: Assertion[] | undefined;
-  extraFiles: TestExtraFile[];
+  assertions: ToolTestAssertion[] | undefined;
+  extraFiles: ExpectedToolTestExtraFile[];
 }
 
 export const TEST_COMPARISON_MODES = [
@@ -94,34 +94,34 @@ export const TEST_COMPARISON_MODES = [
 ] as const;
 export type TestComparisonMode = (typeof TEST_COMPARISON_MODES)[number];
 
-export interface TestOutput extends TestExpectation {
+export interface ExpectedToolTestOutput extends ToolTestDatasetChecks {
   name: string;
-  discovered: (TestExpectation & { designation: string })[];
+  discovered: (ToolTestDatasetChecks & { designation: string })[];
 }
 
-export interface TestExtraFile extends TestExpectation {
+export interface ExpectedToolTestExtraFile extends ToolTestDatasetChecks {
   kind: 'file' | 'directory';
   name: string | undefined;
 }
 
-export interface TestElement extends TestExpectation {
+export interface ExpectedCollectionElement extends ToolTestDatasetChecks {
   identifier: string;
-  elements: TestElement[];
+  elements: ExpectedCollectionElement[];
 }
 
-export interface TestOutputCollection {
+export interface ExpectedOutputCollection {
   spot: WrapperLocation;
   name: string;
   type: string | undefined;
   count: number | undefined;
   attributes: Record<string, string>;
-  elements: TestElement[];
+  elements: ExpectedCollectionElement[];
 }
 
 /** A test assertion such as `<has_text text="x"/>`. Some, like `<has_archive_member>`, contain nested assertions. */
-export interface Assertion {
+export interface ToolTestAssertion {
   spot: WrapperLocation;
   name: string;
   attributes: Record<string, string>;
-  children: Assertion[];
+  children: ToolTestAssertion[];
 }

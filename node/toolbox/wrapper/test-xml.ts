@@ -5,17 +5,17 @@
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { WrapperLocation } from '../errors.js';
 import {
-  type Assertion,
+  type ExpectedCollectionElement,
+  type ExpectedOutputCollection,
+  type ExpectedToolTestExtraFile,
+  type ExpectedToolTestOutput,
   TEST_COMPARISON_MODES,
-  type TestCollection,
-  type TestElement,
-  type TestExpectation,
-  type TestExtraFile,
-  type TestInput,
-  type TestOutput,
-  type TestOutputCollection,
-  type TestProblem,
   type ToolTest,
+  type ToolTestAssertion,
+  type ToolTestDatasetChecks,
+  type ToolTestInput,
+  type ToolTestInputCollection,
+  type ToolTestParseError,
 } from './test-case.js';
 import { childElement, childElements, parseXmlBoolean, type XmlElement } from './wrapper-xml.js';
 
@@ -32,7 +32,7 @@ export function parseTests(parents: readonly XmlElement[]): ToolTest[] {
 }
 
 class TestReader {
-  private readonly problems: TestProblem[] = [];
+  private readonly problems: ToolTestParseError[] = [];
 
   constructor(
     private readonly given: XmlElement,
@@ -60,13 +60,13 @@ class TestReader {
     };
   }
 
-  private inputs(parent: XmlElement, prefix: string, depth: number): TestInput[] {
+  private inputs(parent: XmlElement, prefix: string, depth: number): ToolTestInput[] {
     if (depth > DEPTH_MAX) {
       this.addProblem(parent, `inputs are nested more than ${DEPTH_MAX} deep`);
       return [];
     }
     const repeats = new Map<string, number>();
-    return childElements(parent).flatMap((child): TestInput[] => {
+    return childElements(parent).flatMap((child): ToolTestInput[] => {
       const { name } = child.attributes;
       switch (child.name) {
         case 'param':
@@ -95,7 +95,7 @@ class TestReader {
     return [];
   }
 
-  private input(given: XmlElement, path: string): TestInput {
+  private input(given: XmlElement, path: string): ToolTestInput {
     const { name: _, value, values, value_json: json, ftype, dbkey, location, ...attributes } = given.attributes;
     const collection = childElement(given, 'collection');
     return {
@@ -118,7 +118,7 @@ class TestReader {
     };
   }
 
-  private collection(given: XmlElement, depth: number): TestCollection {
+  private collection(given: XmlElement, depth: number): ToolTestInputCollection {
     const { type = '', name = 'Unnamed Collection' } = given.attributes;
     if (type === '') this.addProblem(given, 'a <collection> has no type');
     if (depth > DEPTH_MAX) {
@@ -138,7 +138,7 @@ class TestReader {
     };
   }
 
-  private output(given: XmlElement): TestOutput[] {
+  private output(given: XmlElement): ExpectedToolTestOutput[] {
     const { name } = given.attributes;
     return this.named(given, name, (known) => {
       const discovered = childElements(given, 'discovered_dataset').map((one) => {
@@ -152,7 +152,7 @@ class TestReader {
     });
   }
 
-  private outputCollection(given: XmlElement): TestOutputCollection[] {
+  private outputCollection(given: XmlElement): ExpectedOutputCollection[] {
     const { name, type, ...attributes } = given.attributes;
     return this.named(given, name, (known) => [
       {
@@ -166,7 +166,7 @@ class TestReader {
     ]);
   }
 
-  private elements(given: XmlElement, depth: number): TestElement[] {
+  private elements(given: XmlElement, depth: number): ExpectedCollectionElement[] {
     if (depth > DEPTH_MAX) {
       this.addProblem(given, `elements are nested more than ${DEPTH_MAX} deep`);
       return [];
@@ -180,7 +180,7 @@ class TestReader {
     });
   }
 
-  private expectation(given: XmlElement): TestExpectation {
+  private expectation(given: XmlElement): ToolTestDatasetChecks {
     const { attributes } = given;
     const compare = (attributes.compare ?? 'diff').toLowerCase();
     const known = TEST_COMPARISON_MODES.find((one) => one === compare);
@@ -211,7 +211,7 @@ class TestReader {
     };
   }
 
-  private extraFile(given: XmlElement): TestExtraFile {
+  private extraFile(given: XmlElement): ExpectedToolTestExtraFile {
     const { type = 'file', name } = given.attributes;
     const kind = type === 'directory' ? 'directory' : 'file';
     if (kind === 'file' && name === undefined) this.addProblem(given, 'an <extra_files> has no name');
@@ -219,7 +219,7 @@ class TestReader {
   }
 
   /** Reports a test output that defines no checks, which Galaxy also treats as an error. */
-  private requireChecks(given: XmlElement, expected: TestExpectation): void {
+  private requireChecks(given: XmlElement, expected: ToolTestDatasetChecks): void {
     const { file, md5, checksum, json, assertions: asserted, extraFiles, metadata, ftype, count } = expected;
     const firstCheck = file ?? md5 ?? checksum ?? json ?? asserted ?? ftype ?? count;
     // The outputs of a job that is expected to fail are not checked.
@@ -252,11 +252,11 @@ class TestReader {
   }
 }
 
-function assertions(parent: XmlElement | undefined): Assertion[] | undefined {
+function assertions(parent: XmlElement | undefined): ToolTestAssertion[] | undefined {
   return parent && childElements(parent).map(assertion);
 }
 
-function assertion(given: XmlElement): Assertion {
+function assertion(given: XmlElement): ToolTestAssertion {
   return {
     spot: getLocation(given),
     name: given.name,

@@ -39,7 +39,7 @@ export function expandNestedTokens(given: readonly MacroToken[], budget: MacroEx
   return tokens;
 }
 
-export class TokenReplacer {
+export class MacroTokenReplacer {
   /** The first characters of all token names, used to skip text that cannot contain a token. */
   private readonly firstChars: string[];
 

@@ -5,15 +5,15 @@
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { LruCache } from '../../../protocol/runtime/lru-cache.js';
 import type { LoadedTool, ToolBody, ToolMetadata } from '../loaded.js';
-import { type ToolProblem, toToolProblem } from '../problem.js';
+import { type ToolLoadProblem, toToolLoadProblem } from '../problem.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
 import { type ExpandedWrapper, expandMacros } from './macros.js';
 import {
   createImportResolver,
   gatherImports,
-  importKey,
-  type SourceFile,
+  getMacroImportKey,
   type SourceFileCache,
+  type WrapperSourceFile,
   type WrapperSources,
 } from './sources.js';
 import { readTool } from './wrapper.js';
@@ -22,7 +22,7 @@ import { decodeSource } from './xml-bytes.js';
 
 export type WrapperLoadResult =
   | { kind: 'tool'; head: ToolMetadata }
-  | { kind: 'problem'; problem: ToolProblem; code: string }
+  | { kind: 'problem'; problem: ToolLoadProblem; code: string }
   /** A file that is not a wrapper, such as macros, data tables or test data. */
   | { kind: 'other' };
 
@@ -37,7 +37,7 @@ const HEAD_BYTES = 64 * 1024;
 
 /** Loads an uncached wrapper and compiles all its templates. Invalid content is returned as a problem, not thrown. */
 export async function readWrapper(
-  wrapper: SourceFile,
+  wrapper: WrapperSourceFile,
   boundary: string,
   library: SourceFileCache,
 ): Promise<LoadedWrapperFile> {
@@ -55,12 +55,12 @@ export async function readWrapper(
     return { sources, verdict: { kind: 'tool', head: JSON.parse(JSON.stringify(head)) as ToolMetadata } };
   } catch (error) {
     const code = isDomainError(error) ? error.code : 'internal';
-    return { sources, verdict: { kind: 'problem', problem: toToolProblem(wrapper.path, error), code } };
+    return { sources, verdict: { kind: 'problem', problem: toToolLoadProblem(wrapper.path, error), code } };
   }
 }
 
 /** Loads a YAML file as a GalaxyUserTool. Any other YAML is not a wrapper. */
-function loadYamlTool({ path, bytes }: SourceFile): WrapperLoadResult {
+function loadYamlTool({ path, bytes }: WrapperSourceFile): WrapperLoadResult {
   const text = decodeSource(bytes, path);
   if (!looksLikeUserTool(text)) return { kind: 'other' };
   const { head } = readUserTool(text, { file: path, check: true });
@@ -73,7 +73,7 @@ export function isYaml(path: string): boolean {
 
 /** Parses a wrapper and expands its macros. Unlike `readWrapper`, throws on errors. */
 export async function expandWrapper(
-  wrapper: SourceFile,
+  wrapper: WrapperSourceFile,
   boundary: string,
   library: SourceFileCache,
 ): Promise<ExpandedWrapper & { sources: WrapperSources }> {
@@ -89,12 +89,12 @@ function expandedFrom(root: XmlElement, sources: WrapperSources): ExpandedWrappe
   return {
     ...expandMacros(root, createImportResolver(sources)),
     codeText: (code) =>
-      sources.imports.get(importKey(code.file, code.attributes.file?.trim() ?? ''))?.bytes.toString('utf8'),
+      sources.imports.get(getMacroImportKey(code.file, code.attributes.file?.trim() ?? ''))?.bytes.toString('utf8'),
   };
 }
 
 /** Detects the root element's name without a full parse, since most XML files in tool folders are not wrappers. */
-function rootName({ bytes }: SourceFile): string | undefined {
+function rootName({ bytes }: WrapperSourceFile): string | undefined {
   let text = bytes.subarray(0, HEAD_BYTES).toString('latin1');
   for (;;) {
     text = text.replace(/^[\s\u00ef\u00bb\u00bf]+/, '');

@@ -19,7 +19,7 @@ import { INTERACTIVE_TOOL_TYPE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
 import { parseFailureRules } from './failure-rules.js';
 import type { ExpandedWrapper } from './macros.js';
-import { type ProfileRules, resolveProfileRules } from './profile.js';
+import { resolveToolProfileBehaviour, type ToolProfileBehaviour } from './profile.js';
 import { compileElementTemplate } from './source-template.js';
 import type { ToolTest } from './test-case.js';
 import { parseTests } from './test-xml.js';
@@ -72,17 +72,20 @@ const DATA_SOURCE = 'data_source';
 const EXPRESSION = 'expression';
 const TEXT_CHARS_MAX = 255;
 
-export interface WrapperOptions {
+export interface WrapperParseOptions {
   file: string;
   /** Whether to compile all templates immediately, so that errors appear at load time rather than on the first run. */
   check: boolean;
 }
 
 /** Parses a macro-expanded `<tool>` into its metadata (`head`) and body. */
-export function readTool(expanded: ExpandedWrapper, options: WrapperOptions): { head: ToolMetadata; body: ToolBody } {
+export function readTool(
+  expanded: ExpandedWrapper,
+  options: WrapperParseOptions,
+): { head: ToolMetadata; body: ToolBody } {
   const { root } = expanded;
   const notes: WrapperWarning[] = [];
-  const rules = resolveProfileRules(root.attributes.profile, root.attributes.python_template_version, root);
+  const rules = resolveToolProfileBehaviour(root.attributes.profile, root.attributes.python_template_version, root);
   const internal = root.attributes.tool_type === 'node';
   const isSource = root.attributes.tool_type === DATA_SOURCE;
   // Ignore a data source's command: it calls Galaxy's download script, which the node replaces.
@@ -109,7 +112,7 @@ export function readTool(expanded: ExpandedWrapper, options: WrapperOptions): { 
 function parseMetadata(
   root: XmlElement,
   action: ToolMetadata['action'],
-  rules: ProfileRules,
+  rules: ToolProfileBehaviour,
   notes: WrapperWarning[],
   file: string,
 ): ToolMetadata {
@@ -143,7 +146,7 @@ function parseMetadata(
 function parseBody(
   { root, templates }: ExpandedWrapper,
   command: XmlElement | undefined,
-  rules: ProfileRules,
+  rules: ToolProfileBehaviour,
   notes: WrapperWarning[],
   check: boolean,
 ): ToolBody {
@@ -204,7 +207,7 @@ function checkElements({ root }: ExpandedWrapper, notes: WrapperWarning[]): void
   }
 }
 
-function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): void {
+function checkKind(root: XmlElement, internal: boolean, rules: ToolProfileBehaviour): void {
   const { id, name, version, tool_type: toolType } = root.attributes;
   if (!id) throw invalidWrapperError('the tool has no id', root);
   if (!version?.trim() && !rules.versionOptional) {
@@ -237,7 +240,7 @@ function expressionOf(root: XmlElement, { outputs }: ToolBody): NonNullable<Tool
   return { code: text, spot: place };
 }
 
-function interpreterOf(command: XmlElement, rules: ProfileRules, notes: WrapperWarning[]): string | undefined {
+function interpreterOf(command: XmlElement, rules: ToolProfileBehaviour, notes: WrapperWarning[]): string | undefined {
   const { interpreter } = command.attributes;
   if (!interpreter || rules.interpreter) return interpreter || undefined;
   const { file, line } = command;

@@ -13,8 +13,8 @@ import { ORDER_ONLY_CONNECTION, type WorkflowDefinition } from '../definition.js
 import { workflowErrors } from '../errors.js';
 import { parseStepToolState } from '../ga.js';
 import { getStepValueAtPath, setStepValueAtPath } from '../step-defaults.js';
-import { resolveStepTool, type StepModelDeps } from '../step-model.js';
-import { findUnmatchedValues, isControlInput, isPlaceholder } from '../step-parameters.js';
+import { type EditorStepModelDeps, resolveStepTool } from '../step-model.js';
+import { findUnmatchedValues, isConditionOrOrderingInput, isConnectedOrRuntimeValue } from '../step-parameters.js';
 import { buildToolStepForm } from '../tool-form.js';
 
 /** The type of workflow input that can feed each type of tool parameter. */
@@ -31,7 +31,7 @@ export class StepRefactorer {
   private used: Map<unknown, JsonValue[]> | undefined;
 
   constructor(
-    private readonly deps: StepModelDeps | undefined,
+    private readonly deps: EditorStepModelDeps | undefined,
     private readonly steps: readonly JsonObject[],
     private readonly count?: (value: unknown) => void,
   ) {}
@@ -53,7 +53,7 @@ export class StepRefactorer {
     const reported = this.messages.length;
     const before = createParameterFinder(tool.inputs, stored.state);
     for (const [path, { value, default_value: fallback = null, is_dynamic: needsData }] of stored.fields) {
-      const isAskedLater = isPlaceholder(value) || (typeof value === 'string' && value.includes('${'));
+      const isAskedLater = isConnectedOrRuntimeValue(value) || (typeof value === 'string' && value.includes('${'));
       if (!stored.errors[path] || needsData || isAskedLater || value === fallback) continue;
       const isCase = before(path.slice(0, path.lastIndexOf('|'))).some(
         ({ test }) => test && path.endsWith(`|${test.name}`),
@@ -67,7 +67,7 @@ export class StepRefactorer {
     const { state, fields } =
       (this.messages.length > reported && this.formOf({ ...step, tool_state: given })) || stored;
     for (const [path, { label, value }] of fields) {
-      if (getStepValueAtPath(given, path) !== undefined || isPlaceholder(value)) continue;
+      if (getStepValueAtPath(given, path) !== undefined || isConnectedOrRuntimeValue(value)) continue;
       adjusted(path, `No value found for '${label || path}'. Using default: '${value}'.`);
     }
     for (const path of findUnmatchedValues(given, createParameterFinder(tool.inputs, state))) {
@@ -158,7 +158,7 @@ export class StepRefactorer {
     this.used ??= usedOutputs(this.steps);
     for (const target of this.used.get(step.id)?.some(isGone) ? this.steps : [step]) {
       for (const [path, sources] of connectionsOf(target)) {
-        const isInputGone = target === step && !hasInput(path) && !isControlInput({ when }, path);
+        const isInputGone = target === step && !hasInput(path) && !isConditionOrOrderingInput({ when }, path);
         const lost = new Set(
           sources.filter(({ id, output_name }) => isInputGone || (id === step.id && isGone(output_name))),
         );

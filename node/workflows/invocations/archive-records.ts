@@ -15,7 +15,7 @@ import {
  * Serialises an invocation for an archive. `workflow` is the workflow's file name without extension; `has` returns
  * whether an item is in the archive.
  */
-export function toArchivedInvocation(
+export function toModelStoreInvocation(
   invocation: Invocation,
   workflow: string,
   has: (id: string) => boolean,
@@ -89,12 +89,12 @@ function serializeStep(
     output_collections: outputs.flatMap(({ kind, name, id }) =>
       kind === 'collection' ? [{ output_name: name, dataset_collection: linkTo(id, has) }] : [],
     ),
-    ...(inner ? { subworkflow_invocation: toArchivedInvocation(inner, workflow, has) } : {}),
+    ...(inner ? { subworkflow_invocation: toModelStoreInvocation(inner, workflow, has) } : {}),
   };
 }
 
 /** Serialises the job list of each mapped step as an `ImplicitCollectionJobs` record, including in subworkflows. */
-export function toArchivedImplicitJobs(invocation: Invocation): JsonObject[] {
+export function toModelStoreImplicitJobs(invocation: Invocation): JsonObject[] {
   return flattenInvocations(invocation).flatMap((one) =>
     Object.entries({ ...one.record.steps, ...one.record.forks }).flatMap(([index, { implicit }]) =>
       implicit === undefined

@@ -1,11 +1,11 @@
 /** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
-import type { ExportOptions, InvocationExportData, ModelStoreMember } from '../../data/model-store/export.js';
+import type { ArchiveExportOptions, InvocationExportData, ModelStoreMember } from '../../data/model-store/export.js';
 import { isInputStepType } from '../check.js';
 import { toFormat2Yaml } from '../format2-write.js';
 import { serializeGaWorkflow } from '../ga.js';
-import { toArchivedImplicitJobs, toArchivedInvocation } from './archive-records.js';
+import { toModelStoreImplicitJobs, toModelStoreInvocation } from './archive-records.js';
 import {
   flattenInvocations,
   getAllInvocationJobs,
@@ -46,7 +46,7 @@ export function listInvocationItems(invocation: Invocation): InvocationItemRef[]
 export function isIncludedInExport(
   item: { deleted: boolean; visible: boolean },
   { isMarked }: InvocationItemRef,
-  { includeDeleted, includeHidden }: ExportOptions,
+  { includeDeleted, includeHidden }: ArchiveExportOptions,
 ): boolean {
   return (includeDeleted || !item.deleted) && (includeHidden || item.visible || isMarked);
 }
@@ -75,7 +75,7 @@ function workflowKey({ name }: Invocation['definition']): string {
 export function buildInvocationExportData(invocation: Invocation): InvocationExportData {
   return {
     jobs: getAllInvocationJobs(invocation).flatMap((id) => invocation.view.get('job', id) ?? []),
-    implicit: toArchivedImplicitJobs(invocation),
-    invocation: (has) => toArchivedInvocation(invocation, workflowKey(invocation.definition), has),
+    implicit: toModelStoreImplicitJobs(invocation),
+    invocation: (has) => toModelStoreInvocation(invocation, workflowKey(invocation.definition), has),
   };
 }

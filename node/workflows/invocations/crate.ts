@@ -8,7 +8,7 @@ import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import { redactNodePaths } from '../../data/datasets/command-line.js';
 import type { ModelStoreMember } from '../../data/model-store/export.js';
-import { type CrateEntityRef, pathToCrateId, type RoCrateBuilder } from '../../data/model-store/ro-crate.js';
+import { pathToRoCrateId, type RoCrateBuilder, type RoCrateEntityRef } from '../../data/model-store/ro-crate.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
@@ -44,17 +44,21 @@ const VALUE_TYPES: Readonly<Record<string, string>> = {
   boolean: 'Boolean',
 };
 
-export interface RunCrateOptions {
+export interface WorkflowRunRoCrateOptions {
   /** The archive member that holds the workflow file. */
   workflow: ModelStoreMember;
   toolbox: Pick<Toolbox, 'tool'>;
 }
 
-export function addRunToCrate(crate: RoCrateBuilder, invocation: Invocation, run: RunCrateOptions): void {
+export function addInvocationToRoCrate(
+  crate: RoCrateBuilder,
+  invocation: Invocation,
+  run: WorkflowRunRoCrateOptions,
+): void {
   for (const [id, name] of PROFILES) crate.conformsTo(id, name, '0.5');
   crate.conformsTo('https://w3id.org/workflowhub/workflow-ro-crate/1.0', 'Workflow RO-Crate', '1.0', { isBase: true });
   const writer = new RunWriter(crate, invocation.view, run.toolbox);
-  const main = pathToCrateId(run.workflow.path);
+  const main = pathToRoCrateId(run.workflow.path);
   const file = { encodingFormat: 'application/json', contentSize: String(run.workflow.size) };
   const workflow = writer.workflow(invocation.definition, main, ['File', ...WORKFLOW], file);
   crate.say('hasPart', workflow);
@@ -75,7 +79,7 @@ export function addRunToCrate(crate: RoCrateBuilder, invocation: Invocation, run
 }
 
 class RunWriter {
-  readonly controls: CrateEntityRef[] = [];
+  readonly controls: RoCrateEntityRef[] = [];
   /** Ids of the collections already described. Many jobs can read one collection, which is described only once. */
   private readonly described = new Set<string>();
   private jobsLeft = JOBS_MAX;
@@ -86,7 +90,7 @@ class RunWriter {
     private readonly toolbox: Pick<Toolbox, 'tool'>,
   ) {}
 
-  workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): CrateEntityRef {
+  workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): RoCrateEntityRef {
     const { crate } = this;
     const { license, creator } = definition.rest;
     const language = crate.add('https://w3id.org/workflowhub/workflow-ro-crate#galaxy', 'ComputerLanguage', {
@@ -128,7 +132,7 @@ class RunWriter {
     return reference;
   }
 
-  run(invocation: Invocation, workflow: string): CrateEntityRef {
+  run(invocation: Invocation, workflow: string): RoCrateEntityRef {
     const { crate } = this;
     const { record, definition } = invocation;
     const jobs = getAllInvocationJobs(invocation).flatMap((id) => this.view.get('job', id) ?? []);
@@ -170,7 +174,7 @@ class RunWriter {
     return action;
   }
 
-  private jobs(invocation: Invocation, index: number, step: WorkflowStep): CrateEntityRef[] {
+  private jobs(invocation: Invocation, index: number, step: WorkflowStep): RoCrateEntityRef[] {
     const ids = getExistingStepJobs(invocation, index).slice(0, this.jobsLeft);
     this.jobsLeft -= ids.length;
     return ids.flatMap((id) => {
@@ -179,7 +183,7 @@ class RunWriter {
     });
   }
 
-  private job(job: JobRecord, instrument: CrateEntityRef): CrateEntityRef {
+  private job(job: JobRecord, instrument: RoCrateEntityRef): RoCrateEntityRef {
     const { crate } = this;
     const { outcome } = job;
     const action = crate.add(`#job-${job.id}`, 'CreateAction', {
@@ -200,11 +204,11 @@ class RunWriter {
     return action;
   }
 
-  private tool(named: string, version: string): CrateEntityRef {
+  private tool(named: string, version: string): RoCrateEntityRef {
     const tool = this.toolbox.tool(named, version) ?? this.toolbox.tool(named);
     const isAddress = parseShedToolId(named) !== undefined;
     return this.crate.add(
-      isAddress ? `https://${named}` : `#tool-${pathToCrateId(`${named}/${version}`)}`,
+      isAddress ? `https://${named}` : `#tool-${pathToRoCrateId(`${named}/${version}`)}`,
       'SoftwareApplication',
       {
         name: tool?.name ?? named,
@@ -216,7 +220,7 @@ class RunWriter {
     );
   }
 
-  private creator(given: JsonObject, index: number): CrateEntityRef {
+  private creator(given: JsonObject, index: number): RoCrateEntityRef {
     const text = (field: string) =>
       typeof given[field] === 'string' && given[field] !== '' ? given[field] : undefined;
     const orcid = /\d{4}-\d{4}-\d{4}-\d{3}[\dX]$/.exec(text('identifier') ?? '')?.[0];
@@ -234,7 +238,7 @@ class RunWriter {
     );
   }
 
-  private input(workflow: string, index: number, step: WorkflowStep): CrateEntityRef {
+  private input(workflow: string, index: number, step: WorkflowStep): RoCrateEntityRef {
     const { optional, default: otherwise, type } = getInputConstraints(step);
     return this.parameter(inputId(workflow, index), nameOf(step, index), {
       additionalType: VALUE_TYPES[type] ?? 'Text',
@@ -244,7 +248,7 @@ class RunWriter {
     });
   }
 
-  private parameter(id: string, name: string, fields: Record<string, JsonValue | undefined>): CrateEntityRef {
+  private parameter(id: string, name: string, fields: Record<string, JsonValue | undefined>): RoCrateEntityRef {
     const conformsTo = { '@id': `${BIOSCHEMAS}/FormalParameter/1.0-RELEASE` };
     return this.crate.add(id, 'FormalParameter', { name, conformsTo, ...fields });
   }
@@ -259,18 +263,18 @@ class RunWriter {
     if (given.kind === 'collection') crate.say('mentions', reference);
   }
 
-  private entity(given: InvocationInput, id: string, name: string): CrateEntityRef {
+  private entity(given: InvocationInput, id: string, name: string): RoCrateEntityRef {
     if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: toText(given.value) });
     return given.kind === 'dataset' ? this.dataset(given.id) : this.collection(given.id);
   }
 
   /** Returns a reference to a dataset's file, or to a placeholder entity if its content is not in the archive. */
-  private dataset(id: string): CrateEntityRef {
+  private dataset(id: string): RoCrateEntityRef {
     const name = this.view.get('dataset', id)?.name ?? id;
     return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
   }
 
-  private collection(id: string): CrateEntityRef {
+  private collection(id: string): RoCrateEntityRef {
     const { crate, view } = this;
     const record = view.get('collection', id);
     const reference = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });

@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
-import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
+import type { InvocationStepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { iterateJobProducedParts } from '../../data/collections/traversal.js';
@@ -110,7 +110,7 @@ function isDecidedByJob(view: AccountView, input: InvocationInput, isRead: boole
  * Returns the forked steps (replanned under new job ids after a change of home node) that were only partly submitted
  * when another home node, unaware of them, finished scheduling.
  */
-export function findUnfinishedForkedSteps({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
+export function findUnfinishedReplannedSteps({ view, record }: Pick<Invocation, 'view' | 'record'>): number[] {
   if (record.ended?.state !== 'scheduled') return [];
   return Object.entries(record.forks ?? {}).flatMap(([step, { jobs }]) =>
     jobs !== undefined && getStepJobsIfAllSubmitted({ view, record }, Number(step)) === undefined ? [Number(step)] : [],
@@ -145,7 +145,12 @@ export function rejectMismatchedLists(invocation: Invocation, step: number, conn
   }
 }
 
-export function buildStepProgressDraft(id: string, step: number, base: string, progress: StepProgress): DraftEntry {
+export function buildStepProgressDraft(
+  id: string,
+  step: number,
+  base: string,
+  progress: InvocationStepProgress,
+): DraftEntry {
   return base === id
     ? createDraftEntry('invocation.advanced', { id, steps: { [step]: progress } })
     : createDraftEntry('invocation.forked', { id, steps: { [step]: { ...progress, base } } });

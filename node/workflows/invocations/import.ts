@@ -3,10 +3,10 @@
  * invocation, so imported jobs and collections get those ids. Every invocation is imported as finished, so nothing is
  * run again. No side effects except allocating ids.
  */
-import { createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../protocol/account/entry.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import type { WorkflowRunAttributes } from '../../data/model-store/attributes.js';
+import type { ModelStoreWorkflowRun } from '../../data/model-store/attributes.js';
 import {
   buildItemImportDrafts,
   type ModelStoreImportTarget,
@@ -26,9 +26,9 @@ export interface StoredWorkflowVersionRef {
 
 interface Run {
   id: string;
-  attributes: WorkflowRunAttributes;
+  attributes: ModelStoreWorkflowRun;
   stored: Pick<StoredWorkflowVersionRef, 'workflow' | 'version'>;
-  steps: EntryPayload<'invocation.advanced'>['steps'];
+  steps: LogEntryPayload<'invocation.advanced'>['steps'];
   parent?: { invocation: string; step: number };
 }
 
@@ -152,7 +152,7 @@ function draftsOf(
 }
 
 /** Returns an imported invocation's final state. As in Galaxy, an unfinished one becomes cancelled. */
-function endOf(state: string | null | undefined): EntryPayload<'invocation.ended'>['state'] {
+function endOf(state: string | null | undefined): LogEntryPayload<'invocation.ended'>['state'] {
   if (state === 'scheduled' || state === 'completed') return 'scheduled';
   return state === 'failed' ? 'failed' : 'cancelled';
 }

@@ -3,7 +3,7 @@
  * the service that creates, reads, imports, reviews and cancels invocations.
  */
 
-import { createDraftEntry, type EntryPayload } from '../../../protocol/account/entries.js';
+import { createDraftEntry, type LogEntryPayload } from '../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -64,7 +64,7 @@ export class Invocations {
         isTidy,
         isTold,
         ...one
-      }): EntryPayload<'invocation.created'> => ({
+      }): LogEntryPayload<'invocation.created'> => ({
         ...one,
         id: ids.next(),
         createdAt: clock.now(),

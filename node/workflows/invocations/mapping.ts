@@ -1,29 +1,38 @@
 /**
- * Maps a step over the collections that are connected to it: one job, or one run of a subworkflow, for each element.
- * As in Galaxy, collections are matched by position, whether they feed a dataset, a value or the step's condition. Pure.
+ * Maps a step over the collections that are connected to it: one job, or one run of a subworkflow, for each element. As
+ * in Galaxy, collections are matched by position, whether they feed a dataset, a value or the step's condition. Pure.
  */
 
 import type { InvocationInput } from '../../../protocol/account/records.js';
-import { type ElementsAtDepth, getElementsAtDepth, JOBS_PER_REQUEST_MAX } from '../../toolbox/parameters/map-over.js';
-import type { MapOver, ToolCollection, ToolContext, ToolElement } from '../../toolbox/tool.js';
+import {
+  type CollectionElementsAtDepth,
+  getElementsAtDepth,
+  JOBS_PER_REQUEST_MAX,
+} from '../../toolbox/parameters/map-over.js';
+import type {
+  MapOverStructure,
+  ToolContext,
+  ToolInputCollection,
+  ToolInputCollectionElement,
+} from '../../toolbox/tool.js';
 import { invocationErrors } from './errors.js';
 import { getStepConnections, type Invocation } from './progress.js';
 import type { ConnectedInputs } from './step-readiness.js';
-import { getSubworkflowRunLevels } from './subcollections.js';
+import { getSubworkflowMapOverDepths } from './subcollections.js';
 
 /** An input of one job. It has an identifier if it is an element of a mapped collection. */
 export type MappedJobInput = InvocationInput & { identifier?: string };
 
-export interface MappedJobSlice {
+export interface MappedElementInputs {
   inputs: Map<string, MappedJobInput[]>;
   /** True if the condition of an enclosing subworkflow is false for this element. */
   isSkipped: boolean;
 }
 
-export interface StepMapping {
-  slices: MappedJobSlice[];
+export interface StepCollectionMapping {
+  slices: MappedElementInputs[];
   /** Shape of the output collections. Undefined if the step is not mapped over a collection, and so runs only once. */
-  mapOver?: MapOver;
+  mapOver?: MapOverStructure;
   /** The collection whose outer levels give the outputs their shape. */
   source?: { collection: string; levels: number };
   /**
@@ -39,8 +48,8 @@ export interface StepMapping {
  */
 export type MappedLevelCounter = (path: string, collectionType: string, runLevels: number) => number;
 
-interface Axis extends ElementsAtDepth {
-  collection: ToolCollection;
+interface Axis extends CollectionElementsAtDepth {
+  collection: ToolInputCollection;
   levels: number;
   runLevels: number;
 }
@@ -55,9 +64,9 @@ export function mapStepOverCollections(
   connected: ConnectedInputs,
   context: ToolContext,
   mappedLevels: MappedLevelCounter,
-): StepMapping {
+): StepCollectionMapping {
   const { runs, skipped = false } = invocation.record;
-  const runLevelsByStep = getSubworkflowRunLevels(invocation);
+  const runLevelsByStep = getSubworkflowMapOverDepths(invocation);
   const sources = getStepConnections(invocation.definition, step);
   // Galaxy takes the identifiers from the input whose name sorts first.
   const axes = [...connected.keys()].sort().flatMap((path) =>
@@ -81,8 +90,8 @@ export function mapStepOverCollections(
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
   const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
   const runNumbers = ofRuns && runs?.skipped?.includes(true) && !skipped ? match(main, ofRuns) : [];
-  const slices = main.places.map((_, number): MappedJobSlice => {
-    const inputs: MappedJobSlice['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
+  const slices = main.places.map((_, number): MappedElementInputs => {
+    const inputs: MappedElementInputs['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
     for (const { path, position, places, numbers } of matched) {
       const place = places[numbers[number] as number];
       if (place) inputs.get(path)?.splice(position, 1, inputOf(place.element));
@@ -98,7 +107,7 @@ export function mapStepOverCollections(
   return { slices, mapOver: { ...main.shape, over }, source, runLevels };
 }
 
-function axisOf(collection: ToolCollection, levels: number, runLevels: number): Axis {
+function axisOf(collection: ToolInputCollection, levels: number, runLevels: number): Axis {
   return { collection, levels, runLevels, ...getElementsAtDepth(collection, levels) };
 }
 
@@ -109,7 +118,7 @@ function axisOf(collection: ToolCollection, levels: number, runLevels: number): 
 function match(main: Axis, other: Axis): number[] {
   const isComparable = other.levels === main.levels || other.levels === other.runLevels;
   const outer = other.levels === main.levels ? main : getElementsAtDepth(main.collection, other.levels);
-  const positions = ({ places }: ElementsAtDepth) => places.map((place) => place.positions.join());
+  const positions = ({ places }: CollectionElementsAtDepth) => places.map((place) => place.positions.join());
   if (!isComparable || positions(outer).join(';') !== positions(other).join(';')) {
     const reason = `${describeCollection(other)} cannot be matched element by element with ${describeCollection(main)}`;
     throw invocationErrors('cannot-run', { reason });
@@ -122,7 +131,7 @@ function describeCollection({ collection, places, shape }: Axis): string {
   return `collection ${collection.hid} ("${collection.name.slice(0, 100)}", a ${shape.collectionType} with ${places.length} ${places.length === 1 ? 'element' : 'elements'})`;
 }
 
-function inputOf(element: ToolElement): MappedJobInput {
+function inputOf(element: ToolInputCollectionElement): MappedJobInput {
   const { identifier } = element;
   if ('dataset' in element) return { kind: 'dataset', id: element.dataset.record.id, identifier };
   return { kind: 'collection', id: element.id, identifier };

@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { StepProgress } from '../../../protocol/account/kinds/invocation.js';
+import type { InvocationStepProgress } from '../../../protocol/account/kinds/invocation.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getSubworkflowOutputs } from '../check.js';
@@ -44,7 +44,7 @@ export function deriveInvocationStepId(invocation: string, step: number): string
   return deriveEntityId(invocation, `step/${step}`);
 }
 
-export function getStepProgress(record: InvocationRecord, step: number): StepProgress | undefined {
+export function getStepProgress(record: InvocationRecord, step: number): InvocationStepProgress | undefined {
   return record.forks?.[step] ?? record.steps[step];
 }
 

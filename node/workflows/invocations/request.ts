@@ -22,7 +22,7 @@ export interface InvocationRequest {
   isNormalized?: boolean | undefined;
 }
 
-export interface RequestedRun {
+export interface RequestedWorkflowRun {
   /** Inputs by step index: a value, or a reference to a dataset or collection. */
   inputs: { [step: string]: JsonValue };
   parameters: { [step: string]: JsonObject };
@@ -37,7 +37,10 @@ const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
  * Validates an invocation request and expands it into one run for each batch value.
  * @throws `invocations/cannot-run`
  */
-export function expandInvocationRequest(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
+export function expandInvocationRequest(
+  definition: WorkflowDefinition,
+  request: InvocationRequest,
+): RequestedWorkflowRun[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
   enforceRegexBudget(

@@ -9,15 +9,15 @@ import {
   getJobRunRequirements,
   getRunRequirementKey,
   hasProvisionalDigest,
-  type ReferenceDataEntry,
+  type RequiredDataTableRow,
   type RunRequirement,
-  type StepRequirements,
+  type WorkflowStepRequirements,
 } from '../../../protocol/account/needs.js';
 import type { AccountView, InvocationRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { createToolContext, type ToolContextDeps } from '../../jobs/submit/tool-context.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import {
   dedupeTableRows,
   findMatchingTableRows,
@@ -34,15 +34,19 @@ import { resolveJobDatasets } from '../../toolbox/rendering/names.js';
 import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import { parseShedToolId } from '../../toolbox/tool-address.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
-import { flattenWorkflowSteps, type StepTool, type WorkflowDefinition } from '../definition.js';
+import { flattenWorkflowSteps, type WorkflowDefinition, type WorkflowStepToolRef } from '../definition.js';
 import { resolveStepTool } from '../step-model.js';
 import { type Invocation, resolveInvocation } from './progress.js';
-import { getRejectedTableEntries, type PinnedRequirements, type PinnedStepRequirements } from './step-requirements.js';
+import {
+  getRejectedTableEntries,
+  type PinnedStepRequirements,
+  type PinnedWorkflowRequirements,
+} from './step-requirements.js';
 import { getStepStatesBeforeRun } from './validate-steps.js';
 
-export interface WorkflowRequirementsDeps extends ToolContextDeps {
+export interface WorkflowRequirementPinnerDeps extends ToolContextDeps {
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>;
-  capabilities: ToolCapabilities;
+  capabilities: RunRequirementChecker;
   log: Pick<AccountLog, 'append'>;
   definition: (view: AccountView, version: string) => WorkflowDefinition;
   ids: { isOwn(id: string): boolean };
@@ -50,16 +54,16 @@ export interface WorkflowRequirementsDeps extends ToolContextDeps {
 
 type Run = Pick<InvocationRecord, 'inputs' | 'parameters' | 'history'>;
 
-export class WorkflowRequirements implements PinnedRequirements {
+export class WorkflowRequirementPinner implements PinnedWorkflowRequirements {
   private readonly positions = new WeakMap<WorkflowDefinition, number[]>();
 
-  constructor(private readonly deps: WorkflowRequirementsDeps) {}
+  constructor(private readonly deps: WorkflowRequirementPinnerDeps) {}
 
   /**
    * Returns the tools and reference data that the run would currently use on this node.
    * @throws `toolbox/reference-unreadable`
    */
-  async pin(view: AccountView, definition: WorkflowDefinition, run: Run): Promise<StepRequirements> {
+  async pin(view: AccountView, definition: WorkflowDefinition, run: Run): Promise<WorkflowStepRequirements> {
     const context = createToolContext(view, run.history, this.deps);
     const steps = getStepStatesBeforeRun(definition, run).map(({ step, stateFor }) => ({
       stateFor,
@@ -69,12 +73,12 @@ export class WorkflowRequirements implements PinnedRequirements {
     const fillsTables = steps.some(({ tool }) => tool?.dataManager);
     const data = Object.values(run.inputs).flatMap((input) => (input.kind === 'value' ? [] : [input]));
     let builds: string[] | undefined;
-    const found = new Map<string, StepRequirements[number]>();
+    const found = new Map<string, WorkflowStepRequirements[number]>();
     const slices = new EventLoopYielder('pinning the tools and reference data of a workflow');
     for (const [position, { tool, stateFor }] of steps.entries()) {
       if (tool === undefined) continue;
       if (slices.isDue()) await slices.pause();
-      let references: ReferenceDataEntry[] = [];
+      let references: RequiredDataTableRow[] = [];
       if (!fillsTables && usesDataTables(tool)) {
         builds ??= [
           ...new Set(resolveJobDatasets({ state: {}, inputs: { data } }, context).map(getEffectiveGenomeBuild)),
@@ -91,7 +95,7 @@ export class WorkflowRequirements implements PinnedRequirements {
         entry.steps.push(position);
       }
     }
-    const identified = [...found.values()].map(async ({ need, steps }): Promise<StepRequirements> => {
+    const identified = [...found.values()].map(async ({ need, steps }): Promise<WorkflowStepRequirements> => {
       if (need.kind === 'tool') return [{ need, steps }];
       return (await this.deps.capabilities.references.pin([need])).map((line) => ({
         need: { ...need, ...line },
@@ -108,7 +112,7 @@ export class WorkflowRequirements implements PinnedRequirements {
   async complete({ view, record, definition }: Invocation, signal: AbortSignal): Promise<void> {
     const { log, ids, capabilities } = this.deps;
     if (record.parent || record.ended || !ids.isOwn(record.id)) return;
-    const write = (needs: StepRequirements) =>
+    const write = (needs: WorkflowStepRequirements) =>
       log.append(view.account, () => [createDraftEntry('invocation.pinned', { id: record.id, needs })]);
     const before = record.needs ?? (await this.pin(view, definition, record));
     if (record.needs === undefined) await write(before);
@@ -148,7 +152,7 @@ export class WorkflowRequirements implements PinnedRequirements {
     return { tool: isUncertain ? undefined : tool, need, references, hasMoved };
   }
 
-  referencesOf(invocation: Invocation): ReferenceDataEntry[] {
+  referencesOf(invocation: Invocation): RequiredDataTableRow[] {
     return getInvocationRequirements(this.locate(invocation, 0).root).filter((need) => need.kind === 'reference');
   }
 
@@ -166,7 +170,7 @@ export class WorkflowRequirements implements PinnedRequirements {
     );
   }
 
-  private installed(view: AccountView, tool: StepTool) {
+  private installed(view: AccountView, tool: WorkflowStepToolRef) {
     const { toolbox } = this.deps;
     return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => loadAccountUserTool(toolbox, view, uuid) });
   }
@@ -193,7 +197,7 @@ export class WorkflowRequirements implements PinnedRequirements {
     given: JsonObject,
     builds: readonly string[],
     context: ToolContext,
-  ): ReferenceDataEntry[] {
+  ): RequiredDataTableRow[] {
     const { toolbox, tables } = this.deps;
     const { jobs, errors } = toolbox.expand(tool, given, context, { isWorkflowStep: true, keepsInvalid: true });
     const state = jobs[0]?.state ?? given;

@@ -17,18 +17,18 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import type { JobService } from '../../jobs/job.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { planIntermediateCleanup } from './cleanup.js';
 import { buildCompletionNotification } from './end-notice.js';
-import { findUnfinishedForkedSteps } from './forks.js';
+import { findUnfinishedReplannedSteps } from './forks.js';
 import { getUnfinishedInvocationJobs, type Invocation, type InvocationMessage, resolveInvocation } from './progress.js';
 import { findMissingWorkflowOutputs, getStepReadiness } from './step-readiness.js';
 import {
   buildWaitingNotification,
   getPlanningRequirements,
   MissingRequirementError,
-  type PinnedRequirements,
+  type PinnedWorkflowRequirements,
 } from './step-requirements.js';
 import type { StepRunner } from './step-run.js';
 import { StepFailure } from './when.js';
@@ -37,8 +37,8 @@ export interface InvocationSchedulerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
   steps: StepRunner;
-  needs?: PinnedRequirements;
-  capabilities?: Pick<ToolCapabilities, 'firstLack' | 'watch'>;
+  needs?: PinnedWorkflowRequirements;
+  capabilities?: Pick<RunRequirementChecker, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
   /** Returns the definition of a workflow version. Throws if it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
@@ -121,7 +121,7 @@ export class InvocationScheduler implements LifecycleService {
       const { id, ended } = record;
       // A cancelled invocation may still have jobs that need to be cancelled.
       const isCancelling = isBusy && ended?.state === 'cancelled';
-      if (isInvocationInProgress(record) || isCancelling || findUnfinishedForkedSteps({ view, record }).length > 0)
+      if (isInvocationInProgress(record) || isCancelling || findUnfinishedReplannedSteps({ view, record }).length > 0)
         this.look(account, id);
     }
   }
@@ -367,7 +367,7 @@ export class InvocationScheduler implements LifecycleService {
   private async finalize(one: ActiveInvocation, invocation: Invocation, signal: AbortSignal): Promise<boolean> {
     if (invocation.record.ended?.state === 'cancelled') await this.cancelJobs(invocation);
     const isDeleted = invocation.view.get('history', invocation.record.history)?.deleted;
-    for (const step of isDeleted ? [] : findUnfinishedForkedSteps(invocation)) {
+    for (const step of isDeleted ? [] : findUnfinishedReplannedSteps(invocation)) {
       if (one.done.has(step)) continue;
       one.lacks.get(step)?.unwatch();
       one.lacks.delete(step);

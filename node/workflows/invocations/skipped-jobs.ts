@@ -1,10 +1,12 @@
 /** The outcome of the jobs of a skipped workflow step. */
-import { createSkippedContent, JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
+import { createSkippedOutputContent, JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import type { JobSubmission } from '../../jobs/job.js';
 
-/** Marks a job submission as skipped, with null outputs. `blob` is the id of the blob that contains `JSON_NULL_TEXT`. */
+/**
+ * Marks a job submission as skipped, with null outputs. `blob` is the id of the blob that contains `JSON_NULL_TEXT`.
+ */
 export function markSubmissionSkipped(submission: JobSubmission, blob: string): JobSubmission {
-  const content = createSkippedContent(blob);
+  const content = createSkippedOutputContent(blob);
   return {
     ...submission,
     outputs: submission.outputs.map((output) => ({ ...output, extension: JSON_VALUE_DATATYPE, hidden: true })),

@@ -14,13 +14,13 @@ import { isObject, parseDataReferences } from '../../toolbox/parameters/data-ref
 import { createParameterFinder, formatParameterName, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { countMapOverLevels } from '../../toolbox/parameters/map-over.js';
 import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
-import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
-import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
+import type { ExpandedJobParameters, JobOutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
 import { migrateRequestedParams } from '../former-steps.js';
-import { isControlInput } from '../step-parameters.js';
+import { isConditionOrOrderingInput } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import { type MappedJobInput, type MappedJobSlice, mapStepOverCollections } from './mapping.js';
+import { type MappedElementInputs, type MappedJobInput, mapStepOverCollections } from './mapping.js';
 import { type Invocation, resolveInputStepValue } from './progress.js';
 import type { ConnectedInputs } from './step-readiness.js';
 import { buildStateWithoutData, buildStepToolState, deleteToolStateValue, isDataParameter } from './step-state.js';
@@ -30,7 +30,7 @@ import { evaluateStepCondition } from './when.js';
 
 export interface StepPlanDeps {
   toolbox: Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
-  isolate: Isolate;
+  isolate: JavaScriptIsolate;
   context: ToolContext;
   values: DatasetValueReader;
   /**
@@ -41,7 +41,7 @@ export interface StepPlanDeps {
 }
 
 export interface PlannedStepJob {
-  job: ExpandedJob;
+  job: ExpandedJobParameters;
   isSkipped: boolean;
   /**
    * Whether the job's parameters are valid. Only a skipped job may be invalid, as a missing input is a common reason to
@@ -131,7 +131,7 @@ export class StepPlanner {
     return { ...plan, jobs, runLevels };
   }
 
-  private async jobOf(slice: MappedJobSlice): Promise<PlannedStepJob> {
+  private async jobOf(slice: MappedElementInputs): Promise<PlannedStepJob> {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
@@ -165,7 +165,8 @@ export class StepPlanner {
       // Tolerate an extra input on a step with a `when` condition. New requests are rejected if the condition does not
       // read it, but runs accepted by 0.2.0 must not fail.
       if (step.when !== undefined && !path.includes('|')) continue;
-      if (finder(path).length === 0 && !isControlInput(step, path)) errors[path] = 'The tool has no such parameter.';
+      if (finder(path).length === 0 && !isConditionOrOrderingInput(step, path))
+        errors[path] = 'The tool has no such parameter.';
     }
     let { isSkipped } = slice;
     if (!isSkipped && step.when !== undefined) {
@@ -214,7 +215,7 @@ export class StepPlanner {
    * Replaces each dataset connected to a non-data parameter with its value. Recursive, because a value can select a
    * case with more such parameters.
    */
-  private async withValues(connected: MappedJobSlice['inputs']): Promise<MappedJobSlice['inputs']> {
+  private async withValues(connected: MappedElementInputs['inputs']): Promise<MappedElementInputs['inputs']> {
     const finder = this.finder(connected);
     const unread = [...connected].filter(
       ([path, all]) =>
@@ -239,7 +240,7 @@ export class StepPlanner {
     const running = jobs.find(({ isSkipped }) => !isSkipped);
     return (tool, job, context) => {
       if (!skipped.has(job.state)) return toolbox.outputPlan(tool, job, context);
-      let own: OutputPlan;
+      let own: JobOutputPlan;
       try {
         own = toolbox.outputPlan(tool, job, context);
       } catch (error) {
@@ -258,7 +259,7 @@ export class StepPlanner {
     };
   }
 
-  private invalidParameters(errors: Record<string, string>, slice?: MappedJobSlice): Error {
+  private invalidParameters(errors: Record<string, string>, slice?: MappedElementInputs): Error {
     const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
     const reasons = Object.entries(errors).map(([path, reason]) => {
       const [parameter] = createParameterFinder(this.tool.inputs, this.step.state)(path);
@@ -269,8 +270,8 @@ export class StepPlanner {
   }
 }
 
-function declaredOutputs(tool: Tool): OutputPlan {
-  const plan: OutputPlan = { outputs: [], collections: [] };
+function declaredOutputs(tool: Tool): JobOutputPlan {
+  const plan: JobOutputPlan = { outputs: [], collections: [] };
   for (const { name, kind, label, hidden, collectionType = 'list' } of tool.outputs) {
     const common = { name, label: label?.includes('$') === false ? label : tool.name, hidden, extension: 'data' };
     if (kind === 'collection')

@@ -7,14 +7,14 @@ import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js'
 import {
   describeRunRequirement,
   getRunRequirementKey,
-  type ReferenceDataEntry,
+  type RequiredDataTableRow,
   type RunRequirement,
 } from '../../../protocol/account/needs.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 import { getNotificationPreferences, NOTIFICATION_LIFETIME_MS } from '../../accounts/notifications/notifications.js';
-import { findDataTable, groupRowsByKey, type TableSource } from '../../toolbox/data-tables/line-files.js';
+import { type DataTableLookup, findDataTable, groupRowsByKey } from '../../toolbox/data-tables/line-files.js';
 import { getRowsForSelectValue } from '../../toolbox/data-tables/used-lines.js';
-import type { LoadedParameter } from '../../toolbox/loaded.js';
+import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { Tool } from '../../toolbox/tool.js';
 import type { Invocation } from './progress.js';
@@ -24,20 +24,20 @@ export interface PinnedStepRequirements {
   /** The step's pinned tool; undefined if it is not installed on this node. */
   tool: Tool | undefined;
   need: RunRequirement;
-  references: ReferenceDataEntry[];
+  references: RequiredDataTableRow[];
   /**
    * Whether another node accepted the invocation, so a data table entry missing on this node may have existed there.
    */
   hasMoved: boolean;
 }
 
-export interface PinnedRequirements {
+export interface PinnedWorkflowRequirements {
   ofStep(invocation: Invocation, step: number): PinnedStepRequirements;
   /**
    * Returns the pinned data table entries of all steps. A key has the same content throughout the workflow, even if a
    * step computes the key.
    */
-  referencesOf(invocation: Invocation): ReferenceDataEntry[];
+  referencesOf(invocation: Invocation): RequiredDataTableRow[];
   /** Whether this node's tools are known to be those that the workflow was invoked with. */
   hasSameTools(invocation: Invocation): boolean;
   complete(invocation: Invocation, signal: AbortSignal): Promise<void>;
@@ -53,10 +53,10 @@ export class MissingRequirementError extends Error {
 }
 
 /**
- * Throws `MissingRequirementError` for the first reference whose key is not in its data table. Contents are compared when the jobs
- * run.
+ * Throws `MissingRequirementError` for the first reference whose key is not in its data table. Contents are compared
+ * when the jobs run.
  */
-export function requireDataTableEntries(tables: TableSource, lines: readonly ReferenceDataEntry[]): void {
+export function requireDataTableEntries(tables: DataTableLookup, lines: readonly RequiredDataTableRow[]): void {
   for (const { table: name, key } of lines) {
     const table = findDataTable(tables, name);
     if (!table || !groupRowsByKey(table).has(key))
@@ -85,14 +85,14 @@ export function getRejectedTableEntries(
   tool: Tool,
   state: JsonObject,
   errors: Record<string, string>,
-  tables: TableSource,
-): ReferenceDataEntry[] {
+  tables: DataTableLookup,
+): RequiredDataTableRow[] {
   return Object.keys(errors).flatMap((path) =>
     createParameterFinder(
       tool.inputs,
       state,
     )(path).flatMap((parameter) =>
-      getRowsForSelectValue(parameter as LoadedParameter, readToolStateValue(state, path) ?? null, tables),
+      getRowsForSelectValue(parameter as LoadedToolParameter, readToolStateValue(state, path) ?? null, tables),
     ),
   );
 }

@@ -15,17 +15,22 @@ import { applyJobCache } from '../../jobs/submit/job-cache.js';
 import { pinReferenceData } from '../../jobs/submit/references.js';
 import { dropExistingItemDrafts } from '../../jobs/submit/submission.js';
 import { createToolContext } from '../../jobs/submit/tool-context.js';
-import type { ToolCapabilities } from '../../toolbox/capabilities.js';
+import type { RunRequirementChecker } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import { getSelectedTableRows, getTableRowId, restrictTablesToRows } from '../../toolbox/data-tables/used-lines.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder, type ParameterFinder } from '../../toolbox/parameters/finder.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
-import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
+import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { loadAccountUserTool } from '../../toolbox/user-tool/user-tools.js';
 import { isInputStepType } from '../check.js';
-import { ORDER_ONLY_CONNECTION, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import {
+  ORDER_ONLY_CONNECTION,
+  type WorkflowDefinition,
+  type WorkflowStep,
+  type WorkflowStepToolRef,
+} from '../definition.js';
 import { resolveStepTool } from '../step-model.js';
 import { applyPostJobActions, getPostJobActions } from './actions.js';
 import { buildEmptyOutputDrafts } from './empty-run.js';
@@ -48,8 +53,8 @@ import { type ConnectedInputs, createOutputNotFoundMessage, nestMessageUnderStep
 import {
   getRejectedTableEntries,
   MissingRequirementError,
-  type PinnedRequirements,
   type PinnedStepRequirements,
+  type PinnedWorkflowRequirements,
   requireDataTableEntries,
 } from './step-requirements.js';
 import { buildStateWithoutData, isDataParameter } from './step-state.js';
@@ -65,15 +70,15 @@ export interface StepRunnerDeps {
   /**
    * Pinned tools and reference data. Without this and `capabilities`, a step uses the installed tool version, or fails.
    */
-  needs?: PinnedRequirements;
-  capabilities?: ToolCapabilities;
+  needs?: PinnedWorkflowRequirements;
+  capabilities?: RunRequirementChecker;
   /**
    * Whether all member nodes support forked steps, to which a later home node gives its own job ids. If absent, steps
    * are never forked.
    */
   isUpgraded?: () => boolean;
   /** JavaScript sandbox for evaluating `when` conditions. */
-  isolate: Isolate;
+  isolate: JavaScriptIsolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal, onComing?: undefined, size?: number) => Promise<void>;
   tables: Pick<DataTables, 'table'>;
   clock: Pick<Clock, 'now'>;
@@ -85,7 +90,7 @@ export interface StepRunnerDeps {
 export function findStepTool(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser'>,
   view: AccountView,
-  tool: StepTool,
+  tool: WorkflowStepToolRef,
 ): Tool | undefined {
   return resolveStepTool({ tool }, { toolbox, ownTool: (uuid) => loadAccountUserTool(toolbox, view, uuid) }).tool;
 }

@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject, parseJson, serializeDataReference } from '../../toolbox/parameters/data-reference.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
-import { isPlaceholder } from '../step-parameters.js';
+import { isConnectedOrRuntimeValue } from '../step-parameters.js';
 import type { MappedJobInput } from './mapping.js';
 import { OMITTED_INPUT } from './progress.js';
 import type { SubcollectionTypeLookup } from './subcollections.js';
@@ -48,7 +48,7 @@ export function buildStepToolState(
       path,
       references.length > 0
         ? { values: references }
-        : isPlaceholder(requested[path])
+        : isConnectedOrRuntimeValue(requested[path])
           ? null
           : (requested[path] ?? null),
     );
@@ -87,7 +87,7 @@ export function buildStateWithoutData(
 function withoutPlaceholders(value: JsonValue): JsonValue {
   if (Array.isArray(value)) return value.map(withoutPlaceholders);
   if (!isObject(value)) return value;
-  const retained = Object.entries(value).filter(([, one]) => !isPlaceholder(one));
+  const retained = Object.entries(value).filter(([, one]) => !isConnectedOrRuntimeValue(one));
   return Object.fromEntries(retained.map(([name, one]) => [name, withoutPlaceholders(one)]));
 }
 

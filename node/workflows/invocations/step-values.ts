@@ -9,10 +9,10 @@ import { hasIntactBlob } from '../../../protocol/blobs/integrity.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { getEffectiveExtension } from '../../toolbox/dataset-attributes.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
-import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
+import type { ToolContext, ToolInputCollectionElement } from '../../toolbox/tool.js';
 import { containsWholeWord } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import type { MappedJobInput, MappedJobSlice } from './mapping.js';
+import type { MappedElementInputs, MappedJobInput } from './mapping.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
@@ -30,7 +30,7 @@ export class DatasetValueReader {
   ) {}
 
   /** Registers the datasets that each connection maps over, so that fetching one of them prefetches the others. */
-  expect(slices: readonly MappedJobSlice[]): void {
+  expect(slices: readonly MappedElementInputs[]): void {
     for (const path of slices[0]?.inputs.keys() ?? []) {
       const given = slices.flatMap(({ inputs }) => inputs.get(path) ?? []);
       this.group(given.flatMap((one) => (one.kind === 'dataset' ? [one.id] : [])));
@@ -137,7 +137,7 @@ export class DatasetValueReader {
     const collection = this.context.collection(id);
     if (collection === undefined) return null;
     const entries: [string, JsonValue][] = [];
-    const elements = (collection.tree ?? collection.elements) as ToolElement[];
+    const elements = (collection.tree ?? collection.elements) as ToolInputCollectionElement[];
     this.group(elements.flatMap((one) => ('dataset' in one ? [one.dataset.record.id] : [])));
     for (const one of elements) {
       const value = 'dataset' in one ? this.file(one.dataset.record.id, one.identifier) : this.collection(one.id);

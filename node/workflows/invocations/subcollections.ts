@@ -41,7 +41,7 @@ export function getSubcollectionTypePerJob(
 /**
  * Returns, for each step, how many outer collection levels of its outputs separate the runs of a mapped subworkflow.
  */
-export function getSubworkflowRunLevels({ view, record, definition }: Invocation): number[] {
+export function getSubworkflowMapOverDepths({ view, record, definition }: Invocation): number[] {
   if (record.parent === undefined) return [];
   const levels: number[] = [];
   for (const [index, step] of definition.steps.entries()) {

@@ -5,7 +5,7 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
-import type { LoadedParameter } from '../../toolbox/loaded.js';
+import type { LoadedToolParameter } from '../../toolbox/loaded.js';
 import { createParameterFinder } from '../../toolbox/parameters/finder.js';
 import { createRequestStepBudget } from '../../toolbox/parameters/scope.js';
 import { buildToolInstallHint } from '../../toolbox/shed/names.js';
@@ -19,10 +19,10 @@ import {
   findUnmatchedConnections,
   findUnmatchedValues,
   getConditionInputName,
-  isControlInput,
+  isConditionOrOrderingInput,
   isEmptyValue,
 } from '../step-parameters.js';
-import { isBundledProgramWrapper } from '../substitute-tools.js';
+import { isBundledWrapperOfExternalTool } from '../substitute-tools.js';
 import { getPostJobActions, POST_JOB_ACTION_TYPES } from './actions.js';
 import { invocationErrors } from './errors.js';
 import { getStepConnections, OMITTED_INPUT, resolveInputStepValue } from './progress.js';
@@ -155,7 +155,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   if (definition === undefined) return [];
   const requested = outer.parameters[index] ?? {};
   const lost = connections.filter(({ input, inner }, position) => {
-    if (inner === undefined) return !isControlInput(step, input);
+    if (inner === undefined) return !isConditionOrOrderingInput(step, input);
     return (
       !isInputStepType(definition.steps[inner]?.type ?? 'tool') ||
       connections.findIndex((one) => one.inner === inner) < position
@@ -173,7 +173,9 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   return [
     ...listed(
       'has a default value for the unknown input',
-      getStepDefaults(step).flatMap(([name]) => (named.has(name) || isControlInput(step, name) ? [] : [name])),
+      getStepDefaults(step).flatMap(([name]) =>
+        named.has(name) || isConditionOrOrderingInput(step, name) ? [] : [name],
+      ),
     ),
     ...listed(
       'is a subworkflow, and needs a connection or a default instead of a stored value for',
@@ -207,7 +209,7 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const wanted = step.tool?.version || parseShedToolId(step.tool?.id ?? '')?.version || tool.version;
   // Like Galaxy, ignore unmatched values as leftovers of earlier tool versions, but only if the requested tool is
   // installed. With a substitute version or wrapper, they could be real settings.
-  const ignoresLeftovers = (wanted === tool.version && !isBundledProgramWrapper(tool)) || check.isCorrected;
+  const ignoresLeftovers = (wanted === tool.version && !isBundledWrapperOfExternalTool(tool)) || check.isCorrected;
   const stored = createParameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = getPostJobActions(step, requested);
   const lacksOutput = (name: string) => name !== '' && !tool.outputs.some((output) => output.name === name);
@@ -225,7 +227,9 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
     ...listed(
       'has default data for the unknown data parameter',
       getStepDefaults(step).flatMap(([path, value]) =>
-        isDataDefault(value) && !finder(path).some(isDataParameter) && !isControlInput(step, path) ? [path] : [],
+        isDataDefault(value) && !finder(path).some(isDataParameter) && !isConditionOrOrderingInput(step, path)
+          ? [path]
+          : [],
       ),
     ),
     ...listed('has a connection to the unknown parameter', findUnmatchedConnections(step, finder)),
@@ -289,7 +293,7 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
 }
 
 function dependsOnData(parameter: ToolParameter, { fillsTables }: Check): boolean {
-  const { dynamic } = parameter as LoadedParameter;
+  const { dynamic } = parameter as LoadedToolParameter;
   if (dynamic === undefined) return parameter.type === 'data_column' || parameter.type === 'group_tag';
   return fillsTables || dynamic.source.kind !== 'table' || dynamic.filters.some(({ depends }) => depends !== undefined);
 }

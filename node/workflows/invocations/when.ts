@@ -1,7 +1,7 @@
 /** Evaluates a step's `when` expression against its inputs, to decide whether the step runs. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
+import type { JavaScriptIsolate } from '../../toolbox/user-tool/evaluation.js';
 import { getConditionInputName } from '../step-parameters.js';
 import type { InvocationMessage } from './progress.js';
 
@@ -17,7 +17,7 @@ export class StepFailure extends Error {
  * @throws `StepFailure` if the expression is invalid or its result is not a boolean
  */
 export async function evaluateStepCondition(
-  isolate: Isolate,
+  isolate: JavaScriptIsolate,
   expression: string,
   inputs: JsonObject,
   step: number,
@@ -40,7 +40,12 @@ function plainInput(expression: string, inputs: JsonObject): JsonValue | undefin
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 
-async function evaluateInIsolate(isolate: Isolate, text: string, inputs: JsonObject, step: number): Promise<JsonValue> {
+async function evaluateInIsolate(
+  isolate: JavaScriptIsolate,
+  text: string,
+  inputs: JsonObject,
+  step: number,
+): Promise<JsonValue> {
   const failed = (details: string) =>
     new StepFailure({ reason: 'expression_evaluation_failed', workflow_step_id: step, details });
   const [, call, body] = /^\s*\$(?:\(([\s\S]*)\)|\{([\s\S]*)\})\s*$/.exec(text) ?? [];

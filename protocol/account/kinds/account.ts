@@ -8,7 +8,7 @@ import {
   anyJsonSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   roleIdsSchema,
@@ -41,21 +41,21 @@ export function isAnonymousAccount({ email }: Pick<AccountRecord, 'email'>): boo
 export const accountKind = defineRecordKind<AccountRecord, AccountCreated>()({
   defaults: { preferences: {}, purged: false },
   entries: {
-    'account.created': defineEntry({
+    'account.created': defineLogEntryType({
       said: 'creates an account with an e-mail address, username and password hash',
       schema: accountCreated,
       patches: (payload) => [createUpsertPatch('account', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'account.purged': defineEntry({
+    'account.purged': defineLogEntryType({
       said: 'permanently purges the account and all its data',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'account', id, once: ['purged'] }],
       thing: 'settings',
       blobs: 'none',
     }),
-    'account.updated': defineEntry({
+    'account.updated': defineLogEntryType({
       said: 'updates account details, preferences or the current history, or invalidates older sessions',
       schema: z.object({
         id: entityId,
@@ -103,14 +103,14 @@ export interface ApiKeyRecord extends BaseRecord, KeyCreated {
 export const apiKeyKind = defineRecordKind<ApiKeyRecord, KeyCreated>()({
   defaults: { revoked: false },
   entries: {
-    'key.created': defineEntry({
+    'key.created': defineLogEntryType({
       said: 'creates an API key, stored as a hash and in encrypted form',
       schema: keyCreated,
       patches: (payload) => [createUpsertPatch('key', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'key.revoked': defineEntry({
+    'key.revoked': defineLogEntryType({
       said: 'revokes an API key',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'key', id, once: ['revoked'] }],
@@ -123,14 +123,14 @@ export const apiKeyKind = defineRecordKind<ApiKeyRecord, KeyCreated>()({
 const sessionRevoked = z.object({ id: entityId, expiresAt: timestampSchema });
 type SessionRevoked = Omit<z.output<typeof sessionRevoked>, 'id'>;
 
-export interface SessionRecord extends BaseRecord, SessionRevoked {
+export interface RevokedSessionRecord extends BaseRecord, SessionRevoked {
   revoked: boolean;
 }
 
-export const sessionKind = defineRecordKind<SessionRecord, SessionRevoked>()({
+export const revokedSessionKind = defineRecordKind<RevokedSessionRecord, SessionRevoked>()({
   defaults: { revoked: false },
   entries: {
-    'session.revoked': defineEntry({
+    'session.revoked': defineLogEntryType({
       said: 'revokes a session before it expires',
       schema: sessionRevoked,
       patches: (payload) => [{ ...createUpsertPatch('session', payload, { creates: true }), once: ['revoked'] }],

@@ -1,15 +1,15 @@
 /** Log entries and records for dataset collections: lists, pairs and nested collections. */
 import { z } from 'zod';
 import {
-  type AttemptRank,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
+  type JobAttemptRank,
   jsonObject,
-  listPartFields,
   recordNameSchema,
+  splitListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
@@ -80,7 +80,7 @@ export interface CollectionRecord extends BaseRecord, Created {
   /**
    * The (epoch, attempt) of the job run that supplied the collection's elements. If runs conflict, the highest wins.
    */
-  elementsRank?: AttemptRank;
+  elementsRank?: JobAttemptRank;
   /** The rows that have arrived in `collection.rows` entries. Readers find them in `sheet`. */
   rows?: z.output<typeof sheetRow>[];
 }
@@ -93,7 +93,7 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
     return { sheet: { ...sheet, rows: Object.fromEntries(rows.map((row) => [row.identifier, row.values])) } };
   },
   entries: {
-    'collection.created': defineEntry({
+    'collection.created': defineLogEntryType({
       said: 'creates a list, pair or nested collection; `parent` is set if it is an element of another collection',
       schema: created,
       patches: (payload) => [createUpsertPatch('collection', payload, { creates: true })],
@@ -101,25 +101,25 @@ export const collectionKind = defineRecordKind<CollectionRecord, Created>()({
       blobs: 'none',
     }),
     /** Appends elements that were discovered after a run or did not fit in the creation entry. */
-    'collection.elements': defineEntry({
+    'collection.elements': defineLogEntryType({
       said: 'adds a batch of collection elements that were discovered after a run or did not fit in one entry',
-      schema: z.object({ id: entityId, ...listPartFields, elements: z.array(collectionElement).max(1000) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, elements: z.array(collectionElement).max(1000) }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
       ],
       thing: 'collection',
       blobs: 'none',
     }),
-    'collection.rows': defineEntry({
+    'collection.rows': defineLogEntryType({
       said: 'adds a batch of rows to a sample sheet that is too large for `collection.created`',
-      schema: z.object({ id: entityId, part: listPartFields.part, rows: z.array(sheetRow).max(1000) }),
+      schema: z.object({ id: entityId, part: splitListPartFields.part, rows: z.array(sheetRow).max(1000) }),
       patches: ({ id, part, rows }) => [
         { kind: 'collection', id, best: { [`rows.${part}`]: { rank: [0, 0], value: rows } } },
       ],
       thing: 'collection',
       blobs: 'none',
     }),
-    'collection.updated': defineEntry({
+    'collection.updated': defineLogEntryType({
       said: 'updates the name, tags or flags of a collection',
       schema: z.object({
         id: entityId,

@@ -11,18 +11,18 @@ import {
 } from '../content.js';
 import type { JsonObject } from '../entry.js';
 import {
-  type AttemptRank,
   annotationSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
+  type JobAttemptRank,
   jobAttemptSchema,
   jsonObject,
-  listPartFields,
   recordNameSchema,
   roleIdsSchema,
+  splitListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
@@ -84,7 +84,7 @@ export interface DatasetRecord extends BaseRecord, Created {
   hashes?: JsonObject;
   /** Files that did not fit in `content`. They come from the run `moreFilesRank`, which may have been superseded. */
   moreFiles?: ContentFile[];
-  moreFilesRank?: AttemptRank;
+  moreFilesRank?: JobAttemptRank;
 }
 
 /**
@@ -109,13 +109,13 @@ export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
     return [...(content?.files ?? []), ...moreFiles, ...(made?.files ?? [])];
   },
   entries: {
-    'dataset.created': defineEntry({
+    'dataset.created': defineLogEntryType({
       said: 'creates a dataset in a history; includes the content for a copy or a discovered dataset',
       schema: created,
       patches: (payload) => {
         const { made, content } = payload;
         if (made === undefined) return [createUpsertPatch('dataset', payload, { creates: true })];
-        const rank: AttemptRank = [made.epoch, made.attempt];
+        const rank: JobAttemptRank = [made.epoch, made.attempt];
         const best = {
           made: { rank, value: made },
           ...(content ? { content: { rank, value: content as JsonObject } } : {}),
@@ -125,7 +125,7 @@ export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
       thing: 'dataset',
       blobs: ({ content }) => getFileBlobs(content?.files),
     }),
-    'dataset.updated': defineEntry({
+    'dataset.updated': defineLogEntryType({
       said: 'updates the name, datatype, genome build, metadata, flags or preview of a dataset',
       schema: z.object({
         id: entityId,
@@ -148,23 +148,23 @@ export const datasetKind = defineRecordKind<DatasetRecord, Created>()({
       blobs: 'none',
     }),
     /** Adds content files that did not fit in the entry that set the dataset's content. */
-    'dataset.files': defineEntry({
+    'dataset.files': defineLogEntryType({
       said: 'adds a batch of files to the content of a dataset',
-      schema: z.object({ id: entityId, ...listPartFields, files: z.array(contentFileSchema).max(1000) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, files: z.array(contentFileSchema).max(1000) }),
       patches: ({ id, part, epoch, attempt, files }) => [
         { kind: 'dataset', id, best: { [`moreFiles.${part}`]: { rank: [epoch, attempt], value: files } } },
       ],
       thing: 'dataset',
       blobs: ({ files }) => getFileBlobs(files),
     }),
-    'dataset.hashed': defineEntry({
+    'dataset.hashed': defineLogEntryType({
       said: 'records checksums of the files of a dataset, by hash function and blob',
       schema: z.object({ id: entityId, hashes: z.record(z.string().max(140), z.string().max(128)) }),
       patches: ({ id, hashes }) => [{ kind: 'dataset', id, keys: { hashes } }],
       thing: 'dataset',
       blobs: 'none',
     }),
-    'dataset.purged': defineEntry({
+    'dataset.purged': defineLogEntryType({
       said: 'permanently purges a dataset',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'dataset', id, once: ['purged'] }],

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   recordNameSchema,
@@ -31,14 +31,14 @@ export const genomeBuildKind = defineRecordKind<GenomeBuildRecord, Created>()({
   defaults: { deleted: false },
   needs: ({ deleted, lengths }) => (deleted || lengths === undefined ? [] : [lengths]),
   entries: {
-    'genome_build.created': defineEntry({
+    'genome_build.created': defineLogEntryType({
       said: 'creates a custom genome build with its chromosome lengths',
       schema: created,
       patches: (payload) => [createUpsertPatch('genomeBuild', payload, { creates: true })],
       thing: 'settings',
       blobs: ({ lengths }) => [lengths],
     }),
-    'genome_build.deleted': defineEntry({
+    'genome_build.deleted': defineLogEntryType({
       said: 'deletes a custom genome build',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'genomeBuild', id, once: ['deleted'] }],

@@ -4,7 +4,7 @@ import {
   annotationSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   recordNameSchema,
@@ -40,14 +40,14 @@ export const historyKind = defineRecordKind<HistoryRecord, Created>()({
   isShareable: true,
   listedFor: getSharingAudience,
   entries: {
-    'history.created': defineEntry({
+    'history.created': defineLogEntryType({
       said: 'creates a history',
       schema: created,
       patches: (payload) => [createUpsertPatch('history', payload, { creates: true })],
       thing: 'history',
       blobs: 'none',
     }),
-    'history.updated': defineEntry({
+    'history.updated': defineLogEntryType({
       said: 'updates the name, tags, annotation or flags of a history',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [createUpsertPatch('history', payload)],
@@ -55,14 +55,14 @@ export const historyKind = defineRecordKind<HistoryRecord, Created>()({
       blobs: 'none',
     }),
     'history.shared': defineSharingEntry('history', 'history'),
-    'history.purged': defineEntry({
+    'history.purged': defineLogEntryType({
       said: 'permanently purges a history',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'history', id, once: ['purged'] }],
       thing: 'history',
       blobs: 'none',
     }),
-    'item.hid': defineEntry({
+    'item.hid': defineLogEntryType({
       said: 'sets the final number of a history item, as assigned by the home node',
       schema: z.object({ kind: z.enum(['dataset', 'collection']), id: entityId, hid: z.number().int().positive() }),
       // Use a separate field, so that a late creation entry cannot overwrite the number that the home node assigned.

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   timestampSchema,
@@ -21,21 +21,21 @@ const linked = z.object({
 });
 type Linked = Omit<z.output<typeof linked>, 'id'>;
 
-export interface IdentityRecord extends BaseRecord, Linked {
+export interface OpenIdIdentityRecord extends BaseRecord, Linked {
   revoked: boolean;
 }
 
-export const identityKind = defineRecordKind<IdentityRecord, Linked>()({
+export const openIdIdentityKind = defineRecordKind<OpenIdIdentityRecord, Linked>()({
   defaults: { revoked: false },
   entries: {
-    'identity.linked': defineEntry({
+    'identity.linked': defineLogEntryType({
       said: 'links an OpenID Connect identity to the account',
       schema: linked,
       patches: (payload) => [createUpsertPatch('identity', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'identity.unlinked': defineEntry({
+    'identity.unlinked': defineLogEntryType({
       said: 'unlinks an OpenID Connect identity from the account',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'identity', id, once: ['revoked'] }],

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   timestampSchema,
@@ -25,14 +25,14 @@ export interface ImpersonationRecord extends BaseRecord, Begun {
 export const impersonationKind = defineRecordKind<ImpersonationRecord, Begun>()({
   defaults: {},
   entries: {
-    'impersonation.begun': defineEntry({
+    'impersonation.begun': defineLogEntryType({
       said: 'records that an administrator started impersonating the user',
       schema: begun,
       patches: (payload) => [createUpsertPatch('impersonation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'impersonation.ended': defineEntry({
+    'impersonation.ended': defineLogEntryType({
       said: 'records that the administrator stopped impersonating the user',
       schema: z.object({ id: entityId, endedAt: timestampSchema }),
       patches: (payload) => [createUpsertPatch('impersonation', payload)],

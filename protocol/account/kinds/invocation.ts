@@ -9,13 +9,13 @@ import {
   anyJsonSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
   timestampSchema,
 } from '../kind.js';
-import { stepRequirementsSchema } from '../needs.js';
+import { workflowStepRequirementsSchema } from '../needs.js';
 
 const index = z.string().regex(/^\d{1,5}$/);
 
@@ -40,7 +40,7 @@ const created = z.object({
   replacements: z.record(z.string().max(255), z.string().max(4096)).optional(),
   useCached: z.boolean().optional(),
   /** The tool versions and reference data that the workflow was invoked with. Absent before 0.3.0. */
-  needs: stepRequirementsSchema.optional(),
+  needs: workflowStepRequirementsSchema.optional(),
   /** Inputs given as URLs, each with its step. No job is scheduled until all of them have been downloaded. */
   fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
   /** Whether step values that a changed tool no longer accepts are replaced with the tool's defaults. */
@@ -75,7 +75,7 @@ const stepProgress = z.object({
   /** The number of outer collection levels in the step's outputs that come from mapping over a subworkflow. */
   runLevels: z.number().int().positive().optional(),
 });
-export type StepProgress = z.output<typeof stepProgress>;
+export type InvocationStepProgress = z.output<typeof stepProgress>;
 
 /**
  * A workflow step that was planned again after the account moved to another home node. Its job ids derive from `base`
@@ -83,7 +83,7 @@ export type StepProgress = z.output<typeof stepProgress>;
  */
 const stepFork = stepProgress.extend({ base: entityId });
 /** The index key that lists invocations with steps replanned by a later home node, for `upgrade --undo`. */
-export const FORKED_INVOCATIONS_INDEX_KEY = 'forked';
+export const REPLANNED_INVOCATIONS_INDEX_KEY = 'forked';
 
 const ended = z.object({
   id: entityId,
@@ -104,7 +104,7 @@ const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 
 export interface InvocationRecord extends BaseRecord, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
-  steps: { [index: string]: StepProgress };
+  steps: { [index: string]: InvocationStepProgress };
   /** Steps that a later home node planned from its own data, by step index. These override `steps`. */
   forks?: { [index: string]: z.output<typeof stepFork> };
   /** The user's decisions at pause steps, by step index. True means continue. */
@@ -126,51 +126,51 @@ export function isInvocationInProgress(record: InvocationRecord): boolean {
 export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
-  listedFor: ({ forks }) => (forks ? [FORKED_INVOCATIONS_INDEX_KEY] : []),
+  listedFor: ({ forks }) => (forks ? [REPLANNED_INVOCATIONS_INDEX_KEY] : []),
   entries: {
-    'invocation.created': defineEntry({
+    'invocation.created': defineLogEntryType({
       said: 'invokes a workflow version with the given history and inputs',
       schema: created,
       patches: (payload) => [createUpsertPatch('invocation', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'invocation.pinned': defineEntry({
+    'invocation.pinned': defineLogEntryType({
       said: 'updates the tool versions and reference data of an invocation with details that were unknown at submission',
-      schema: z.object({ id: entityId, needs: stepRequirementsSchema }),
+      schema: z.object({ id: entityId, needs: workflowStepRequirementsSchema }),
       patches: (payload) => [createUpsertPatch('invocation', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.advanced': defineEntry({
+    'invocation.advanced': defineLogEntryType({
       said: 'records the progress of workflow steps that have several jobs or none',
       schema: z.object({ id: entityId, steps: z.record(index, stepProgress) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { steps: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.forked': defineEntry({
+    'invocation.forked': defineLogEntryType({
       said: 'gives workflow steps new job ids, because a former home node may have planned them from different data',
       schema: z.object({ id: entityId, steps: z.record(index, stepFork) }),
       patches: ({ id, steps }) => [{ kind: 'invocation', id, keys: { forks: steps as JsonObject } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.reviewed': defineEntry({
+    'invocation.reviewed': defineLogEntryType({
       said: 'records whether the user continued an invocation at a pause step',
       schema: z.object({ id: entityId, reviews: z.record(index, z.boolean()) }),
       patches: ({ id, reviews }) => [{ kind: 'invocation', id, keys: { reviews } }],
       thing: 'settings',
       blobs: 'none',
     }),
-    'invocation.tidied': defineEntry({
+    'invocation.tidied': defineLogEntryType({
       said: 'records that the cleanup and notification after an invocation are complete',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'invocation', id, once: ['tidied'] }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'invocation.ended': defineEntry({
+    'invocation.ended': defineLogEntryType({
       said: 'finishes the scheduling of an invocation as scheduled, cancelled or failed',
       schema: ended,
       patches: ({ id, yields, ...rest }) => [

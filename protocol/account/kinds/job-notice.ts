@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   timestampSchema,
@@ -19,21 +19,21 @@ const requested = z.object({
 });
 type Requested = Omit<z.output<typeof requested>, 'id'>;
 
-export interface JobNoticeRecord extends BaseRecord, Requested {
+export interface JobEmailRequestRecord extends BaseRecord, Requested {
   sent: boolean;
 }
 
-export const jobNoticeKind = defineRecordKind<JobNoticeRecord, Requested>()({
+export const jobEmailRequestKind = defineRecordKind<JobEmailRequestRecord, Requested>()({
   defaults: { sent: false },
   entries: {
-    'notice.asked': defineEntry({
+    'notice.asked': defineLogEntryType({
       said: 'requests an e-mail when the listed jobs have finished',
       schema: requested,
       patches: (payload) => [createUpsertPatch('jobNotice', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'notice.sent': defineEntry({
+    'notice.sent': defineLogEntryType({
       said: 'records that the job notification e-mail is being sent',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'jobNotice', id, once: ['sent'] }],

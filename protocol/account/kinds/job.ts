@@ -8,15 +8,15 @@ import {
   type BaseRecord,
   type ChangedObject,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
   type ReferencedBlob,
   timestampSchema,
 } from '../kind.js';
-import { referenceDataListSchema, toolCodeDigestSchema } from '../needs.js';
-import { getOutcomeRank } from '../outcome-rank.js';
+import { requiredDataTableRowsSchema, toolCodeDigestSchema } from '../needs.js';
+import { getJobOutcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
 
@@ -63,7 +63,7 @@ const submitted = z.object({
    */
   toolCode: toolCodeDigestSchema.optional(),
   /** The data table rows that the job was submitted with. Absent if its tool reads no table, and before 0.3.0. */
-  references: referenceDataListSchema.optional(),
+  references: requiredDataTableRowsSchema.optional(),
   /** PeerId of the temporary home that accepted the job and runs it. */
   standIn: z.string().max(128).optional(),
 });
@@ -162,7 +162,7 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
   needs: (job) =>
     job.outcome ? [...getAuxiliaryBlobs(job.outcome), ...getUnsavedConflictingResults(job).flatMap(getRunBlobs)] : [],
   entries: {
-    'job.submitted': defineEntry({
+    'job.submitted': defineLogEntryType({
       said: 'submits a job with its tool, parameters, inputs and outputs',
       schema: submitted,
       patches: (payload) => [createUpsertPatch('job', payload, { creates: true })],
@@ -171,14 +171,14 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),
       blobs: 'none',
     }),
-    'job.pinned': defineEntry({
+    'job.pinned': defineLogEntryType({
       said: 'updates the digests of a job after the accepting node has hashed its reference data or its tool was repaired',
       schema: submitted.pick({ id: true, toolCode: true, references: true }),
       patches: (payload) => [createUpsertPatch('job', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.started': defineEntry({
+    'job.started': defineLogEntryType({
       said: 'records the start of a job attempt and the node that runs it',
       schema: z.object({
         id: entityId,
@@ -193,7 +193,7 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.cancelled': defineEntry({
+    'job.cancelled': defineLogEntryType({
       said: 'cancels a job',
       schema: z.object({ id: entityId, reason: z.string().max(1024).optional() }),
       patches: ({ id, reason }) => [
@@ -202,14 +202,16 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
       thing: 'job',
       blobs: 'none',
     }),
-    'job.outcome': defineEntry({
+    'job.outcome': defineLogEntryType({
       said: 'records the result of a run: state, exit code, start of the logs, declared outputs and discovered datasets (`found`)',
       schema: outcome,
       patches: ({ id, ...outcome }) => [
         {
           kind: 'job',
           id,
-          best: { outcome: { rank: getOutcomeRank(outcome), value: outcome as JsonObject, variant: outcome.result } },
+          best: {
+            outcome: { rank: getJobOutcomeRank(outcome), value: outcome as JsonObject, variant: outcome.result },
+          },
         },
       ],
       thing: ({ id, outputs }): ChangedObject[] => {
@@ -219,14 +221,14 @@ export const jobKind = defineRecordKind<JobRecord, Submitted>()({
       },
       blobs: getRunBlobs,
     }),
-    'job.result_kept': defineEntry({
+    'job.result_kept': defineLogEntryType({
       said: 'records that a conflicting result of another run was saved as a separate job with its own datasets',
       schema: z.object({ id: entityId, result: z.string().max(64) }),
       patches: ({ id, result }) => [{ kind: 'job', id, keys: { keptResults: { [result]: true } } }],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'job.inputs': defineEntry({
+    'job.inputs': defineLogEntryType({
       said: 'records the inputs that a job actually read, if they came from other runs',
       schema: submitted
         .pick({ id: true, inputs: true, params: true })

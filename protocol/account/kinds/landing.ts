@@ -4,14 +4,14 @@ import type { JsonObject } from '../entry.js';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
   timestampSchema,
 } from '../kind.js';
 
-export const landingContentSchema = z.object({
+export const landingRequestContentSchema = z.object({
   runs: z.enum(['tool', 'workflow']),
   /** A tool id, or a workflow id or URL depending on `targetType`. */
   target: z.string().max(4096),
@@ -23,19 +23,24 @@ export const landingContentSchema = z.object({
   /** The originating site, as self-reported. */
   origin: z.string().max(4096).optional(),
 });
-export type LandingContent = z.output<typeof landingContentSchema>;
+export type LandingRequestContent = z.output<typeof landingRequestContentSchema>;
 
-const claimed = z.object({ id: entityId, uuid: z.uuid(), claimedAt: timestampSchema, ...landingContentSchema.shape });
+const claimed = z.object({
+  id: entityId,
+  uuid: z.uuid(),
+  claimedAt: timestampSchema,
+  ...landingRequestContentSchema.shape,
+});
 type Claimed = Omit<z.output<typeof claimed>, 'id'>;
 
-export interface LandingRecord extends BaseRecord, Claimed {
+export interface LandingRequestRecord extends BaseRecord, Claimed {
   state: JsonObject;
 }
 
-export const landingRequestKind = defineRecordKind<LandingRecord, Claimed>()({
+export const landingRequestKind = defineRecordKind<LandingRequestRecord, Claimed>()({
   defaults: {},
   entries: {
-    'landing.claimed': defineEntry({
+    'landing.claimed': defineLogEntryType({
       said: 'claims a landing request: a tool or workflow run prepared by an external site',
       schema: claimed,
       patches: (payload) => [createUpsertPatch('landing', payload, { creates: true })],

@@ -1,15 +1,18 @@
-/** Records that allow one data library to be spread over several account logs. See docs/design/decisions/023-libraries.md. */
+/**
+ * Records that allow one data library to be spread over several account logs. See
+ * docs/design/decisions/023-libraries.md.
+ */
 import { z } from 'zod';
 import { deriveEntityId } from '../../wire/ids.js';
 import type { JsonObject, JsonValue } from '../entry.js';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
-  type EntryDefinition,
   entityId,
   jsonObject,
+  type LogEntryDefinition,
   timestampSchema,
 } from '../kind.js';
 import type { RecordPatch } from '../patch.js';
@@ -36,9 +39,9 @@ const link = z.object({
 type Link = Omit<z.output<typeof link>, 'id'>;
 export interface LibraryLinkRecord extends BaseRecord, Link {}
 
-const COPIED = new Map<string, EntryDefinition>(
+const COPIED = new Map<string, LogEntryDefinition>(
   [libraryKind, libraryFolderKind, datasetKind, jobKind, sharingRoleKind].flatMap(({ entries }) =>
-    Object.entries<EntryDefinition>(entries),
+    Object.entries<LogEntryDefinition>(entries),
   ),
 );
 
@@ -56,7 +59,7 @@ export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
   needs: () => [],
   listedFor: (record) => (record.contributes ? [record.library, LIBRARY_CONTRIBUTIONS_KEY] : [record.library]),
   entries: {
-    'library.linked': defineEntry({
+    'library.linked': defineLogEntryType({
       said: 'records that this log holds part of a library',
       schema: link,
       patches: (payload) => [createUpsertPatch('libraryLink', payload, { creates: true })],
@@ -65,7 +68,7 @@ export const libraryLinkKind = defineRecordKind<LibraryLinkRecord, Link>()({
     }),
     // Wraps a library entry that was copied from another account's log. The wrapper hides it from 0.2.0, which would
     // mistake it for the original.
-    'library.copied': defineEntry({
+    'library.copied': defineLogEntryType({
       said: "wraps an entry of the institution's copy of a library; it is applied like the wrapped entry",
       schema: z.object({ type: z.string().max(64), payload: jsonObject }),
       patches: (copy) => {
@@ -88,17 +91,17 @@ const editable = z
     purged: z.literal(true).optional(),
   })
   .omit({ id: true });
-export const EDITABLE_FIELDS = editable.keyof().options;
-export type EditableField = (typeof EDITABLE_FIELDS)[number];
-export type FieldEdit = { revision: number; value: JsonValue };
+export const EDITABLE_LIBRARY_FIELDS = editable.keyof().options;
+export type EditableLibraryField = (typeof EDITABLE_LIBRARY_FIELDS)[number];
+export type LibraryFieldEdit = { revision: number; value: JsonValue };
 
 /** Edits to a library, folder or dataset that is stored in another log. Shares the id of the edited record. */
-export type LibraryEditRecord = BaseRecord & { [F in EditableField]?: FieldEdit };
+export type LibraryEditRecord = BaseRecord & { [F in EditableLibraryField]?: LibraryFieldEdit };
 
 export const libraryEditKind = defineRecordKind<LibraryEditRecord, unknown>()({
   defaults: {},
   entries: {
-    'library.edited': defineEntry({
+    'library.edited': defineLogEntryType({
       said: 'edits a library, folder or dataset in another log; the highest `revision` of a field wins',
       schema: editable.extend({ id: entityId, revision: timestampSchema }),
       patches: ({ id, revision, ...fields }) => {

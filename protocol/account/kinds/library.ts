@@ -6,7 +6,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   PUBLISHED_INDEX_KEY,
@@ -46,14 +46,14 @@ export const libraryKind = defineRecordKind<LibraryRecord, Created>()({
   // Index restricted and deleted libraries too. The listing is filtered by the caller's permissions.
   listedFor: () => [PUBLISHED_INDEX_KEY],
   entries: {
-    'library.created': defineEntry({
+    'library.created': defineLogEntryType({
       said: 'creates a data library; `root` is its top-level folder',
       schema: created,
       patches: (payload) => [createUpsertPatch('library', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'library.updated': defineEntry({
+    'library.updated': defineLogEntryType({
       said: 'updates the name, description, flags or permissions of a library',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [createUpsertPatch('library', payload)],
@@ -86,14 +86,14 @@ export const libraryFolderKind = defineRecordKind<LibraryFolderRecord, FolderCre
   defaults: {},
   isShareable: true,
   entries: {
-    'library_folder.created': defineEntry({
+    'library_folder.created': defineLogEntryType({
       said: 'creates a library folder',
       schema: folderCreated,
       patches: (payload) => [createUpsertPatch('libraryFolder', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'library_folder.updated': defineEntry({
+    'library_folder.updated': defineLogEntryType({
       said: 'updates the name, description, deleted flag or permissions of a library folder',
       schema: z.object({ id: entityId, ...folderFields }),
       patches: (payload) => [createUpsertPatch('libraryFolder', payload)],

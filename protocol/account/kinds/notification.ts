@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
@@ -31,14 +31,14 @@ export interface NotificationRecord extends BaseRecord, Received {
 export const notificationKind = defineRecordKind<NotificationRecord, Received>()({
   defaults: {},
   entries: {
-    'notification.received': defineEntry({
+    'notification.received': defineLogEntryType({
       said: 'delivers a notification to the user',
       schema: received,
       patches: (payload) => [createUpsertPatch('notification', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'notification.updated': defineEntry({
+    'notification.updated': defineLogEntryType({
       said: 'marks a notification as seen or deleted',
       schema: z.object({
         id: entityId,

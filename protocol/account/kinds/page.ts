@@ -4,11 +4,11 @@ import {
   annotationSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
-  listPartFields,
   recordNameSchema,
+  splitListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
@@ -40,14 +40,14 @@ export const pageKind = defineRecordKind<PageRecord, Created>()({
   isShareable: true,
   listedFor: getSharingAudience,
   entries: {
-    'page.created': defineEntry({
+    'page.created': defineLogEntryType({
       said: 'creates a page',
       schema: created,
       patches: (payload) => [createUpsertPatch('page', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.updated': defineEntry({
+    'page.updated': defineLogEntryType({
       said: 'updates the title, tags, annotation or flags of a page',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [createUpsertPatch('page', payload)],
@@ -79,16 +79,16 @@ export interface PageRevisionRecord extends BaseRecord, Revised {
 export const pageRevisionKind = defineRecordKind<PageRevisionRecord, Revised>()({
   defaults: {},
   entries: {
-    'page.revised': defineEntry({
+    'page.revised': defineLogEntryType({
       said: 'creates a page revision',
       schema: revised,
       patches: (payload) => [createUpsertPatch('pageRevision', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'page.text': defineEntry({
+    'page.text': defineLogEntryType({
       said: 'stores one part of the text of a page revision',
-      schema: z.object({ id: entityId, ...listPartFields, text: z.string().max(16_384) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, text: z.string().max(16_384) }),
       patches: ({ id, part, epoch, attempt, text }) => [
         { kind: 'pageRevision', id, best: { [`text.${part}`]: { rank: [epoch, attempt], value: [text] } } },
       ],

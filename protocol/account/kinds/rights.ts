@@ -1,16 +1,16 @@
 /**
- * Roles, groups and quotas, which are records of an institution's log. An entry carries only the fields and members that
- * changed, so that concurrent edits at two nodes merge and neither restores a member whom the other removed.
+ * Roles, groups and quotas, which are records of an institution's log. An entry carries only the fields and members
+ * that changed, so that concurrent edits at two nodes merge and neither restores a member whom the other removed.
  */
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
-import { type BaseRecord, createUpsertPatch, defineEntry, defineRecordKind, entityId } from '../kind.js';
+import { type BaseRecord, createUpsertPatch, defineLogEntryType, defineRecordKind, entityId } from '../kind.js';
 
 /** Membership changes by id: a number adds the member at that list position, and null removes the member. */
 const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
-export type MemberPositions = { [id: string]: number };
+export type ListPositionsByMemberId = { [id: string]: number };
 
-export const MEMBER_FIELDS = ['users', 'roles', 'groups'] as const;
+export const MEMBERSHIP_LIST_FIELDS = ['users', 'roles', 'groups'] as const;
 
 const common = z.object({
   id: entityId,
@@ -25,7 +25,7 @@ const common = z.object({
 
 interface RightsRecord extends BaseRecord {
   name: string;
-  users: MemberPositions;
+  users: ListPositionsByMemberId;
   deleted: boolean;
   purged: boolean;
   importedFrom?: string | null;
@@ -34,13 +34,15 @@ interface RightsRecord extends BaseRecord {
 const defaults = { name: '', users: {}, deleted: false, purged: false };
 
 function defineSavedEntry<S extends z.ZodObject>(kind: string, description: string, schema: S) {
-  return defineEntry({
+  return defineLogEntryType({
     said: description,
     schema,
     patches: (parsed) => {
       const payload = parsed as JsonObject & { id: string };
-      const omit = ['isNew', 'purged', ...MEMBER_FIELDS];
-      const keys = Object.fromEntries(MEMBER_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]));
+      const omit = ['isNew', 'purged', ...MEMBERSHIP_LIST_FIELDS];
+      const keys = Object.fromEntries(
+        MEMBERSHIP_LIST_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]),
+      );
       const once = payload.purged ? ['purged'] : [];
       return [{ ...createUpsertPatch(kind, payload, { creates: payload.isNew === true, omit }), keys, once }];
     },
@@ -66,7 +68,7 @@ export const institutionRoleKind = defineRecordKind<InstitutionRoleRecord, objec
 });
 
 export interface GroupRecord extends RightsRecord {
-  roles: MemberPositions;
+  roles: ListPositionsByMemberId;
 }
 
 export const groupKind = defineRecordKind<GroupRecord, object>()({
@@ -89,7 +91,7 @@ export const quotaFieldsSchema = z.object({
 });
 
 export interface QuotaRecord extends RightsRecord, z.output<typeof quotaFieldsSchema> {
-  groups: MemberPositions;
+  groups: ListPositionsByMemberId;
 }
 
 export const quotaKind = defineRecordKind<QuotaRecord, object>()({

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   recordNameSchema,
@@ -18,12 +18,12 @@ const created = z.object({
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface RoleRecord extends BaseRecord, Created {}
+export interface SharingRoleRecord extends BaseRecord, Created {}
 
-export const sharingRoleKind = defineRecordKind<RoleRecord, Created>()({
+export const sharingRoleKind = defineRecordKind<SharingRoleRecord, Created>()({
   defaults: {},
   entries: {
-    'role.created': defineEntry({
+    'role.created': defineLogEntryType({
       said: 'creates a sharing role for a set of users',
       schema: created,
       patches: (payload) => [createUpsertPatch('role', payload, { creates: true })],

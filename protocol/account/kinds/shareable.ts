@@ -1,6 +1,6 @@
 /** Sharing fields common to histories, pages, visualisations and workflows. */
 import { z } from 'zod';
-import { type ChangedObjectKind, defineEntry, entityId, PUBLISHED_INDEX_KEY } from '../kind.js';
+import { type ChangedObjectKind, defineLogEntryType, entityId, PUBLISHED_INDEX_KEY } from '../kind.js';
 import type { RecordPatch } from '../patch.js';
 
 export const SHAREABLE_ITEM_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
@@ -27,7 +27,7 @@ export function getSharingAudience({ deleted, purged, published, sharedWith }: S
 
 /** Defines the `KIND.shared` entry type for a shareable record kind. */
 export function defineSharingEntry(kind: string, thing: ChangedObjectKind) {
-  return defineEntry({
+  return defineLogEntryType({
     said: 'shares an item with the listed accounts; null revokes access',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
     patches: ({ id, with: sharedWith }): RecordPatch[] => [{ kind, id, keys: { sharedWith }, once: ['wasShared'] }],

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
-  listPartFields,
+  splitListPartFields,
   timestampSchema,
 } from '../kind.js';
 
@@ -29,16 +29,16 @@ export interface ToolRequestRecord extends BaseRecord, Created {
 export const toolRequestKind = defineRecordKind<ToolRequestRecord, Created>()({
   defaults: {},
   entries: {
-    'tool_request.created': defineEntry({
+    'tool_request.created': defineLogEntryType({
       said: 'creates a tool request whose status the client can poll',
       schema: created,
       patches: (payload) => [createUpsertPatch('toolRequest', payload, { creates: true })],
       thing: 'nothing',
       blobs: 'none',
     }),
-    'tool_request.jobs': defineEntry({
+    'tool_request.jobs': defineLogEntryType({
       said: 'adds a batch of jobs to a tool request',
-      schema: z.object({ id: entityId, ...listPartFields, jobs: z.array(entityId).max(1000) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, jobs: z.array(entityId).max(1000) }),
       patches: ({ id, part, epoch, attempt, jobs }) => [
         { kind: 'toolRequest', id, best: { [`jobs.${part}`]: { rank: [epoch, attempt], value: jobs } } },
       ],

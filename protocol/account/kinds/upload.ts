@@ -3,7 +3,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   type ReferencedBlob,
   timestampSchema,
@@ -24,17 +24,17 @@ const carriedFile = z.object({
 const carried = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/), file: carriedFile.nullable() });
 type Carried = Omit<z.output<typeof carried>, 'id'>;
 
-export interface UploadRecord extends BaseRecord, Carried {}
+export interface HandedOverUploadRecord extends BaseRecord, Carried {}
 
 function getUploadBlobs(file: Carried['file'] | undefined): ReferencedBlob[] {
   return file?.blob === undefined ? [] : [{ blob: file.blob, size: file.offset }];
 }
 
-export const uploadKind = defineRecordKind<UploadRecord, Carried>()({
+export const handedOverUploadKind = defineRecordKind<HandedOverUploadRecord, Carried>()({
   defaults: {},
   needs: ({ file }) => getUploadBlobs(file),
   entries: {
-    'upload.carried': defineEntry({
+    'upload.carried': defineLogEntryType({
       said: 'hands an unfinished or unused upload to the next home node as a blob; null once a home node has restored it',
       schema: carried,
       patches: (payload) => [createUpsertPatch('upload', payload, { creates: true })],

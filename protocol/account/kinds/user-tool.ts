@@ -6,7 +6,7 @@ import { z } from 'zod';
 import {
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
@@ -27,14 +27,14 @@ export interface UserToolRecord extends BaseRecord, Created {}
 export const userToolKind = defineRecordKind<UserToolRecord, Created>()({
   defaults: {},
   entries: {
-    'user_tool.created': defineEntry({
+    'user_tool.created': defineLogEntryType({
       said: 'creates a user-defined tool with its full definition',
       schema: created,
       patches: (payload) => [createUpsertPatch('userTool', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'user_tool.updated': defineEntry({
+    'user_tool.updated': defineLogEntryType({
       said: 'sets whether a user-defined tool is active or hidden',
       schema: z.object({ id: entityId, active: z.boolean().optional(), hidden: z.boolean().optional() }),
       patches: (payload) => [createUpsertPatch('userTool', payload)],

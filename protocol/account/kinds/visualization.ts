@@ -4,7 +4,7 @@ import {
   annotationSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
   jsonObject,
@@ -42,14 +42,14 @@ export const visualizationKind = defineRecordKind<VisualizationRecord, Created>(
   isShareable: true,
   listedFor: getSharingAudience,
   entries: {
-    'visualization.created': defineEntry({
+    'visualization.created': defineLogEntryType({
       said: 'creates a saved visualisation',
       schema: created,
       patches: (payload) => [createUpsertPatch('visualization', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'visualization.updated': defineEntry({
+    'visualization.updated': defineLogEntryType({
       said: 'updates the title, tags, annotation or flags of a visualisation',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [createUpsertPatch('visualization', payload)],
@@ -76,7 +76,7 @@ export interface VisualizationRevisionRecord extends BaseRecord, Revised {}
 export const visualizationRevisionKind = defineRecordKind<VisualizationRevisionRecord, Revised>()({
   defaults: {},
   entries: {
-    'visualization.revised': defineEntry({
+    'visualization.revised': defineLogEntryType({
       said: 'creates a revision of the configuration of a visualisation',
       schema: revised,
       patches: (payload) => [createUpsertPatch('visualizationRevision', payload, { creates: true })],

@@ -4,11 +4,11 @@ import {
   annotationSchema,
   type BaseRecord,
   createUpsertPatch,
-  defineEntry,
+  defineLogEntryType,
   defineRecordKind,
   entityId,
-  listPartFields,
   recordNameSchema,
+  splitListPartFields,
   tagListSchema,
   timestampSchema,
 } from '../kind.js';
@@ -43,14 +43,14 @@ export const workflowKind = defineRecordKind<WorkflowRecord, Created>()({
   isShareable: true,
   listedFor: getSharingAudience,
   entries: {
-    'workflow.created': defineEntry({
+    'workflow.created': defineLogEntryType({
       said: 'creates a workflow',
       schema: created,
       patches: (payload) => [createUpsertPatch('workflow', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.updated': defineEntry({
+    'workflow.updated': defineLogEntryType({
       said: 'updates the name, tags, annotation or flags of a workflow',
       schema: z.object({ id: entityId, ...fields }),
       patches: (payload) => [createUpsertPatch('workflow', payload)],
@@ -89,16 +89,16 @@ export interface WorkflowVersionRecord extends BaseRecord, Revised {
 export const workflowVersionKind = defineRecordKind<WorkflowVersionRecord, Revised>()({
   defaults: {},
   entries: {
-    'workflow.revised': defineEntry({
+    'workflow.revised': defineLogEntryType({
       said: 'creates a workflow version',
       schema: revised,
       patches: (payload) => [createUpsertPatch('workflowVersion', payload, { creates: true })],
       thing: 'settings',
       blobs: 'none',
     }),
-    'workflow.definition': defineEntry({
+    'workflow.definition': defineLogEntryType({
       said: 'stores one part of the definition of a workflow version: Galaxy’s `.ga` format, gzipped and base64-encoded',
-      schema: z.object({ id: entityId, ...listPartFields, definition: z.base64().max(32_768) }),
+      schema: z.object({ id: entityId, ...splitListPartFields, definition: z.base64().max(32_768) }),
       patches: ({ id, part, epoch, attempt, definition }) => [
         {
           kind: 'workflowVersion',

@@ -128,7 +128,7 @@ export async function writeBlob(
   const hash = new StreamingBlobHasher();
   await writeSynced(deps, to.file, hash.through(content, to.onBytes), to.mode);
   if (!hash.is(ref)) return false;
-  if (!(await fileMatchesBlob(to.file, ref, deps.signal))) throw createReadBackError(to.file);
+  if (!(await fileMatchesBlob(to.file, ref, deps.signal))) throw createReadBackMismatchError(to.file);
   return true;
 }
 
@@ -137,7 +137,7 @@ export async function fileMatchesBlob(file: string, { blob }: BlobRef, signal: A
 }
 
 /** Creates the error for a file that differs when read back. It has the code EIO, like a disk failure. */
-export function createReadBackError(file: string): Error {
+export function createReadBackMismatchError(file: string): Error {
   return Object.assign(new Error(`${file} had different content when it was read back`), { code: 'EIO' });
 }
 

@@ -9,7 +9,7 @@ import { type BackupDeps, BackupReadError, readFileInPieces } from './copying.js
 import { backupErrors } from './errors.js';
 import { isSkippedByBackupWalk } from './layout.js';
 import { type SubmitPoolTask, withTaskPool } from './pool.js';
-import { type BackupEntry, type BackupFileEntry, blake3Hex, FILE_PIECE_BYTES } from './snapshot.js';
+import { BACKUP_FILE_PIECE_BYTES, type BackupEntry, type BackupFileEntry, blake3Hex } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
 export type BackupEntriesByPath = Map<string, BackupEntry>;
@@ -86,7 +86,7 @@ export async function backUpFile(
   const pieces: string[] = [];
   let size = 0;
   try {
-    for await (const piece of readFileInPieces(file, FILE_PIECE_BYTES)) {
+    for await (const piece of readFileInPieces(file, BACKUP_FILE_PIECE_BYTES)) {
       signal.throwIfAborted();
       const hash = blake3Hex(piece);
       await target.putPiece(hash, piece);

@@ -3,7 +3,7 @@
  * them.
  */
 import { isDomainError } from '../../runtime/errors.js';
-import { type BackupSnapshot, FILE_PIECE_BYTES } from './snapshot.js';
+import { BACKUP_FILE_PIECE_BYTES, type BackupSnapshot } from './snapshot.js';
 import { readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs, SNAPSHOT_TABLE_LABELS } from './tables.js';
 import type { BackupContentFolder, BackupTarget } from './target.js';
 
@@ -67,7 +67,7 @@ export class ReferencedBackupFiles {
         for await (const [path, entry] of readSnapshotFileEntries(target, { pieces: [hash] })) {
           if (entry.is !== 'file') continue;
           for (const [index, piece] of entry.pieces.entries()) {
-            const size = Math.min(FILE_PIECE_BYTES, entry.size - index * FILE_PIECE_BYTES);
+            const size = Math.min(BACKUP_FILE_PIECE_BYTES, entry.size - index * BACKUP_FILE_PIECE_BYTES);
             all.set(piece, { area: 'pieces', size, what: `the file ${path}` });
           }
         }

@@ -13,7 +13,7 @@ import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
 import { RESTORE_STAGING_FOLDER } from './layout.js';
 import { acquireBackupLock, type BackupLock } from './lock.js';
-import { formatFirstNames, readdirOrEmpty, tryParseJsonBytes } from './target.js';
+import { formatTruncatedNameList, readdirOrEmpty, tryParseJsonBytes } from './target.js';
 
 const IDENTITY = 'folder.json';
 /** Journal file that lists the entries being moved out of the staging folder. */
@@ -110,7 +110,7 @@ async function leftoversIn(folder: string): Promise<string[]> {
   const moving = await readFile(join(folder, RESTORE_STAGING_FOLDER, MOVING)).then(tryParseJsonBytes, () => undefined);
   const ours = z.array(z.string()).safeParse(moving).data ?? [];
   const foreign = names.filter((name) => !ours.includes(name));
-  if (foreign.length > 0) throw backupErrors('occupied', { folder, files: formatFirstNames(names) });
+  if (foreign.length > 0) throw backupErrors('occupied', { folder, files: formatTruncatedNameList(names) });
   return names;
 }
 

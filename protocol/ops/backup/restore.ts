@@ -7,14 +7,14 @@ import { dirname, join, resolve } from 'node:path';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
 import { NODE_SUBFOLDER_PREFIX, recordBlobFolder, sharedFolderErrors } from '../../blobs/shared-folder.js';
-import { DataFolder, FOLDER_FORMAT, folderErrors, writeDurably } from '../../runtime/data-folder.js';
+import { DATA_FOLDER_FORMAT_VERSION, DataFolder, dataFolderErrors, writeDurably } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { syncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
 import { STORE_FOLDER_NAME, writeStoreFormat } from '../../runtime/store/migrations/store-format.js';
 import { createStoreFromRows } from '../../runtime/store/store-snapshots.js';
 import { formatBytes, formatUtcDateTime } from '../../runtime/text/amounts.js';
-import { CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
+import { BLOB_CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
 import {
   type BackupDamage,
   type BackupDeps,
@@ -77,9 +77,9 @@ export async function restoreBackup(
 ): Promise<BackupRestoreResult> {
   const snapshot = await target.snapshot(await target.choose(options.snapshot));
   const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
-  if (found > FOLDER_FORMAT) {
+  if (found > DATA_FOLDER_FORMAT_VERSION) {
     const what = `Snapshot ${snapshot.id} in ${target.path}, of version ${snapshot.version},`;
-    throw backupErrors('newer', { what, found, format: FOLDER_FORMAT });
+    throw backupErrors('newer', { what, found, format: DATA_FOLDER_FORMAT_VERSION });
   }
   if (options.skipBucket && snapshot.bucket === 'none') throw backupErrors('no-bucket');
   const { sharedFolder } = options;
@@ -99,7 +99,7 @@ export async function restoreBackup(
     if (isCausedByFullDisk(error))
       throw backupErrors('no-room', { folder: path, needed: formatBytes(getSnapshotSize(snapshot)) }, { cause: error });
     if (isDomainError(error) || getErrnoCode(error) === undefined) throw error;
-    throw folderErrors('unwritable', { folder: path, reason: describeError(error) }, { cause: error });
+    throw dataFolderErrors('unwritable', { folder: path, reason: describeError(error) }, { cause: error });
   }
 }
 
@@ -239,7 +239,7 @@ class Restore {
     const what = `the user's file ${ref.blob}`;
     const file = join(blobs, 'tmp', randomHex(deps.random, 12));
     try {
-      const content = readFileInPieces(target.fileOf('blobs', ref.blob), CHUNK_BYTES);
+      const content = readFileInPieces(target.fileOf('blobs', ref.blob), BLOB_CHUNK_BYTES);
       if (!(await writeBlob(deps, ref, content, { file, mode: 0o444, onBytes })))
         throw target.damage(what, CHECKSUM_MISMATCH_REASON);
       await chmod(file, 0o444);

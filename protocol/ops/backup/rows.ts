@@ -17,7 +17,7 @@ export function getEncodedRowSize([key, value]: Row): number {
 }
 
 /** Whether a piece should end after this row. `pieceBytes` is the piece's size including the row. */
-export function isPieceBoundary(row: Row, pieceBytes: number): boolean {
+export function isBackupPieceBoundary(row: Row, pieceBytes: number): boolean {
   if (pieceBytes >= PIECE_BYTES_MAX) return true;
   // The multiplication spreads the checksums of similar keys. A cryptographic hash would cost more than reading the
   // row.

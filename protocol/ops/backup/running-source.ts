@@ -1,9 +1,9 @@
 /** Reads a backup from a running server through its control socket. This is the client of service.ts. */
 import { join } from 'node:path';
 import { z } from 'zod';
-import { callControl, controlErrors } from '../../runtime/control.js';
+import { controlSocketErrors, sendControlCommand } from '../../runtime/control.js';
 import { isDomainError } from '../../runtime/errors.js';
-import { raceWithAbortSignal, within } from '../../runtime/waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { BackupDeps } from './copying.js';
 import { backupErrors } from './errors.js';
@@ -20,7 +20,7 @@ const CONCURRENT_REQUESTS_MAX = 4;
 
 const opened = z.object({ session: z.string(), hasBucket: z.boolean() });
 const bytes = z.string().transform((text) => Buffer.from(text, 'base64'));
-const unexpected = () => controlErrors('malformed', { reason: 'an unexpected response' });
+const unexpected = () => controlSocketErrors('malformed', { reason: 'an unexpected response' });
 
 /**
  * Opens a backup session with the server that is running on `folder`.
@@ -39,7 +39,7 @@ export async function openOnlineBackupSource(
     return hasEnded ? abortedError('the server process has exited') : error;
   };
   const awaitResponse = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
-    within(clock, ms, signal, (limit) =>
+    runWithTimeout(clock, ms, signal, (limit) =>
       raceWithAbortSignal(work, limit, () =>
         signal?.aborted ? signal.reason : abortedError('the server process is not responding'),
       ),
@@ -47,7 +47,7 @@ export async function openOnlineBackupSource(
 
   const closed = new AbortController();
   const first = new Promise<unknown>((resolve, reject) => {
-    void callControl(folder, 'backup', {}, resolve)
+    void sendControlCommand(folder, 'backup', {}, resolve)
       .then(() => abortedError('the server process closed the backup session'), translateError)
       .then((error) => {
         closed.abort(error);
@@ -56,7 +56,9 @@ export async function openOnlineBackupSource(
   });
   const { session, hasBucket } = parseResponse(opened, await awaitResponse(RESPONSE_TIMEOUT_MS, deps.signal, first));
   const send = (command: string, args: object = {}) =>
-    callControl(folder, command, { session, ...args }).catch((error: unknown) => Promise.reject(translateError(error)));
+    sendControlCommand(folder, command, { session, ...args }).catch((error: unknown) =>
+      Promise.reject(translateError(error)),
+    );
   const semaphore = new Semaphore(CONCURRENT_REQUESTS_MAX);
   const request = <T>(schema: z.ZodType<T>, command: string, args?: object) =>
     semaphore.run(async () =>

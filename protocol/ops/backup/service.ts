@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { BlobStore } from '../../blobs/blob.js';
 import type { Clock } from '../../runtime/clock.js';
-import { type ControlHandler, controlErrors } from '../../runtime/control.js';
+import { type ControlCommandHandler, controlSocketErrors } from '../../runtime/control.js';
 import type { DataFolder } from '../../runtime/data-folder.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import type { Store } from '../../runtime/store/store.js';
@@ -41,7 +41,7 @@ export interface BackupServiceDeps {
   log: Logger;
 }
 
-export function createBackupHandlers(deps: BackupServiceDeps): Record<string, ControlHandler> {
+export function createBackupHandlers(deps: BackupServiceDeps): Record<string, ControlCommandHandler> {
   const folder = deps.folder.path;
   let current: Session | undefined;
   let count = 0;
@@ -51,10 +51,10 @@ export function createBackupHandlers(deps: BackupServiceDeps): Record<string, Co
     <T extends { session: string }>(
       schema: z.ZodType<T>,
       work: (session: Session, args: T) => Promise<unknown>,
-    ): ControlHandler =>
+    ): ControlCommandHandler =>
     async (args) => {
       const { data, problem } = validateWithSchema(schema, args);
-      if (problem !== undefined) throw controlErrors('malformed', { reason: formatSchemaProblem(problem) });
+      if (problem !== undefined) throw controlSocketErrors('malformed', { reason: formatSchemaProblem(problem) });
       if (current?.name !== data.session || current.signal.aborted) {
         throw backupErrors('broken-off', { folder, reason: 'the server process closed the backup session' });
       }
@@ -177,7 +177,7 @@ class Session {
 
   private get moment(): { rows: StoreSnapshot; takenAt: number } {
     if (this.frozen === undefined)
-      throw controlErrors('malformed', { reason: 'the backup snapshot has not been taken yet' });
+      throw controlSocketErrors('malformed', { reason: 'the backup snapshot has not been taken yet' });
     return this.frozen;
   }
 }

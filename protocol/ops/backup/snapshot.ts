@@ -10,20 +10,20 @@
 import { z } from 'zod';
 import { BLOB_BYTES_MAX, isBlobId } from '../../blobs/manifest.js';
 import { blake3 } from '../../runtime/blake3.js';
-import type { FolderKind } from '../../runtime/data-folder.js';
+import type { DataFolderKind } from '../../runtime/data-folder.js';
 
 export const BACKUP_FORMAT_VERSION = 1;
 /** Files of the data folder are cut into pieces of this size. */
-export const FILE_PIECE_BYTES = 4 * 2 ** 20;
+export const BACKUP_FILE_PIECE_BYTES = 4 * 2 ** 20;
 
 const count = z.number().int().nonnegative();
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 const amount = z.object({ files: count, bytes: count });
 const table = z.object({ pieces: z.array(hash), rows: count, bytes: count });
-const kind = z.enum(['node', 'coordinator']) satisfies z.ZodType<FolderKind>;
+const kind = z.enum(['node', 'coordinator']) satisfies z.ZodType<DataFolderKind>;
 
 export type FileCountAndSize = z.output<typeof amount>;
-export type SnapshotTable = z.output<typeof table>;
+export type BackupSnapshotTable = z.output<typeof table>;
 
 /** Schema of `backup.json`, which identifies the node or coordinator whose backups a target holds. */
 export const backupTargetInfoSchema = z.object({ format: count, kind, peerId: z.string().regex(/^\w{1,128}$/) });

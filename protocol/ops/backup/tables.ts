@@ -2,14 +2,14 @@
 import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
 import type { SubmitPoolTask } from './pool.js';
-import { decodeBackupRows, encodeBackupRows, getEncodedRowSize, isPieceBoundary, type Row } from './rows.js';
+import { decodeBackupRows, encodeBackupRows, getEncodedRowSize, isBackupPieceBoundary, type Row } from './rows.js';
 import {
   type BackupEntry,
+  type BackupSnapshotTable,
   backupBlobSizeSchema,
   backupEntrySchema,
   blake3Hex,
   blobIdSchema,
-  type SnapshotTable,
   safeRelativePathSchema,
 } from './snapshot.js';
 import { type BackupTarget, tryParseJsonBytes } from './target.js';
@@ -23,7 +23,7 @@ export const SNAPSHOT_TABLE_LABELS = {
 } as const;
 
 export class SnapshotTableWriter {
-  private readonly table: SnapshotTable = { pieces: [], rows: 0, bytes: 0 };
+  private readonly table: BackupSnapshotTable = { pieces: [], rows: 0, bytes: 0 };
   private rows: Row[] = [];
   private bytes = 0;
 
@@ -36,14 +36,14 @@ export class SnapshotTableWriter {
   async add(row: Row): Promise<void> {
     this.rows.push(row);
     this.bytes += getEncodedRowSize(row);
-    if (isPieceBoundary(row, this.bytes)) await this.cut();
+    if (isBackupPieceBoundary(row, this.bytes)) await this.cut();
   }
 
   addJson(key: string, value: unknown): Promise<void> {
     return this.add([Buffer.from(key), Buffer.from(JSON.stringify(value))]);
   }
 
-  async end(): Promise<SnapshotTable> {
+  async end(): Promise<BackupSnapshotTable> {
     if (this.rows.length > 0) await this.cut();
     return this.table;
   }
@@ -60,7 +60,7 @@ export class SnapshotTableWriter {
   }
 }
 
-type Pieces = Pick<SnapshotTable, 'pieces'>;
+type Pieces = Pick<BackupSnapshotTable, 'pieces'>;
 
 /**
  * Yields a table's rows, one piece at a time.

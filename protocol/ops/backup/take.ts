@@ -17,7 +17,7 @@ import { readFormatVersions, readStoreFormat, STORE_FOLDER_NAME } from '../../ru
 import { storeErrors } from '../../runtime/store/store.js';
 import { verifyAllTableChecksums } from '../../runtime/store/store-check.js';
 import { splitStoreRowKey } from '../../runtime/store/store-snapshots.js';
-import { CHUNK_BYTES } from '../../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
   type BackupDamage,
   type BackupDeps,
@@ -34,11 +34,16 @@ import { type BackupPruneResult, pruneBackups } from './prune.js';
 import { recordBackupTarget } from './record.js';
 import { getEncodedRowSize } from './rows.js';
 import { openOnlineBackupSource } from './running-source.js';
-import { type BackupSnapshot, backupSnapshotSchema, type FileCountAndSize, type SnapshotTable } from './snapshot.js';
+import {
+  type BackupSnapshot,
+  type BackupSnapshotTable,
+  backupSnapshotSchema,
+  type FileCountAndSize,
+} from './snapshot.js';
 import { type BackupSource, readInRanges } from './source.js';
 import { createOfflineBackupSource } from './stopped-source.js';
 import { readSnapshotBlobRefs, readSnapshotFileEntries, readUncopiedBlobs, SnapshotTableWriter } from './tables.js';
-import { BackupTarget, formatFirstNames, toBackupTargetError, tryParseJsonBytes } from './target.js';
+import { BackupTarget, formatTruncatedNameList, toBackupTargetError, tryParseJsonBytes } from './target.js';
 
 /** Maximum number of folder walks after the snapshot point. A file that keeps changing is saved as last read. */
 const WALKS_MAX = 4;
@@ -248,7 +253,9 @@ class Backup {
       const changed = listChangedPaths(last, entries);
       if (changed.length === 0) break;
       if (walks < WALKS_MAX) continue;
-      notes.push(`These files kept changing, and were saved as they were last read: ${formatFirstNames(changed)}.`);
+      notes.push(
+        `These files kept changing, and were saved as they were last read: ${formatTruncatedNameList(changed)}.`,
+      );
       break;
     }
     for (const pair of await backUpFolderFiles(deps, target, {
@@ -266,7 +273,7 @@ class Backup {
     });
     if (links.length > 0) {
       notes.push(
-        `These symbolic links lead out of the data folder; what they point to is not in the backup: ${formatFirstNames(links)}.`,
+        `These symbolic links lead out of the data folder; what they point to is not in the backup: ${formatTruncatedNameList(links)}.`,
       );
     }
     return { takenAt, entries };
@@ -291,7 +298,7 @@ class Backup {
 
   private copyStore(
     bytesBefore: number,
-  ): Promise<{ store: SnapshotTable; list: SnapshotTable; blobs: FileCountAndSize }> {
+  ): Promise<{ store: BackupSnapshotTable; list: BackupSnapshotTable; blobs: FileCountAndSize }> {
     const { deps, target, source } = this;
     const onBytes = createProgressCounter(deps, 'copying the store', bytesBefore);
     return withTaskPool(deps.signal, async (begin) => {
@@ -319,7 +326,7 @@ class Backup {
 
   /** Copies new blobs to the target. Returns those that could not be read, each with the reason. */
   private async copyBlobs(
-    list: SnapshotTable,
+    list: BackupSnapshotTable,
     all: FileCountAndSize,
     folders: readonly string[],
   ): Promise<Map<string, string>> {
@@ -354,7 +361,7 @@ class Backup {
     const { fromBucket } = this.source;
     const unsynced = this.unsynced.get(ref.blob);
     const readers: (() => AsyncIterable<Uint8Array>)[] = [
-      ...folders.map((folder) => () => readFileInPieces(join(folder, ref.blob.slice(-2), ref.blob), CHUNK_BYTES)),
+      ...folders.map((folder) => () => readFileInPieces(join(folder, ref.blob.slice(-2), ref.blob), BLOB_CHUNK_BYTES)),
       ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
       ...(unsynced === undefined
         ? []
@@ -374,7 +381,7 @@ class Backup {
     return reason;
   }
 
-  private list(values: ReadonlyMap<string, unknown>): Promise<SnapshotTable> {
+  private list(values: ReadonlyMap<string, unknown>): Promise<BackupSnapshotTable> {
     return withTaskPool(this.deps.signal, async (begin) => {
       const table = new SnapshotTableWriter(this.target, begin);
       for (const key of [...values.keys()].sort()) await table.addJson(key, values.get(key));

@@ -17,7 +17,7 @@ import { gunzip, gzip } from 'node:zlib';
 import { z } from 'zod';
 import type { BlobRef } from '../../blobs/blob.js';
 import { getErrnoCode } from '../../blobs/disk.js';
-import type { FolderKind } from '../../runtime/data-folder.js';
+import type { DataFolderKind } from '../../runtime/data-folder.js';
 import { describeError, isDomainError } from '../../runtime/errors.js';
 import { syncPath } from '../../runtime/folders.js';
 import { randomHex } from '../../runtime/random.js';
@@ -26,7 +26,7 @@ import {
   type BackupDeps,
   BackupReadError,
   CHECKSUM_MISMATCH_REASON,
-  createReadBackError,
+  createReadBackMismatchError,
   isCausedByFullDisk,
   writeBlob,
   writeSynced,
@@ -70,7 +70,7 @@ export class BackupTarget {
    * Opens an existing target without locking it.
    * @throws `backup/no-backups`, `backup/other-kind`, `backup/newer`, `backup/damaged`
    */
-  static async open(deps: BackupDeps, path: string, kind: FolderKind): Promise<BackupTarget> {
+  static async open(deps: BackupDeps, path: string, kind: DataFolderKind): Promise<BackupTarget> {
     const target = resolve(path);
     const info = await infoOf(target, kind);
     if (info === undefined) throw backupErrors('no-backups', { target });
@@ -274,7 +274,7 @@ export class BackupTarget {
   private async put(file: string, bytes: Buffer): Promise<void> {
     await this.place(file, async (temporary) => {
       await writeSynced(this.deps, temporary, [bytes]);
-      if (!bytes.equals(await readFile(temporary))) throw createReadBackError(temporary);
+      if (!bytes.equals(await readFile(temporary))) throw createReadBackMismatchError(temporary);
       return true;
     });
   }
@@ -304,7 +304,7 @@ export class BackupTarget {
     }
     const foreign = names.filter((name) => ![BACKUP_LOCKS_FOLDER, TMP, 'lost+found'].includes(name));
     if (found === undefined && foreign.length > 0)
-      throw backupErrors('not-a-target', { target, files: formatFirstNames(foreign) });
+      throw backupErrors('not-a-target', { target, files: formatTruncatedNameList(foreign) });
     return found !== undefined;
   }
 }
@@ -320,7 +320,7 @@ export function toBackupTargetError(path: string, error: unknown): unknown {
 /** Opens and locks a target for the time of `work`. */
 export async function withLockedBackupTarget<T>(
   deps: BackupDeps,
-  { path, kind, use }: { path: string; kind: FolderKind; use: 'read' | 'write' },
+  { path, kind, use }: { path: string; kind: DataFolderKind; use: 'read' | 'write' },
   work: (target: BackupTarget) => Promise<T>,
 ): Promise<T> {
   let target: BackupTarget | undefined;
@@ -335,7 +335,7 @@ export async function withLockedBackupTarget<T>(
   }
 }
 
-async function infoOf(target: string, kind: FolderKind): Promise<BackupTargetInfo | undefined> {
+async function infoOf(target: string, kind: DataFolderKind): Promise<BackupTargetInfo | undefined> {
   const file = join(target, INFO);
   const bytes = await readFile(file).catch((cause: unknown) => {
     if (getErrnoCode(cause) !== 'ENOENT') throw toBackupTargetError(target, cause);
@@ -370,7 +370,7 @@ export function readdirOrEmpty(folder: string): Promise<string[]> {
   });
 }
 
-export function formatFirstNames(names: readonly string[]): string {
+export function formatTruncatedNameList(names: readonly string[]): string {
   const first = [...names].sort().slice(0, NAMED_MAX).join(', ');
   return names.length > NAMED_MAX ? `${first} and ${names.length - NAMED_MAX} more` : first;
 }

@@ -1,7 +1,7 @@
 /** Lists the snapshots in a backup target, and verifies their content against its hashes. */
 
 import { isDomainError } from '../../runtime/errors.js';
-import { CHUNK_BYTES } from '../../wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../../wire/limits.js';
 import {
   type BackupDamage,
   type BackupDeps,
@@ -16,7 +16,7 @@ import { type ReferencedBackupFile, ReferencedBackupFiles } from './referenced-f
 import type { BackupSnapshot, FileCountAndSize } from './snapshot.js';
 import type { BackupTarget } from './target.js';
 
-export type ListedSnapshot =
+export type BackupSnapshotListItem =
   | { id: number; snapshot: BackupSnapshot; damage?: undefined }
   | { id: number; damage: BackupDamage };
 
@@ -29,8 +29,8 @@ export interface BackupVerifyResult {
   checked: FileCountAndSize;
 }
 
-export async function listSnapshots(target: BackupTarget, ids: readonly number[]): Promise<ListedSnapshot[]> {
-  const listed: ListedSnapshot[] = [];
+export async function listSnapshots(target: BackupTarget, ids: readonly number[]): Promise<BackupSnapshotListItem[]> {
+  const listed: BackupSnapshotListItem[] = [];
   for (const id of ids) {
     listed.push(
       await target.snapshot(id).then(
@@ -118,7 +118,7 @@ async function checkFile(
   }
   const hash = new StreamingBlobHasher();
   try {
-    for await (const _ of hash.through(readFileInPieces(target.fileOf(area, name), CHUNK_BYTES), onBytes)) {
+    for await (const _ of hash.through(readFileInPieces(target.fileOf(area, name), BLOB_CHUNK_BYTES), onBytes)) {
       signal.throwIfAborted();
     }
   } catch (error) {

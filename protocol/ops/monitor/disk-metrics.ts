@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs';
 import type { BlobStore } from '../../blobs/blob.js';
 import type { ScrubStatus } from '../../blobs/scrub.js';
-import type { DeletionStatus } from '../../deletion/deletion.js';
+import type { BlobDeletionStatus } from '../../deletion/deletion.js';
 import type { LifecycleService } from '../../runtime/lifecycle.js';
 import type { Metrics } from './metrics.js';
 import { msToSeconds } from './samples.js';
@@ -13,7 +13,7 @@ export interface DiskMetricSources {
   /** Returns the blob store. Not called until the service that `registerDiskMetrics` returns has started. */
   blobs(): Pick<BlobStore, 'usage' | 'room' | 'onAdded'>;
   scrub: { status(): ScrubStatus };
-  deletion: { status(): DeletionStatus };
+  deletion: { status(): BlobDeletionStatus };
 }
 
 export function registerDiskMetrics(

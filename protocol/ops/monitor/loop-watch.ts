@@ -11,7 +11,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Cancel, Clock } from '../../runtime/clock.js';
-import type { EventLoop, OpenEventLoop } from '../../runtime/event-loop.js';
+import type { EventLoopProbe, EventLoopProbeFactory } from '../../runtime/event-loop.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import type { TaskActivityMark } from '../../runtime/work-marks.js';
 import type { Metrics } from './metrics.js';
@@ -20,7 +20,7 @@ import type { EventLoopMonitorOptions } from './options.js';
 export interface EventLoopMonitorDeps {
   clock: Pick<Clock, 'monotonic' | 'after'>;
   log: Pick<Logger, 'info' | 'warn'>;
-  open: OpenEventLoop | undefined;
+  open: EventLoopProbeFactory | undefined;
   metrics: Metrics | undefined;
 }
 
@@ -45,7 +45,7 @@ interface BlockingStats {
 }
 
 export class EventLoopMonitor {
-  private loop: EventLoop | undefined;
+  private loop: EventLoopProbe | undefined;
   private cancelTick: Cancel | undefined;
   private readAt = 0;
   private cpuMs = 0;

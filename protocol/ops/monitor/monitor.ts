@@ -1,6 +1,6 @@
 /**
- * This folder provides health checks and Prometheus metrics for both programs (docs/operate/monitoring.md). This file serves
- * /healthz, /readyz and /metrics, which the main HTTP server and the `metrics.listen` server pass to `answer`.
+ * This folder provides health checks and Prometheus metrics for both programs (docs/operate/monitoring.md). This file
+ * serves /healthz, /readyz and /metrics, which the main HTTP server and the `metrics.listen` server pass to `answer`.
  *
  * The phases are starting, running and stopping. The monitor starts before all other services and stops after them,
  * while its `running` service starts last and stops first. With metrics disabled, no library is loaded, no timer runs
@@ -10,7 +10,7 @@ import type { IncomingMessage } from 'node:http';
 import { isLoopbackHost } from '../../runtime/addresses.js';
 import type { Cancel, Clock } from '../../runtime/clock.js';
 import { describeError } from '../../runtime/errors.js';
-import type { OpenEventLoop } from '../../runtime/event-loop.js';
+import type { EventLoopProbeFactory } from '../../runtime/event-loop.js';
 import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Logger } from '../../runtime/logging/logger.js';
 import { splitHostPort } from '../../runtime/p2p/listen.js';
@@ -33,21 +33,21 @@ import { StoreWriteMonitor, type WatchedStore } from './store-watch.js';
 
 export const MONITOR_PATHS: readonly string[] = ['/healthz', '/readyz', '/metrics'];
 
-export interface MonitorDeps {
+export interface HealthAndMetricsDeps {
   program: 'node' | 'coordinator';
   isStandby?: boolean;
   clock: Clock;
   log: Logger;
   /** Opens the event loop instrumentation. If omitted, the event loop is not monitored. */
-  eventLoop?: OpenEventLoop | undefined;
+  eventLoop?: EventLoopProbeFactory | undefined;
 }
 
-/** The part of `Monitor` that an HTTP server uses. */
-export type MonitorHttpHooks = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
+/** The part of `HealthAndMetricsService` that an HTTP server uses. */
+export type MonitorHttpHooks = Pick<HealthAndMetricsService, 'answer' | 'countRequest' | 'loop'>;
 
 const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
-export class Monitor implements LifecycleService {
+export class HealthAndMetricsService implements LifecycleService {
   /**
    * The metrics registry, or undefined if metrics are disabled. Its metrics are read only while all services are
    * running.
@@ -76,13 +76,20 @@ export class Monitor implements LifecycleService {
   private readonly timeLoop: (() => Cancel) | undefined;
   private stopTiming: Cancel | undefined;
 
-  static async create(deps: MonitorDeps, options: MetricsOptions & Partial<EventLoopMonitorOptions>): Promise<Monitor> {
+  static async create(
+    deps: HealthAndMetricsDeps,
+    options: MetricsOptions & Partial<EventLoopMonitorOptions>,
+  ): Promise<HealthAndMetricsService> {
     const isOn = options['metrics.listen'] !== null || options['metrics.token'] !== null;
-    return new Monitor(deps, options, isOn ? (await import('./metrics.js')).Metrics.create(deps.log) : undefined);
+    return new HealthAndMetricsService(
+      deps,
+      options,
+      isOn ? (await import('./metrics.js')).Metrics.create(deps.log) : undefined,
+    );
   }
 
   private constructor(
-    private readonly deps: MonitorDeps,
+    private readonly deps: HealthAndMetricsDeps,
     private readonly options: MetricsOptions & Partial<EventLoopMonitorOptions>,
     metrics: Metrics | undefined,
   ) {

@@ -10,10 +10,10 @@ import type { Logger } from '../../runtime/logging/logger.js';
 import { type Random, randomHex } from '../../runtime/random.js';
 import type { Store } from '../../runtime/store/store.js';
 import { UsageCheckpoints } from './checkpoints.js';
-import { readUsageState, type UsageFiles, type UsageState } from './files.js';
-import { filterUnreadAccounts, readNextUsageRows, type UsageLogReaderDeps } from './log-reader.js';
+import { readUsageFolderState, type UsageFolderState, type UsageFolderWriter } from './files.js';
+import { findAccountsWithUnreadEntries, readNextUsageRows, type UsageLogReaderDeps } from './log-reader.js';
 import type { StoredAccountLogReader } from './stored-log.js';
-import { firstDayOfRecentPeriod, USAGE_FORMAT, type UsageRowChange } from './tables.js';
+import { firstDayOfRecentPeriod, USAGE_FILE_FORMAT_VERSION, type UsageRowChange } from './tables.js';
 
 const BATCH_ROWS_MAX = 10_000;
 const ACCOUNTS_PAGE = 500;
@@ -27,7 +27,7 @@ const WORK_MS = 250;
 const LAST_BATCH = 'batch';
 
 export interface UsageCollectorDeps extends Pick<UsageLogReaderDeps, 'nameOf' | 'self'> {
-  files: UsageFiles;
+  files: UsageFolderWriter;
   log: StoredAccountLogReader;
   store: Pick<Store, 'get' | 'commit'>;
   key(): Uint8Array;
@@ -118,7 +118,7 @@ export class UsageCollector {
     const after = this.scanned ?? '';
     const page = await log.accounts(after, ACCOUNTS_PAGE);
     // On error, process the whole page; the faulty account is reported when it is read individually.
-    const unread = await filterUnreadAccounts({ log, notes, generation }, page).catch(() => page);
+    const unread = await findAccountsWithUnreadEntries({ log, notes, generation }, page).catch(() => page);
     // If `changed` is full, a concurrent change may have been dropped, so process the whole page.
     const due = this.changed.size < CHANGED_MAX ? unread : page;
     // Advance the cursor unless an overflow of `changed` has reset it meanwhile.
@@ -148,22 +148,28 @@ export class UsageCollector {
   }
 
   /** Returns the usage folder's state, first resetting the folder if it no longer matches the store. */
-  private async prepareFolder(key: Uint8Array): Promise<UsageState> {
+  private async prepareFolder(key: Uint8Array): Promise<UsageFolderState> {
     const { files, store, random } = this.deps;
     const source = createHmac('sha256', key)
       .update(JSON.stringify([this.deps.storeId(), this.options.keepDays]))
       .update(String(this.deps.erasures?.() || ''))
       .digest('hex');
     // Reload if the folder has changed: an operator may have deleted it, as the `usage/unreadable` error advises.
-    if (!this.isLoaded || (await readUsageState(files.folder))?.generation !== files.state?.generation)
+    if (!this.isLoaded || (await readUsageFolderState(files.folder))?.generation !== files.state?.generation)
       await files.load();
     this.isLoaded = true;
     const { state } = files;
-    if (state?.format === USAGE_FORMAT && state.source === source) {
+    if (state?.format === USAGE_FILE_FORMAT_VERSION && state.source === source) {
       const noted = await new UsageCheckpoints(store).find<number>(state.generation, LAST_BATCH);
       if ((noted ?? 0) <= files.lastBatch) return state;
     }
-    const fresh = { format: USAGE_FORMAT, source, generation: randomHex(random, 6), merged: 0, isFilled: false };
+    const fresh = {
+      format: USAGE_FILE_FORMAT_VERSION,
+      source,
+      generation: randomHex(random, 6),
+      merged: 0,
+      isFilled: false,
+    };
     await files.beginAnew(fresh);
     this.scanned = '';
     this.hasGaps = false;

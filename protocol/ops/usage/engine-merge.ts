@@ -4,7 +4,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DuckDBConnection } from '@duckdb/node-api';
-import type { MergedFile, UsageMergeTask } from './engine-messages.js';
+import type { MergedUsageFile, UsageMergeTask } from './engine-messages.js';
 import {
   loadUsageBatches,
   queryChangedDays,
@@ -14,15 +14,18 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getPeriodMonth, listEffectivePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
-import { TABLE_NAMES } from './tables.js';
+import { getPeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import { USAGE_TABLE_NAMES } from './tables.js';
 
-export async function mergeBatches(connection: DuckDBConnection, request: UsageMergeTask): Promise<MergedFile[]> {
+export async function mergeUsageBatches(
+  connection: DuckDBConnection,
+  request: UsageMergeTask,
+): Promise<MergedUsageFile[]> {
   const { folder, work, batches, from, openMonth } = request;
   await loadUsageBatches(connection, batches);
-  const merged: MergedFile[] = [];
-  for (const table of TABLE_NAMES) {
-    const stored = await listEffectivePeriods(folder, table);
+  const merged: MergedUsageFile[] = [];
+  for (const table of USAGE_TABLE_NAMES) {
+    const stored = await listUnsupersededUsagePeriods(folder, table);
     const pathsOf = (periods: string[]) => periods.map((period) => usagePeriodFilePath(folder, table, period));
     const { days, hasMoved } = await queryChangedDays(connection, table);
     if (hasMoved && stored.length > 0) {

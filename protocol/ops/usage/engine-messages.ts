@@ -1,7 +1,7 @@
 /** The request and response messages of the DuckDB child process. */
 import type { UsageRetentionWindow } from './layout.js';
-import type { Table } from './report.js';
-import type { TableName } from './tables.js';
+import type { QueryResultTable } from './report.js';
+import type { UsageTableName } from './tables.js';
 
 export interface UsageQueryTask {
   folder: string;
@@ -18,8 +18,8 @@ export interface UsageMergeTask extends Pick<UsageQueryTask, 'folder' | 'batches
   work: string;
 }
 
-export interface MergedFile {
-  table: TableName;
+export interface MergedUsageFile {
+  table: UsageTableName;
   period: string;
   rows: number;
 }
@@ -34,4 +34,4 @@ export interface DuckDbFailure {
   reason: string;
 }
 
-export type DuckDbResponse = { result: Table | MergedFile[] } | { refusal: DuckDbFailure };
+export type DuckDbResponse = { result: QueryResultTable | MergedUsageFile[] } | { refusal: DuckDbFailure };

@@ -15,9 +15,9 @@ import {
   selectFromParquetSql,
   selectUnchangedRowsSql,
 } from './engine-tables.js';
-import { getPeriodMonth, listEffectivePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
-import type { Cell, Table } from './report.js';
-import { TABLE_NAMES, type TableName } from './tables.js';
+import { getPeriodMonth, listUnsupersededUsagePeriods, periodEndsBefore, usagePeriodFilePath } from './layout.js';
+import type { QueryResultCell, QueryResultTable } from './report.js';
+import { USAGE_TABLE_NAMES, type UsageTableName } from './tables.js';
 
 /** Allowed table functions. Others can read files, run strings as SQL or enable logging to files. */
 const TABLE_FUNCTIONS = new Set(['range', 'generate_series', 'unnest', 'repeat', 'json_each', 'json_tree']);
@@ -31,21 +31,24 @@ export class UsageQueryRejectedError extends Error {
   }
 }
 
-export async function runQuery(connection: DuckDBConnection, work: UsageQueryTask): Promise<Table> {
+export async function runSandboxedUsageQuery(
+  connection: DuckDBConnection,
+  work: UsageQueryTask,
+): Promise<QueryResultTable> {
   await assertSafeSelect(connection, work.sql);
   // Load the batches before listing the daily files, because a merge deletes a batch only after writing its rows there.
   await loadUsageBatches(connection, work.batches);
   // Creating a view takes time, so create only those that the query mentions.
-  const named = TABLE_NAMES.filter((table) => work.sql.toLowerCase().includes(table));
+  const named = USAGE_TABLE_NAMES.filter((table) => work.sql.toLowerCase().includes(table));
   const paths: string[] = [];
-  for (const table of named.length > 0 ? named : TABLE_NAMES)
+  for (const table of named.length > 0 ? named : USAGE_TABLE_NAMES)
     paths.push(...(await createView(connection, table, work)));
   await connection.run(`
     SET allowed_paths = [${[...new Set([...paths, ...paths.map(escapeDuckDbGlob)])].map(quoteSqlString).join(', ')}];
     SET enable_external_access = false;
     SET lock_configuration = true`);
   const result = await connection.stream(work.sql);
-  const table: Table = { columns: result.columnNames(), rows: [], isCut: false };
+  const table: QueryResultTable = { columns: result.columnNames(), rows: [], isCut: false };
   let chars = 0;
   for (let chunk = await result.fetchChunk(); chunk && chunk.rowCount > 0; chunk = await result.fetchChunk()) {
     for (let index = 0; index < chunk.rowCount; index++) {
@@ -60,10 +63,12 @@ export async function runQuery(connection: DuckDBConnection, work: UsageQueryTas
 }
 
 /** Creates a table's view and returns the paths of the files that it reads. */
-async function createView(connection: DuckDBConnection, table: TableName, { folder, from }: UsageQueryTask) {
+async function createView(connection: DuckDBConnection, table: UsageTableName, { folder, from }: UsageQueryTask) {
   const { days, hasMoved } = await queryChangedDays(connection, table);
   const touched = new Set([...days, ...Array.from(days, getPeriodMonth)]);
-  const stored = (await listEffectivePeriods(folder, table)).filter((period) => !periodEndsBefore(period, from));
+  const stored = (await listUnsupersededUsagePeriods(folder, table)).filter(
+    (period) => !periodEndsBefore(period, from),
+  );
   const pathsOf = (some: string[]) => some.map((period) => usagePeriodFilePath(folder, table, period));
   const changed = pathsOf(stored.filter((period) => hasMoved || touched.has(period)));
   const settled = pathsOf(stored.filter((period) => !hasMoved && !touched.has(period)));
@@ -106,7 +111,7 @@ async function assertSafeSelect(connection: DuckDBConnection, sql: string): Prom
 }
 
 /** Converts a DuckDB value to JSON. Numbers that JSON cannot represent exactly become strings. */
-function cellOf(value: DuckDBValue): Cell {
+function cellOf(value: DuckDBValue): QueryResultCell {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);

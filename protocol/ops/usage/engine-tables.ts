@@ -3,7 +3,7 @@
  * files.
  */
 import type { DuckDBConnection } from '@duckdb/node-api';
-import { type ColumnType, getUsageColumns, TABLE_NAMES, type TableName } from './tables.js';
+import { getUsageColumns, USAGE_TABLE_NAMES, type UsageColumnType, type UsageTableName } from './tables.js';
 
 /** The table of unmerged changes. It has its own schema, so that table listings do not show it. */
 const CHANGES = 'batches.changes';
@@ -21,7 +21,7 @@ function pathList(paths: readonly string[]): string {
   return `[${paths.map((path) => quoteSqlString(escapeDuckDbGlob(path))).join(', ')}]`;
 }
 
-export function sqlColumnList(table: TableName): string {
+export function sqlColumnList(table: UsageTableName): string {
   return getUsageColumns(table)
     .map(({ name }) => `"${name}"`)
     .join(', ');
@@ -31,18 +31,18 @@ export function sqlColumnList(table: TableName): string {
  * Returns a SELECT over Parquet files. Hive partitioning is off, or a parent folder named like `day=1` would become a
  * column.
  */
-export function selectFromParquetSql(table: TableName, paths: readonly string[]): string {
+export function selectFromParquetSql(table: UsageTableName, paths: readonly string[]): string {
   return `SELECT ${sqlColumnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
 }
 
 /** Loads the latest version of each row in the batches. */
 export async function loadUsageBatches(connection: DuckDBConnection, batches: readonly string[]): Promise<void> {
-  const types = new Map<string, ColumnType>([
+  const types = new Map<string, UsageColumnType>([
     ['table', 'VARCHAR'],
     ['batch', 'BIGINT'],
     ['moved', 'BOOLEAN'],
     ['gone', 'BOOLEAN'],
-    ...TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type] as const),
+    ...USAGE_TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type] as const),
   ]);
   const all = [...types];
   await connection.run(
@@ -67,7 +67,7 @@ export async function loadUsageBatches(connection: DuckDBConnection, batches: re
  */
 export async function queryChangedDays(
   connection: DuckDBConnection,
-  table: TableName,
+  table: UsageTableName,
 ): Promise<{ days: Set<string>; hasMoved: boolean }> {
   const found = await connection.runAndReadAll(
     `SELECT day::VARCHAR, bool_or(moved) FROM ${CHANGES} WHERE "table" = '${table}' GROUP BY day`,
@@ -76,15 +76,15 @@ export async function queryChangedDays(
   return { days: new Set(rows.map(([day]) => String(day))), hasMoved: rows.some(([, moved]) => moved === true) };
 }
 
-export function selectChangedIdsSql(table: TableName, where = 'true'): string {
+export function selectChangedIdsSql(table: UsageTableName, where = 'true'): string {
   return `SELECT id FROM ${CHANGES} WHERE "table" = '${table}' AND ${where}`;
 }
 
-export function selectChangedRowsSql(table: TableName, where: string): string {
+export function selectChangedRowsSql(table: UsageTableName, where: string): string {
   return `SELECT ${sqlColumnList(table)} FROM ${CHANGES} WHERE "table" = '${table}' AND gone IS NOT TRUE AND ${where}`;
 }
 
 /** Returns SQL that selects the rows of these files whose ids are not in the subquery `ids`. */
-export function selectUnchangedRowsSql(table: TableName, paths: readonly string[], ids: string): string {
+export function selectUnchangedRowsSql(table: UsageTableName, paths: readonly string[], ids: string): string {
   return `SELECT * FROM (${selectFromParquetSql(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
 }

@@ -1,8 +1,8 @@
 /** Runs one request on an in-memory database in the DuckDB process, and reduces its errors to one line. */
 import { DuckDBInstance } from '@duckdb/node-api';
-import { mergeBatches } from './engine-merge.js';
+import { mergeUsageBatches } from './engine-merge.js';
 import type { DuckDbFailure, DuckDbRequest, DuckDbResponse } from './engine-messages.js';
-import { runQuery, UsageQueryRejectedError } from './engine-query.js';
+import { runSandboxedUsageQuery, UsageQueryRejectedError } from './engine-query.js';
 
 export async function executeDuckDbRequest(request: DuckDbRequest): Promise<DuckDbResponse> {
   try {
@@ -27,7 +27,9 @@ async function work(request: DuckDbRequest) {
   });
   const connection = await instance.connect();
   try {
-    return await ('merge' in request ? mergeBatches(connection, request.merge) : runQuery(connection, request.query));
+    return await ('merge' in request
+      ? mergeUsageBatches(connection, request.merge)
+      : runSandboxedUsageQuery(connection, request.query));
   } finally {
     // Interrupt the query, because a truncated one is still producing rows.
     connection.interrupt();

@@ -7,17 +7,23 @@ import { fork } from 'node:child_process';
 import { availableParallelism, constants, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../runtime/clock.js';
-import type { DuckDbRequest, DuckDbResponse, MergedFile, UsageMergeTask, UsageQueryTask } from './engine-messages.js';
-import { usageErrors } from './errors.js';
-import type { Table } from './report.js';
+import type {
+  DuckDbRequest,
+  DuckDbResponse,
+  MergedUsageFile,
+  UsageMergeTask,
+  UsageQueryTask,
+} from './engine-messages.js';
+import { usageStatisticsErrors } from './errors.js';
+import type { QueryResultTable } from './report.js';
 
-export interface QueryLimits {
+export interface UsageQueryLimits {
   timeMs: number;
   memoryMb: number;
   rowsMax: number;
 }
 
-export const QUERY_LIMITS: QueryLimits = { timeMs: 30_000, memoryMb: 1024, rowsMax: 10_000 };
+export const USAGE_QUERY_LIMITS: UsageQueryLimits = { timeMs: 30_000, memoryMb: 1024, rowsMax: 10_000 };
 const MERGE_LIMITS = { timeMs: 3_600_000, memoryMb: 1024 };
 const THREADS_MAX = 4;
 const STDERR_CHARS_MAX = 4096;
@@ -35,22 +41,34 @@ export class UsageQueryEngine {
    * Runs a read-only SQL query within the given limits.
    * @throws `usage/bad-sql`, `…/not-select`, `…/forbidden`, `…/too-slow`, `…/too-big`, `…/unreadable`, `…/engine`
    */
-  query(work: Omit<UsageQueryTask, 'rowsMax'>, limits: QueryLimits, signal?: AbortSignal): Promise<Table> {
+  query(
+    work: Omit<UsageQueryTask, 'rowsMax'>,
+    limits: UsageQueryLimits,
+    signal?: AbortSignal,
+  ): Promise<QueryResultTable> {
     const { timeMs, memoryMb, rowsMax } = limits;
     const threads = Math.min(availableParallelism(), THREADS_MAX);
-    return this.execute({ query: { ...work, rowsMax }, memoryMb, threads }, timeMs, signal) as Promise<Table>;
+    return this.execute(
+      { query: { ...work, rowsMax }, memoryMb, threads },
+      timeMs,
+      signal,
+    ) as Promise<QueryResultTable>;
   }
 
-  merge(merge: UsageMergeTask, signal: AbortSignal): Promise<MergedFile[]> {
+  merge(merge: UsageMergeTask, signal: AbortSignal): Promise<MergedUsageFile[]> {
     const { timeMs, memoryMb } = MERGE_LIMITS;
-    return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedFile[]>;
+    return this.execute({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedUsageFile[]>;
   }
 
   private async execute(request: DuckDbRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {
     const response = await this.run(request, timeMs, signal);
     if ('result' in response) return response.result;
     const { folder } = 'merge' in request ? request.merge : request.query;
-    throw usageErrors(response.refusal.code, { reason: response.refusal.reason, folder, memoryMb: request.memoryMb });
+    throw usageStatisticsErrors(response.refusal.code, {
+      reason: response.refusal.reason,
+      folder,
+      memoryMb: request.memoryMb,
+    });
   }
 }
 
@@ -90,8 +108,8 @@ export function createDuckDbProcessRunner(clock: Pick<Clock, 'after'>): DuckDbRu
     signal?.removeEventListener('abort', kill);
     signal?.throwIfAborted();
     if (response !== undefined) return response;
-    if (hasTimedOut) throw usageErrors('too-slow', { seconds: timeMs / 1000 });
-    throw usageErrors('engine', { reason: /^\w*Error\b.*/m.exec(stderr)?.[0] ?? end });
+    if (hasTimedOut) throw usageStatisticsErrors('too-slow', { seconds: timeMs / 1000 });
+    throw usageStatisticsErrors('engine', { reason: /^\w*Error\b.*/m.exec(stderr)?.[0] ?? end });
   };
 }
 

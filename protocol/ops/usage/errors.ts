@@ -1,6 +1,6 @@
 import { defineErrors } from '../../runtime/errors.js';
 
-export const usageErrors = defineErrors('usage', {
+export const usageStatisticsErrors = defineErrors('usage', {
   'bad-sql': {
     kind: 'bad-request',
     say: 'The query failed: {reason}.',

@@ -7,10 +7,10 @@ import { z } from 'zod';
 import { createFoldersDurably, syncPath } from '../../runtime/folders.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import type { UsageQueryEngine } from './engine.js';
-import type { MergedFile } from './engine-messages.js';
+import type { MergedUsageFile } from './engine-messages.js';
 import {
   fallbackIfFileMissing,
-  listStoredPeriods,
+  listStoredUsagePeriods,
   listUsageBatches,
   periodEndsBefore,
   takeBatchesWithinLimit,
@@ -22,10 +22,10 @@ import {
   usageBatchFileName,
   usagePeriodFilePath,
 } from './layout.js';
-import { TABLE_NAMES, type UsageRowChange } from './tables.js';
+import { USAGE_TABLE_NAMES, type UsageRowChange } from './tables.js';
 
 /** Maximum amount of batches in one merge, about 700,000 rows. */
-export const MERGE_BATCH_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
+export const USAGE_MERGE_BATCH_LIMITS = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
   format: z.number(),
@@ -39,13 +39,13 @@ const stateFile = z.object({
   /** Boot number of the last process that had read all entries when it stopped. */
   wholeAtBoot: z.number().optional(),
 });
-export type UsageState = z.output<typeof stateFile>;
+export type UsageFolderState = z.output<typeof stateFile>;
 
 /**
  * Reads the usage folder's state file. Undefined if it is missing or corrupt, in which case the whole folder is
  * ignored.
  */
-export async function readUsageState(folder: string): Promise<UsageState | undefined> {
+export async function readUsageFolderState(folder: string): Promise<UsageFolderState | undefined> {
   const text = await readFile(join(folder, USAGE_STATE_FILE), 'utf8').catch(fallbackIfFileMissing(''));
   try {
     return stateFile.parse(JSON.parse(text));
@@ -54,10 +54,10 @@ export async function readUsageState(folder: string): Promise<UsageState | undef
   }
 }
 
-export class UsageFiles {
+export class UsageFolderWriter {
   /** The batches that wait for a merge, the oldest first. */
   batches: UsageBatchFile[] = [];
-  private current: UsageState | undefined;
+  private current: UsageFolderState | undefined;
   /** Mutex for merging and resetting the folder. Batches can still be added meanwhile. */
   private readonly filesLock = new Semaphore(1);
   private readonly saving = new Semaphore(1);
@@ -67,7 +67,7 @@ export class UsageFiles {
     readonly folder: string,
   ) {}
 
-  get state(): UsageState | undefined {
+  get state(): UsageFolderState | undefined {
     return this.current;
   }
 
@@ -78,7 +78,7 @@ export class UsageFiles {
   /** Loads the state and pending batches from disk. If a batch is missing, the state is discarded. */
   load(): Promise<void> {
     return this.filesLock.run(async () => {
-      const state = await readUsageState(this.folder);
+      const state = await readUsageFolderState(this.folder);
       const merged = state?.merged ?? 0;
       const all = await listUsageBatches(this.folder);
       for (const { number, path } of all) if (number <= merged) await rm(path, { force: true });
@@ -89,12 +89,12 @@ export class UsageFiles {
   }
 
   /** Deletes all rows. The state file is removed first and written last, so that a partial folder never looks valid. */
-  beginAnew(state: UsageState): Promise<void> {
+  beginAnew(state: UsageFolderState): Promise<void> {
     return this.filesLock.run(async () => {
       this.current = undefined;
       this.batches = [];
       await createFoldersDurably(this.folder, 0o700);
-      for (const name of [USAGE_STATE_FILE, USAGE_BATCH_FOLDER, USAGE_STAGING_FOLDER, ...TABLE_NAMES]) {
+      for (const name of [USAGE_STATE_FILE, USAGE_BATCH_FOLDER, USAGE_STAGING_FOLDER, ...USAGE_TABLE_NAMES]) {
         await rm(join(this.folder, name), { recursive: true, force: true });
         if (name === USAGE_STATE_FILE) await syncPath(this.folder);
       }
@@ -103,7 +103,7 @@ export class UsageFiles {
     });
   }
 
-  save(change: Partial<UsageState>): Promise<void> {
+  save(change: Partial<UsageFolderState>): Promise<void> {
     return this.saving.run(async () => {
       if (this.current === undefined) return;
       const state = { ...this.current, ...change };
@@ -126,7 +126,7 @@ export class UsageFiles {
   merge(horizon: UsageRetentionWindow, signal: AbortSignal): Promise<void> {
     return this.filesLock.run(async () => {
       const { folder } = this;
-      const batches = takeBatchesWithinLimit(this.batches, MERGE_BATCH_LIMITS);
+      const batches = takeBatchesWithinLimit(this.batches, USAGE_MERGE_BATCH_LIMITS);
       const last = batches.at(-1);
       if (last === undefined) return;
       await createFoldersDurably(join(folder, USAGE_STAGING_FOLDER), 0o700);
@@ -151,8 +151,8 @@ export class UsageFiles {
   /** Removes the files that hold only days before `from`. */
   expire(from: string): Promise<void> {
     return this.filesLock.run(async () => {
-      for (const table of TABLE_NAMES) {
-        for (const period of await listStoredPeriods(this.folder, table)) {
+      for (const table of USAGE_TABLE_NAMES) {
+        for (const period of await listStoredUsagePeriods(this.folder, table)) {
           if (periodEndsBefore(period, from))
             await rm(usagePeriodFilePath(this.folder, table, period), { force: true });
         }
@@ -163,7 +163,7 @@ export class UsageFiles {
   /**
    * Installs a merged file. A monthly file is synced before its daily files are deleted, and is itself deleted last.
    */
-  private async replace({ table, period, rows }: MergedFile, work: string): Promise<void> {
+  private async replace({ table, period, rows }: MergedUsageFile, work: string): Promise<void> {
     const { folder } = this;
     await createFoldersDurably(join(folder, table), 0o700);
     if (rows > 0) {
@@ -171,7 +171,7 @@ export class UsageFiles {
       await rename(usagePeriodFilePath(work, table, period), usagePeriodFilePath(folder, table, period));
       await syncPath(join(folder, table));
     }
-    for (const one of await listStoredPeriods(folder, table)) {
+    for (const one of await listStoredUsagePeriods(folder, table)) {
       if (one.startsWith(period) && (one !== period || rows === 0)) await rm(usagePeriodFilePath(folder, table, one));
     }
     if (rows === 0) await syncPath(join(folder, table));

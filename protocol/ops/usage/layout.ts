@@ -10,7 +10,7 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { firstDayOfRecentPeriod, type TableName } from './tables.js';
+import { firstDayOfRecentPeriod, type UsageTableName } from './tables.js';
 
 export const USAGE_FOLDER = 'usage';
 export const USAGE_BATCH_FOLDER = 'new';
@@ -33,7 +33,7 @@ export function usageBatchFileName(number: number): string {
 }
 
 /** Returns the path of a table's file for a period, which is a day (YYYY-MM-DD) or a month (YYYY-MM). */
-export function usagePeriodFilePath(folder: string, table: TableName, period: string): string {
+export function usagePeriodFilePath(folder: string, table: UsageTableName, period: string): string {
   return join(folder, table, `${period}.parquet`);
 }
 
@@ -47,14 +47,14 @@ export function periodEndsBefore(period: string, from: string): boolean {
 }
 
 /** Lists the periods for which a table has a file, in order. A month's days sort before the month. */
-export async function listStoredPeriods(folder: string, table: TableName): Promise<string[]> {
+export async function listStoredUsagePeriods(folder: string, table: UsageTableName): Promise<string[]> {
   const names = await namesIn(join(folder, table));
   return names.flatMap((name) => /^(\d{4}-\d\d(?:-\d\d)?)\.parquet$/.exec(name)?.[1] ?? []);
 }
 
 /** Lists the periods to read, omitting days that a monthly file supersedes. */
-export async function listEffectivePeriods(folder: string, table: TableName): Promise<string[]> {
-  const all = new Set(await listStoredPeriods(folder, table));
+export async function listUnsupersededUsagePeriods(folder: string, table: UsageTableName): Promise<string[]> {
+  const all = new Set(await listStoredUsagePeriods(folder, table));
   return [...all].filter((period) => period === getPeriodMonth(period) || !all.has(getPeriodMonth(period)));
 }
 

@@ -5,7 +5,7 @@
  * If a row needs a record from a segment that has not arrived, its task waits for an entry about that record.
  */
 import type { DatasetContent } from '../../account/content.js';
-import { entrySchemas } from '../../account/entries.js';
+import { logEntrySchemas } from '../../account/entries.js';
 import { type AccountLogEntry, getWriteStamp } from '../../account/entry.js';
 import type { DatasetRecord, JobRecord, RecordKind } from '../../account/records.js';
 import type { UsageCheckpoints } from './checkpoints.js';
@@ -19,7 +19,7 @@ import {
   type UsageLifecycleEvent,
 } from './rows.js';
 import { hybridTimeToMs, type RecordWithWriteInfo, type StoredAccountLogReader } from './stored-log.js';
-import type { TableName, UsageRowChange } from './tables.js';
+import type { UsageRowChange, UsageTableName } from './tables.js';
 import { computeWorkflowStepJobId, countSubworkflowSteps, TRACKED_WORKFLOW_JOBS_MAX } from './workflow-steps.js';
 
 const ENTRIES_MAX = 200;
@@ -93,7 +93,7 @@ export async function readNextUsageRows(
 }
 
 /** Returns the accounts in `page` that have unread log entries. */
-export async function filterUnreadAccounts(
+export async function findAccountsWithUnreadEntries(
   { log, notes, generation }: Pick<UsageLogReaderDeps, 'log' | 'notes' | 'generation'>,
   page: readonly string[],
 ): Promise<string[]> {
@@ -147,7 +147,7 @@ class RowBuilder {
       this.add('run', id);
       this.add('steps', id);
     } else if (type === 'invocation.advanced' || type === 'invocation.forked') {
-      const { data } = entrySchemas[type].safeParse(payload);
+      const { data } = logEntrySchemas[type].safeParse(payload);
       for (const [step, { jobs = 1 }] of Object.entries(data?.steps ?? {})) {
         if ((jobs < 2 && type === 'invocation.advanced') || this.marks >= 2 * TRACKED_WORKFLOW_JOBS_MAX) continue;
         this.add('step', `${id}/${step}`);
@@ -327,7 +327,7 @@ class RowBuilder {
   }
 
   private put(
-    table: TableName,
+    table: UsageTableName,
     row: Pick<UsageRowChange, 'id' | 'day'>,
     { writer, isRepeated }: RecordWithWriteInfo<RecordKind>,
     { gone = false, moved = false, isOwn = false },

@@ -1,15 +1,15 @@
 /** The built-in usage reports, each with its description, SQL and chart. */
-import { usageErrors } from './errors.js';
-import type { ReportInfo } from './report.js';
+import { usageStatisticsErrors } from './errors.js';
+import type { UsageReportInfo } from './report.js';
 import { firstDayOfRecentPeriod } from './tables.js';
 
-interface Report extends ReportInfo {
+interface Report extends UsageReportInfo {
   sql: string;
   /** Set if the report is a running total, which reads all days but shows only the requested ones. */
   isCumulative?: true;
 }
 
-type Unit = ReportInfo['plot']['unit'];
+type Unit = UsageReportInfo['plot']['unit'];
 const bars = (x: string, unit: Unit, ...y: string[]) => ({ kind: 'bars' as const, x, y, unit });
 const lines = (unit: Unit, ...y: string[]) => ({ kind: 'lines' as const, x: 'day', y, unit });
 
@@ -147,7 +147,7 @@ const REPORTS: Report[] = [
   },
 ];
 
-export function listUsageReports(): ReportInfo[] {
+export function listUsageReports(): UsageReportInfo[] {
   return REPORTS.map(({ name, title, about, plot }) => ({ name, title, about, plot }));
 }
 
@@ -158,12 +158,12 @@ export function listUsageReports(): ReportInfo[] {
 export function buildUsageReportQuery(
   name: string,
   { days, keepDays, nowMs }: { days: number | null; keepDays: number | null; nowMs: number },
-): { info: ReportInfo; sql: string; from: string } {
+): { info: UsageReportInfo; sql: string; from: string } {
   const report = REPORTS.find((one) => one.name === name);
   if (report === undefined) {
-    throw usageErrors('no-such-report', { name, names: REPORTS.map((one) => one.name).join(', ') });
+    throw usageStatisticsErrors('no-such-report', { name, names: REPORTS.map((one) => one.name).join(', ') });
   }
-  if (days !== null && !(Number.isInteger(days) && days > 0)) throw usageErrors('bad-days', { days });
+  if (days !== null && !(Number.isInteger(days) && days > 0)) throw usageStatisticsErrors('bad-days', { days });
   const { sql, isCumulative, ...info } = report;
   const retainedFrom = firstDayOfRecentPeriod(nowMs, keepDays);
   const requestedFrom = days === null ? retainedFrom : firstDayOfRecentPeriod(nowMs, Math.min(days, keepDays ?? days));

@@ -1,16 +1,16 @@
 /** Queries the usage tables of a data folder. It only reads, so it works whether or not the program is running. */
 import { isDomainError } from '../../runtime/errors.js';
-import type { QueryLimits, UsageQueryEngine } from './engine.js';
-import { usageErrors } from './errors.js';
-import { readUsageState, type UsageState } from './files.js';
+import type { UsageQueryEngine, UsageQueryLimits } from './engine.js';
+import { usageStatisticsErrors } from './errors.js';
+import { readUsageFolderState, type UsageFolderState } from './files.js';
 import { listUsageBatches, takeBatchesWithinLimit } from './layout.js';
-import type { Table } from './report.js';
-import { USAGE_FORMAT } from './tables.js';
+import type { QueryResultTable } from './report.js';
+import { USAGE_FILE_FORMAT_VERSION } from './tables.js';
 
 /**
  * Maximum amount of unmerged batches that a query loads. More accumulate only during a backfill or when merges fail.
  */
-export const QUERY_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
+export const USAGE_QUERY_BATCH_LIMITS = { count: 500, bytes: 8 * 2 ** 20 };
 const ATTEMPTS_MAX = 3;
 /** A start date later than any record, which makes the tables appear empty. */
 const NEVER = '9999-01-01';
@@ -20,13 +20,13 @@ export interface UsageQueryRequest {
   sql: string;
   /** The first day to include, as YYYY-MM-DD. */
   from: string;
-  limits: QueryLimits;
+  limits: UsageQueryLimits;
 }
 
 export interface UsageQueryResult {
-  table: Table;
+  table: QueryResultTable;
   /** The state of the usage folder. Undefined if it has no readable records, in which case the tables were empty. */
-  state: UsageState | undefined;
+  state: UsageFolderState | undefined;
   /** Whether some unmerged batches were left out of the result. */
   isBehind: boolean;
 }
@@ -43,7 +43,7 @@ export async function queryUsageTables(
   const { folder, sql, from, limits } = request;
   for (let attempt = 1; ; attempt++) {
     const { state, batches } = await readPendingBatches(folder);
-    const loaded = takeBatchesWithinLimit(batches, QUERY_BATCH_LIMITS);
+    const loaded = takeBatchesWithinLimit(batches, USAGE_QUERY_BATCH_LIMITS);
     const work = { folder, sql, from: state ? from : NEVER, batches: loaded.map(({ path }) => path) };
     try {
       return { table: await engine.query(work, limits, signal), state, isBehind: loaded.length < batches.length };
@@ -58,10 +58,10 @@ async function readPendingBatches(folder: string) {
   try {
     // Read the state last, so that a batch merged and removed in between is not mistaken for a pending one.
     const batches = await listUsageBatches(folder);
-    const found = await readUsageState(folder);
-    const state = found?.format === USAGE_FORMAT ? found : undefined;
+    const found = await readUsageFolderState(folder);
+    const state = found?.format === USAGE_FILE_FORMAT_VERSION ? found : undefined;
     return { state, batches: batches.filter(({ number }) => state !== undefined && number > state.merged) };
   } catch (cause) {
-    throw usageErrors('unreadable', { folder, reason: (cause as Error).message }, { cause });
+    throw usageStatisticsErrors('unreadable', { folder, reason: (cause as Error).message }, { cause });
   }
 }

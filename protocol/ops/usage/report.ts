@@ -1,15 +1,15 @@
 /** Types of the usage reports that the CLI prints and the dashboard charts. */
 
-export type Cell = string | number | boolean | null;
+export type QueryResultCell = string | number | boolean | null;
 
-export interface Table {
+export interface QueryResultTable {
   columns: string[];
-  rows: Cell[][];
+  rows: QueryResultCell[][];
   /** Whether the result was truncated at the size limit. */
   isCut: boolean;
 }
 
-export interface ReportInfo {
+export interface UsageReportInfo {
   name: string;
   title: string;
   /** One sentence that states the question that the report answers. */
@@ -21,8 +21,8 @@ export interface ReportInfo {
   plot: { kind: 'bars' | 'lines'; x: string; y: string[]; unit: 'count' | 'seconds' | 'bytes' | 'percent' };
 }
 
-export interface Reports {
-  list(): ReportInfo[];
+export interface UsageReportRunner {
+  list(): UsageReportInfo[];
   /** Runs a report over the last `days` days, or over all data if null. */
-  run(name: string, days: number | null): Promise<Table>;
+  run(name: string, days: number | null): Promise<QueryResultTable>;
 }

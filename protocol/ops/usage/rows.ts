@@ -5,7 +5,7 @@
  */
 import { createHmac } from 'node:crypto';
 import type { DatasetContent } from '../../account/content.js';
-import { wasUnableToRun } from '../../account/outcome-rank.js';
+import { wasJobUnableToRun } from '../../account/outcome-rank.js';
 import type { AccountRecord, InvocationRecord, JobRecord } from '../../account/records.js';
 import { withoutControlCharacters } from '../../runtime/text/text.js';
 import { toUtcDateString, type UsageRow } from './tables.js';
@@ -105,7 +105,7 @@ export function classifyJobFailure(
   outcome: Pick<Outcome, 'state' | 'message' | 'exitCode' | 'startedAt' | 'unable'>,
   attempts: number,
 ): string {
-  if (wasUnableToRun(outcome)) return 'unable';
+  if (wasJobUnableToRun(outcome)) return 'unable';
   const known = FAILURES.find(([, pattern]) => pattern.test(outcome.message ?? ''));
   if (known) return known[0];
   if (outcome.exitCode !== null) return 'tool';

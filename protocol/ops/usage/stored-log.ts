@@ -17,7 +17,7 @@ import {
   parseSegmentKey,
 } from '../../log/namespaces.js';
 import { REDUCER_VERSION } from '../../log/reduce.js';
-import { accountRowSchema, LogRowReader, positionRowSchema, segmentRowSchema } from '../../log/rows.js';
+import { accountRowSchema, LogRowReader, segmentPositionRowSchema, segmentRowSchema } from '../../log/rows.js';
 import { decodeEntry } from '../../log/segment.js';
 import { CLOCK_ERROR_THRESHOLD_MS } from '../../runtime/cautious-clock.js';
 import type { Store } from '../../runtime/store/store.js';
@@ -74,7 +74,7 @@ export class StoredAccountLogReader {
     if (first === undefined || last === undefined) return [];
     const ends: [string, number][] = [];
     for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: keyRangeUnder(last).lt })) {
-      ends.push([segment, this.rows.json(positionRowSchema, ns, segment, bytes).seq]);
+      ends.push([segment, this.rows.json(segmentPositionRowSchema, ns, segment, bytes).seq]);
     }
     return ends;
   }

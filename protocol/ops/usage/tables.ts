@@ -1,13 +1,13 @@
 /**
- * The tables of usage records. docs/operate/usage.md, `query --schema`, the files on the disk and the types of the rows all follow from
- * this one definition. It imports nothing, because the process of DuckDB loads it at each start.
+ * The tables of usage records. docs/operate/usage.md, `query --schema`, the files on the disk and the types of the rows
+ * all follow from this one definition. It imports nothing, because the process of DuckDB loads it at each start.
  */
 
 /**
  * Version of the usage files. Increase it when the tables or the row derivation change, to force a rebuild from the
  * logs.
  */
-export const USAGE_FORMAT = 1;
+export const USAGE_FILE_FORMAT_VERSION = 1;
 
 /** The JavaScript type of each column type. A TIMESTAMP is in Unix milliseconds. */
 interface Values {
@@ -18,12 +18,12 @@ interface Values {
   DOUBLE: number;
   BOOLEAN: boolean;
 }
-export type ColumnType = keyof Values;
+export type UsageColumnType = keyof Values;
 
 interface TableSpec {
   about: string;
   /** Column name → type and description. A name used in several tables must have the same type in each. */
-  columns: Record<string, readonly [type: ColumnType, about: string]>;
+  columns: Record<string, readonly [type: UsageColumnType, about: string]>;
 }
 
 const USER = ['VARCHAR', 'The pseudonym of the user. It is NULL once the account is purged.'] as const;
@@ -98,12 +98,12 @@ export const USAGE_TABLES = {
   },
 } as const satisfies Record<string, TableSpec>;
 
-export type TableName = keyof typeof USAGE_TABLES;
-export const TABLE_NAMES = Object.keys(USAGE_TABLES) as TableName[];
+export type UsageTableName = keyof typeof USAGE_TABLES;
+export const USAGE_TABLE_NAMES = Object.keys(USAGE_TABLES) as UsageTableName[];
 
-type Columns<T extends TableName> = (typeof USAGE_TABLES)[T]['columns'];
-export type UsageRow<T extends TableName> = { id: string; day: string } & {
-  [C in keyof Columns<T>]: Columns<T>[C] extends readonly [infer Type extends ColumnType, string]
+type Columns<T extends UsageTableName> = (typeof USAGE_TABLES)[T]['columns'];
+export type UsageRow<T extends UsageTableName> = { id: string; day: string } & {
+  [C in keyof Columns<T>]: Columns<T>[C] extends readonly [infer Type extends UsageColumnType, string]
     ? Values[Type] | null
     : never;
 };
@@ -112,14 +112,14 @@ export type UsageRow<T extends TableName> = { id: string; day: string } & {
 export type UsageRowChange = {
   id: string;
   day: string;
-  table: TableName;
+  table: UsageTableName;
   /** Whether an earlier version of the row may be stored under another day. */
   moved?: boolean;
   /** Whether the row is deleted. */
   gone?: boolean;
 };
 
-export function getUsageColumns(table: TableName): { name: string; type: ColumnType; about: string }[] {
+export function getUsageColumns(table: UsageTableName): { name: string; type: UsageColumnType; about: string }[] {
   const { columns }: TableSpec = USAGE_TABLES[table];
   return Object.entries(columns).map(([name, [type, about]]) => ({ name, type, about }));
 }

@@ -12,17 +12,17 @@ import { describeError } from '../../runtime/errors.js';
 import { BackgroundTasks, type LifecycleService } from '../../runtime/lifecycle.js';
 import type { Store } from '../../runtime/store/store.js';
 import { getExponentialDelayMs } from '../../runtime/waiting/backoff.js';
-import { within } from '../../runtime/waiting/deadline.js';
+import { runWithTimeout } from '../../runtime/waiting/deadline.js';
 import { Semaphore } from '../../runtime/waiting/semaphore.js';
 import { WakeupSignal } from '../../runtime/waiting/wakeup.js';
 import { UsageCollector, type UsageCollectorDeps } from './collector.js';
-import { createDuckDbProcessRunner, type DuckDbRunner, QUERY_LIMITS, UsageQueryEngine } from './engine.js';
-import { usageErrors } from './errors.js';
-import { MERGE_BATCH_LIMITS, UsageFiles } from './files.js';
+import { createDuckDbProcessRunner, type DuckDbRunner, USAGE_QUERY_LIMITS, UsageQueryEngine } from './engine.js';
+import { usageStatisticsErrors } from './errors.js';
+import { USAGE_MERGE_BATCH_LIMITS, UsageFolderWriter } from './files.js';
 import { getUsageRetentionWindow, USAGE_FOLDER, type UsageBatchFile, type UsageRetentionWindow } from './layout.js';
 import { buildUsageReportQuery, listUsageReports } from './named-reports.js';
-import { QUERY_BATCH_LIMITS, queryUsageTables } from './query.js';
-import type { ReportInfo, Reports, Table } from './report.js';
+import { queryUsageTables, USAGE_QUERY_BATCH_LIMITS } from './query.js';
+import type { QueryResultTable, UsageReportInfo, UsageReportRunner } from './report.js';
 import { StoredAccountLogReader } from './stored-log.js';
 
 export const USAGE_COLLECT_DELAY_MS = 5000;
@@ -38,7 +38,7 @@ const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
 const BATCHES_MAX = 2000;
 const REPORTS_WAITING_MAX = 32;
 
-export interface UsageDeps extends Omit<UsageCollectorDeps, 'files' | 'log' | 'store'> {
+export interface UsageStatisticsDeps extends Omit<UsageCollectorDeps, 'files' | 'log' | 'store'> {
   folder: DataFolder;
   /** Executes DuckDB requests. Defaults to child processes. */
   runner?: DuckDbRunner;
@@ -47,7 +47,7 @@ export interface UsageDeps extends Omit<UsageCollectorDeps, 'files' | 'log' | 's
   store: Pick<Store, 'get' | 'iterate' | 'commit'>;
 }
 
-export interface UsageOptions {
+export interface UsageStatisticsOptions {
   keepDays: number | null;
   /** Whether to follow the logs from startup, instead of from the first query. */
   isEager: boolean;
@@ -63,33 +63,35 @@ export function getUsageMergeDelayMs(
   const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
   // A backfill touches all days, and each merge rewrites them, so wait for a full set of batches.
   if (now.isFilling)
-    return bytes >= MERGE_BATCH_LIMITS.bytes || batches.length >= MERGE_BATCH_LIMITS.count ? 0 : USAGE_MERGE_DELAY_MS;
-  if (bytes >= QUERY_BATCH_LIMITS.bytes / 8 || batches.length >= QUERY_BATCH_LIMITS.count / 4) return 0;
+    return bytes >= USAGE_MERGE_BATCH_LIMITS.bytes || batches.length >= USAGE_MERGE_BATCH_LIMITS.count
+      ? 0
+      : USAGE_MERGE_DELAY_MS;
+  if (bytes >= USAGE_QUERY_BATCH_LIMITS.bytes / 8 || batches.length >= USAGE_QUERY_BATCH_LIMITS.count / 4) return 0;
   const ageMs = now.ms - oldest.writtenAt;
   // Use the absolute age, because batches appear to be in the future after the clock is set back.
   return Math.abs(ageMs) >= USAGE_MERGE_DELAY_MS ? 0 : USAGE_MERGE_DELAY_MS - ageMs;
 }
 
-export class Usage implements LifecycleService, Reports {
+export class UsageStatisticsService implements LifecycleService, UsageReportRunner {
   private readonly engine: UsageQueryEngine;
-  private readonly files: UsageFiles;
+  private readonly files: UsageFolderWriter;
   private readonly collector: UsageCollector;
   private readonly background: BackgroundTasks;
   private readonly changes: WakeupSignal;
   private readonly merges: WakeupSignal;
   private readonly steps = new Semaphore(1);
-  private readonly reports = new Semaphore(1, { max: REPORTS_WAITING_MAX, full: () => usageErrors('busy') });
+  private readonly reports = new Semaphore(1, { max: REPORTS_WAITING_MAX, full: () => usageStatisticsErrors('busy') });
   private unsubscribe: Cancel | undefined;
   private isFilling = false;
   private stopping: Promise<void> | undefined;
 
   constructor(
-    private readonly deps: UsageDeps,
-    private readonly options: UsageOptions,
+    private readonly deps: UsageStatisticsDeps,
+    private readonly options: UsageStatisticsOptions,
   ) {
     const { folder, clock, logger } = deps;
     this.engine = new UsageQueryEngine(deps.runner ?? createDuckDbProcessRunner(clock));
-    this.files = new UsageFiles({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
+    this.files = new UsageFolderWriter({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
     const log = new StoredAccountLogReader(deps, { folder: folder.file('store') });
     this.collector = new UsageCollector({ ...deps, log, files: this.files }, options);
     this.background = new BackgroundTasks({ log: logger });
@@ -106,7 +108,7 @@ export class Usage implements LifecycleService, Reports {
     return this.stopping;
   }
 
-  list(): ReportInfo[] {
+  list(): UsageReportInfo[] {
     return listUsageReports();
   }
 
@@ -114,7 +116,7 @@ export class Usage implements LifecycleService, Reports {
    * Runs a named report over the last `days` days.
    * @throws `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and the errors of `UsageQueryEngine.query`
    */
-  async run(name: string, days: number | null): Promise<Table> {
+  async run(name: string, days: number | null): Promise<QueryResultTable> {
     const { sql, from } = buildUsageReportQuery(name, {
       days,
       keepDays: this.options.keepDays,
@@ -122,7 +124,7 @@ export class Usage implements LifecycleService, Reports {
     });
     return this.reports.run(async () => {
       await this.refresh();
-      const request = { folder: this.files.folder, sql, from, limits: QUERY_LIMITS };
+      const request = { folder: this.files.folder, sql, from, limits: USAGE_QUERY_LIMITS };
       return (await this.tracked((signal) => queryUsageTables(this.engine, request, signal))).table;
     });
   }
@@ -132,7 +134,7 @@ export class Usage implements LifecycleService, Reports {
     this.begin();
     try {
       const isDone = await this.tracked((signal) =>
-        within(this.deps.clock, FRESH_WITHIN_MS, signal, (limit) => this.collect(limit)),
+        runWithTimeout(this.deps.clock, FRESH_WITHIN_MS, signal, (limit) => this.collect(limit)),
       );
       if (!isDone) return { lacking: 'The logs are still being read.' };
       return {
@@ -231,7 +233,7 @@ export class Usage implements LifecycleService, Reports {
     this.unsubscribe();
     const { clock, folder, logger } = this.deps;
     try {
-      if (!(await within(clock, STOP_WITHIN_MS, undefined, (limit) => this.collect(limit)))) return;
+      if (!(await runWithTimeout(clock, STOP_WITHIN_MS, undefined, (limit) => this.collect(limit)))) return;
       const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
       if (!this.collector.hasGaps) await this.files.save({ wholeAtBoot: boot });
     } catch (error) {

@@ -20,8 +20,8 @@ export function computeWorkflowStepJobId(run: string, step: number | string, num
 }
 
 /**
- * The number of steps of the subworkflow that `path` leads to, from the outermost step inwards. It is undefined while parts of
- * the definition are missing, and 0 for a definition that cannot be read.
+ * The number of steps of the subworkflow that `path` leads to, from the outermost step inwards. It is undefined while
+ * parts of the definition are missing, and 0 for a definition that cannot be read.
  */
 export async function countSubworkflowSteps(
   version: WorkflowVersionRecord,

@@ -81,7 +81,10 @@ export function defineOption<S extends z.ZodType>(
   return { schema, default: value, doc, ...extra };
 }
 
-/** Declares an option that can change at run time. Its consumers must apply changes; test that in test/integration/options. */
+/**
+ * Declares an option that can change at run time. Its consumers must apply changes; test that in
+ * test/integration/options.
+ */
 export function defineLiveOption<S extends z.ZodType>(...declared: Parameters<typeof defineOption<S>>): OptionSpec<S> {
   return { ...defineOption(...declared), live: true };
 }

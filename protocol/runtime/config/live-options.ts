@@ -9,7 +9,7 @@ import type { Clock } from '../clock.js';
 import { describeError } from '../errors.js';
 import type { LifecycleService } from '../lifecycle.js';
 import type { Logger } from '../logging/logger.js';
-import { raceWithAbortSignal, within } from '../waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Semaphore } from '../waiting/semaphore.js';
 import {
   type ConfigSources,
@@ -210,7 +210,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
     if (affected.length === 0) return [];
     const { signal } = this.stopping;
     const late = () => (signal.aborted ? signal.reason : configErrors('slow', { seconds: PREPARE_MS / 1000 }));
-    return within(this.deps.clock, PREPARE_MS, signal, (limit) =>
+    return runWithTimeout(this.deps.clock, PREPARE_MS, signal, (limit) =>
       raceWithAbortSignal(Promise.all(affected.map(({ prepare }) => prepare(next))), limit, late),
     );
   }
@@ -242,7 +242,7 @@ export class LiveOptions<T extends OptionSpecs> implements LifecycleService {
 }
 
 /** The commands of a control socket that read and change options. */
-export function optionCommands<T extends OptionSpecs>(live: LiveOptions<T>) {
+export function createConfigControlHandlers<T extends OptionSpecs>(live: LiveOptions<T>) {
   return {
     option: ({ name, value, how }: Record<string, unknown>) =>
       live.change(String(name), value, how === 'check' || how === 'write' ? how : 'take', 'config set'),

@@ -1,6 +1,6 @@
 /**
- * The Content-Security-Policy of nodes and of the coordinator (docs/design/decisions/059-users-text.md). Every response gets the
- * default, so a new page cannot run inline script. A page that needs more states only how it differs.
+ * The Content-Security-Policy of nodes and of the coordinator (docs/design/decisions/059-users-text.md). Every response
+ * gets the default, so a new page cannot run inline script. A page that needs more states only how it differs.
  */
 import { createHash } from 'node:crypto';
 

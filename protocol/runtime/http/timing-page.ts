@@ -1,7 +1,7 @@
 /**
- * The page on which a new user's browser measures its latency to a few nodes (docs/operate/nearest.md). It is served instead of
- * the requested page, and reloads that URL with the results in a query parameter. The server is stateless, so different
- * machines may handle the two requests.
+ * The page on which a new user's browser measures its latency to a few nodes (docs/operate/nearest.md). It is served
+ * instead of the requested page, and reloads that URL with the results in a query parameter. The server is stateless,
+ * so different machines may handle the two requests.
  */
 import { escapeHtml } from '../text/text.js';
 import { buildContentSecurityPolicy, CSP_HEADER, getCspScriptHash } from './content-policy.js';
@@ -66,7 +66,10 @@ interface PageLoad {
   headers: Record<string, string | string[] | undefined>;
 }
 
-/** Whether a page load is the first visit of a person's browser. Crawlers and scripts would take the timing page for the content. */
+/**
+ * Whether a page load is the first visit of a person's browser. Crawlers and scripts would take the timing page for the
+ * content.
+ */
 export function shouldMeasureLatency({ method, url, headers }: PageLoad): boolean {
   if (method !== 'GET' || !isOwnPath(url) || splitLatencyReportFromUrl(url).reported !== undefined) return false;
   // Skip browsers that have measured already or have a session. With a session, the page's reload would turn a link

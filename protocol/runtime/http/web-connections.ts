@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
-import { getClientNetworkKey } from '../addresses.js';
+import { getClientIpOrSubnet } from '../addresses.js';
 import type { Clock } from '../clock.js';
 import { HttpConnectionLimiter, type HttpConnectionLimits } from './connection-limiter.js';
 import { refuseConnection } from './early-replies.js';
@@ -53,7 +53,7 @@ export function enforceConnectionLimits(server: Server, deps: WebConnectionsDeps
     const forwardedFor = request.headers['x-forwarded-for'];
     const proxy = forwardedFor && limiter.has(request.socket) ? request.socket.remoteAddress : undefined;
     if (!forwardedFor || !proxy || !deps.clientBehind || !deps.isProxy(proxy)) return undefined;
-    const client = getClientNetworkKey(deps.clientBehind(proxy, forwardedFor));
+    const client = getClientIpOrSubnet(deps.clientBehind(proxy, forwardedFor));
     const count = proxied.get(client) ?? 0;
     if (limiter.isScarce && count >= perClientMax) overShare.add(request);
     proxied.set(client, count + 1);
@@ -72,7 +72,7 @@ export function enforceConnectionLimits(server: Server, deps: WebConnectionsDeps
     const address = socket.remoteAddress;
     // The socket has already closed.
     if (address === undefined) return void socket.destroy();
-    const evicted = limiter.enter(socket, deps.isProxy(address) ? undefined : getClientNetworkKey(address));
+    const evicted = limiter.enter(socket, deps.isProxy(address) ? undefined : getClientIpOrSubnet(address));
     if (evicted !== socket) {
       evicted?.destroy();
       // A proxied WebSocket is already at Node's listener warning threshold.

@@ -1,4 +1,7 @@
-/** Splits a JSON list into the texts of its items as it arrives, so that a long list is never held or parsed in one piece. */
+/**
+ * Splits a JSON list into the texts of its items as it arrives, so that a long list is never held or parsed in one
+ * piece.
+ */
 import { StringDecoder } from 'node:string_decoder';
 import type { InputBudget } from './limits.js';
 

@@ -3,7 +3,7 @@
  * (`targets`, `inputs`, `tool_state`). These count towards the enclosing document, so code that parses them later needs
  * no budget of its own.
  */
-import { assertJsonTextDepth, createTooDeepError, DOCUMENT_DEPTH_MAX, findJsonStringEnd } from '../json-bounds.js';
+import { assertJsonTextDepth, createTooDeepError, findJsonStringEnd, USER_JSON_DEPTH_MAX } from '../json-bounds.js';
 import { InputBudget } from './limits.js';
 
 /** Matches the start of a JSON array, object or string. */
@@ -22,7 +22,7 @@ const ENCODINGS_MAX = 8;
  * Checks JSON text against the input limits and parses it. Returns undefined if it is not JSON.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function parseUserJson(text: string, source: InputBudget | string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
+export function parseUserJson(text: string, source: InputBudget | string, depthMax = USER_JSON_DEPTH_MAX): unknown {
   const budget = typeof source === 'string' ? new InputBudget('request', source) : source;
   checkJsonText(text, budget, depthMax);
   return tryParse(text);
@@ -32,7 +32,7 @@ export function parseUserJson(text: string, source: InputBudget | string, depthM
  * Checks JSON text against the budget without validating its syntax.
  * @throws `input/over-limit`, `json/too-deep`
  */
-export function checkJsonText(text: string, budget: InputBudget, depthMax = DOCUMENT_DEPTH_MAX): void {
+export function checkJsonText(text: string, budget: InputBudget, depthMax = USER_JSON_DEPTH_MAX): void {
   new JsonCounter(budget).text(text, 0, depthMax);
 }
 
@@ -48,7 +48,7 @@ export function checkJsonValue(value: unknown, budget: InputBudget): void {
  * Parses JSON nested in a string of an already checked or stored document. Returns undefined if it is not JSON.
  * @throws `json/too-deep`
  */
-export function parseNestedJson(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
+export function parseNestedJson(text: string, what: string, depthMax = USER_JSON_DEPTH_MAX): unknown {
   assertJsonTextDepth(text, what, depthMax);
   return tryParse(text);
 }
@@ -74,7 +74,7 @@ class JsonCounter {
       if (!PASTED.test(name)) this.string(value, 0);
     }
     if (typeof value !== 'object' || value === null) return;
-    if (depth >= DOCUMENT_DEPTH_MAX) throw createTooDeepError(budget.what);
+    if (depth >= USER_JSON_DEPTH_MAX) throw createTooDeepError(budget.what);
     budget.spend('containers');
     if (Array.isArray(value)) {
       for (const item of value) this.value(item, '', depth + 1);

@@ -1,11 +1,11 @@
 /**
- * This folder limits what users can send (docs/reference/limits.md, decision 060). This file defines the limits, and the `InputBudget`
- * against which readers count their input before processing it. Limits are counts and not times, so all machines accept
- * the same inputs.
+ * This folder limits what users can send (docs/reference/limits.md, decision 060). This file defines the limits, and
+ * the `InputBudget` against which readers count their input before processing it. Limits are counts and not times, so
+ * all machines accept the same inputs.
  */
 import { defineErrors } from '../errors.js';
 
-export const inputErrors = defineErrors('input', {
+export const inputLimitErrors = defineErrors('input', {
   'over-limit': {
     kind: 'too-large',
     say: '{what} exceeds the limit of {max} ({limit}).',
@@ -107,7 +107,7 @@ export const INPUT_LIMITS = {
     remedy: 'Use fewer regular expressions, or smaller counts in their repetitions.',
   },
 } as const satisfies Record<string, Limits>;
-export type InputKind = keyof typeof INPUT_LIMITS;
+export type LimitedInputKind = keyof typeof INPUT_LIMITS;
 
 interface Limits {
   max: Partial<Record<InputLimitUnit, number>>;
@@ -128,7 +128,7 @@ export class InputBudget {
 
   /** `what` names the input at the start of an error message. `parent` is also charged for what this budget spends. */
   constructor(
-    private readonly kind: InputKind,
+    private readonly kind: LimitedInputKind,
     readonly what: string,
     private readonly parent?: InputBudget,
   ) {
@@ -147,7 +147,7 @@ export class InputBudget {
   check(unit: InputLimitUnit, count: number): void {
     const max = this.limits.max[unit];
     if (max === undefined || count <= max) return;
-    throw inputErrors('over-limit', {
+    throw inputLimitErrors('over-limit', {
       what: this.what,
       max: describeLimit(unit, max),
       limit: `${this.kind}.${unit}`,

@@ -9,7 +9,7 @@ import { getHeapStatistics } from 'node:v8';
 import { type Clock, sleep, yieldToEventLoop } from '../clock.js';
 import { startDeadline } from '../waiting/deadline.js';
 import { Semaphore } from '../waiting/semaphore.js';
-import { inputErrors } from './limits.js';
+import { inputLimitErrors } from './limits.js';
 
 /**
  * Memory slots per caller, by kind. Acquire them in this order. Multipart forms and archives are separate because they
@@ -78,8 +78,8 @@ export class FairShareScheduler {
       const needsMemory = kind !== 'turn' || held.size > 0;
       const isMemoryLow = needsMemory && (this.deps.heapPercent ?? heapPercent)() > HEAP_PERCENT_MAX;
       if (isClosed || isMemoryLow) queue.leave();
-      if (isClosed) throw inputErrors('over-share', { reason: 'the connection closed while the request waited' });
-      if (isMemoryLow) throw inputErrors('low-memory', { percent: HEAP_PERCENT_MAX });
+      if (isClosed) throw inputLimitErrors('over-share', { reason: 'the connection closed while the request waited' });
+      if (isMemoryLow) throw inputLimitErrors('low-memory', { percent: HEAP_PERCENT_MAX });
       if (kind === 'turn') void this.charge(caller);
       else held.add(kind);
     };
@@ -101,7 +101,9 @@ export class FairShareScheduler {
       await queue.enter(signal);
     } catch (error) {
       if (!signal.aborted) throw error;
-      throw inputErrors('over-share', { reason: `a request waited for ${FAIR_SHARE_WAIT_MS_MAX / 60_000} minutes` });
+      throw inputLimitErrors('over-share', {
+        reason: `a request waited for ${FAIR_SHARE_WAIT_MS_MAX / 60_000} minutes`,
+      });
     } finally {
       cancel();
     }
@@ -138,7 +140,8 @@ export class FairShareScheduler {
 
 const QUEUE = {
   max: QUEUED_REQUESTS_PER_CALLER_MAX,
-  full: () => inputErrors('over-share', { reason: `${QUEUED_REQUESTS_PER_CALLER_MAX} of them are already waiting` }),
+  full: () =>
+    inputLimitErrors('over-share', { reason: `${QUEUED_REQUESTS_PER_CALLER_MAX} of them are already waiting` }),
 };
 
 function newCaller(name: string): CallerState {

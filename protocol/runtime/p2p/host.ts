@@ -53,7 +53,7 @@ export interface FastChannelCredentials {
   stripes?: number | undefined;
 }
 
-export interface ExpectedFastChannel {
+export interface AwaitedInboundFastChannel {
   readonly arrived: Promise<FastChannelStream>;
   /** Reduces the number of expected connections to what the peer agreed to. Call before reading `arrived`. */
   narrow?(stripes: number): void;
@@ -76,7 +76,7 @@ export interface FastChannelTransport {
   /** Returns the recommended number of parallel connections for a fast channel to the peer. */
   stripesFor?(peer: string): number;
   /** Accepts the first inbound connection that has the key, and attributes it to `peer`. */
-  expect(peer: string, protocol: string, credentials: FastChannelCredentials): ExpectedFastChannel;
+  expect(peer: string, protocol: string, credentials: FastChannelCredentials): AwaitedInboundFastChannel;
   /**
    * Dials a fast channel to the host of the peer's existing connection. Announced addresses can supply only the port.
    */
@@ -103,7 +103,7 @@ export interface StreamLimits {
 export type GossipValidationResult = 'accept' | 'ignore' | 'reject';
 
 /** Gossip message counters for one topic since the host was created. */
-export interface TopicCounts {
+export interface GossipTopicCounters {
   published: number;
   received: Record<GossipValidationResult, number>;
 }
@@ -116,12 +116,12 @@ export interface DhtCounts {
 export interface P2pHostStats {
   peers: number;
   streams: number;
-  topics: Record<string, TopicCounts & { subscribers: number }>;
+  topics: Record<string, GossipTopicCounters & { subscribers: number }>;
   dht: (DhtCounts & { peers: number }) | undefined;
   lanes?: (FastChannelCounters & { open: number }) | undefined;
 }
 
-export interface Host {
+export interface P2pHost {
   readonly peerId: string;
   /** The clock used for peer request timeouts. */
   readonly clock: Clock;

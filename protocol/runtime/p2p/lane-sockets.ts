@@ -10,7 +10,7 @@ import type { Cancel, Clock } from '../clock.js';
 import { asError } from '../errors.js';
 import { raceWithAbortSignal } from '../waiting/deadline.js';
 import {
-  type ExpectedFastChannel,
+  type AwaitedInboundFastChannel,
   FAST_CHANNEL_CONNECTIONS_MAX,
   type FastChannelCounters,
   type FastChannelCredentials,
@@ -105,7 +105,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     return times.length > 0 && Math.min(...times) >= HIGH_LATENCY_MS ? FAST_CHANNEL_CONNECTIONS_MAX : 1;
   }
 
-  expect(peer: string, protocol: string, credentials: FastChannelCredentials): ExpectedFastChannel {
+  expect(peer: string, protocol: string, credentials: FastChannelCredentials): AwaitedInboundFastChannel {
     const stripes = getKeyIdentities(credentials).map((name) =>
       this.expectOne(peer, protocol, { ...credentials, name }),
     );
@@ -147,7 +147,7 @@ export class TlsFastChannelTransport implements FastChannelTransport {
     return combineStripes(lanes);
   }
 
-  private expectOne(peer: string, protocol: string, { name, key }: FastChannelCredentials): ExpectedFastChannel {
+  private expectOne(peer: string, protocol: string, { name, key }: FastChannelCredentials): AwaitedInboundFastChannel {
     let lane: TlsChannelStream | undefined;
     const arrived = new Promise<FastChannelStream>((resolve) => {
       const admit = (socket: TLSSocket) => {

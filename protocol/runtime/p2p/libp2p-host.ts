@@ -10,23 +10,23 @@ import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from '../clock.js';
 import { asError, getErrorMessage, sanitiseForDisplay } from '../errors.js';
-import { raceWithAbortSignal, within } from '../waiting/deadline.js';
+import { raceWithAbortSignal, runWithTimeout } from '../waiting/deadline.js';
 import { Listeners } from '../waiting/listeners.js';
 import { findFirstResponsiveAddress, type TcpAddress } from './first-to-answer.js';
 import type {
   ByteStream,
   DhtCounts,
+  GossipTopicCounters,
   GossipValidationResult,
-  Host,
+  P2pHost,
   P2pHostStats,
   StreamHandler,
   StreamLimits,
-  TopicCounts,
 } from './host.js';
 import { hostErrors } from './host-errors.js';
 import { TlsFastChannelTransport } from './lane-sockets.js';
 import {
-  createNode,
+  createLibp2pNode,
   enableTopicScoring,
   GOSSIP_BYTES_MAX,
   type Libp2pHostDeps,
@@ -69,7 +69,7 @@ interface YamuxStream extends ResizableYamuxStream {
   onMuxerNeedsDrain(): void;
 }
 
-export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<Host> {
+export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<P2pHost> {
   const roundTrips: RoundTrips = new WeakMap();
   const connectionsTo = (peer: string) =>
     node
@@ -81,11 +81,11 @@ export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHost
         roundTripMs: roundTrips.get(connection),
       }));
   const lanes = options.fastLane ? new TlsFastChannelTransport({ clock: deps.clock, connectionsTo }) : undefined;
-  const node: Libp2p<Libp2pServices> = await createNode(deps, options, lanes?.sort.bind(lanes));
+  const node: Libp2p<Libp2pServices> = await createLibp2pNode(deps, options, lanes?.sort.bind(lanes));
   return new Libp2pHost(node, lanes, roundTrips, deps, options);
 }
 
-class Libp2pHost implements Host {
+class Libp2pHost implements P2pHost {
   readonly peerId: string;
   readonly clock: Clock;
   private readonly open = new Set<MuxedStream>();
@@ -94,7 +94,7 @@ class Libp2pHost implements Host {
   private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
-  private readonly topicCounts = new Map<string, TopicCounts>();
+  private readonly topicCounts = new Map<string, GossipTopicCounters>();
   private readonly dhtCounts: DhtCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
   private readonly windows: ReceiveWindowManager;
   private running = false;
@@ -156,8 +156,8 @@ class Libp2pHost implements Host {
     // Concurrent callers share one dial, but each has its own deadline.
     let dial = this.connecting.get(peer);
     if (dial === undefined) {
-      dial = within(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)).finally(() =>
-        this.connecting.delete(peer),
+      dial = runWithTimeout(this.deps.clock, DIAL_MS, undefined, (limit) => this.dial(peer, addresses, limit)).finally(
+        () => this.connecting.delete(peer),
       );
       this.connecting.set(peer, dial);
     }
@@ -354,7 +354,7 @@ class Libp2pHost implements Host {
   }
 
   private awaitWithLimit<T>(ms: number, work: Promise<T>): Promise<T> {
-    return within(this.deps.clock, ms, undefined, (limit) => raceWithAbortSignal(work, limit));
+    return runWithTimeout(this.deps.clock, ms, undefined, (limit) => raceWithAbortSignal(work, limit));
   }
 
   private get gossip(): Libp2pServices['gossip'] {

@@ -22,7 +22,7 @@ import { type Clock, systemClock } from '../clock.js';
 import type { Logger } from '../logging/logger.js';
 import { type ConnectionGate, DHT_PROTOCOL, type GossipValidationResult } from './host.js';
 import { coalesceSocketWrites, type TcpConnection } from './joined-writes.js';
-import { WINDOW_BYTES_GUARANTEED, WINDOW_BYTES_MIN } from './receive-windows.js';
+import { RECEIVE_WINDOW_BYTES_GUARANTEED, RECEIVE_WINDOW_BYTES_MIN } from './receive-windows.js';
 
 export interface Libp2pHostDeps {
   /** The host's identity key. Typed structurally, because this layer cannot import protocol/trust. */
@@ -53,7 +53,10 @@ const PEERS_MAX = 1000;
 
 const KiB = 1024;
 /** Window sizes for libp2p's internal streams. Application streams are sized by receive-windows.ts. */
-const YAMUX_STREAMS = { initialStreamWindowSize: WINDOW_BYTES_MIN, maxStreamWindowSize: WINDOW_BYTES_GUARANTEED };
+const YAMUX_STREAMS = {
+  initialStreamWindowSize: RECEIVE_WINDOW_BYTES_MIN,
+  maxStreamWindowSize: RECEIVE_WINDOW_BYTES_GUARANTEED,
+};
 export const GOSSIP_BYTES_MAX = 16 * KiB;
 /**
  * Size limit for a gossipsub batch and the outbound buffer. A batch may include all recent messages that a peer missed,
@@ -107,7 +110,7 @@ export interface Libp2pServices extends ServiceMap {
 export type InboundSocketRouter = (socket: Socket, toLibp2p: (socket: Socket) => void) => void;
 
 /** Creates a libp2p node without starting it. */
-export function createNode(
+export function createLibp2pNode(
   deps: Pick<Libp2pHostDeps, 'key' | 'gate'>,
   options: Libp2pHostOptions,
   sort?: InboundSocketRouter,

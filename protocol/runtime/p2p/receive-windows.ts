@@ -8,11 +8,11 @@ import { WINDOW_UPDATE_THRESHOLD_BYTES, YAMUX_STATE_ESTABLISHED } from './window
 
 const MiB = 2 ** 20;
 /** The initial receive window. Both ends assume it when a stream opens, so it must be the same on every host. */
-export const WINDOW_BYTES_MIN = MiB / 4;
-export const WINDOW_BYTES_MAX = 16 * MiB;
+export const RECEIVE_WINDOW_BYTES_MIN = MiB / 4;
+export const RECEIVE_WINDOW_BYTES_MAX = 16 * MiB;
 /** The window size that every stream may reach. Larger windows borrow from a pool shared by all streams. */
-export const WINDOW_BYTES_GUARANTEED = 2 * MiB;
-export const WINDOW_POOL_BYTES = 128 * MiB;
+export const RECEIVE_WINDOW_BYTES_GUARANTEED = 2 * MiB;
+export const RECEIVE_WINDOW_POOL_BYTES = 128 * MiB;
 /**
  * Approximate maximum throughput of Noise and yamux. It keeps low-latency streams from borrowing more than they can
  * use.
@@ -32,7 +32,7 @@ export interface ResizableYamuxStream {
 }
 
 export class ReceiveWindowManager {
-  private pool = WINDOW_POOL_BYTES;
+  private pool = RECEIVE_WINDOW_POOL_BYTES;
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
@@ -48,7 +48,7 @@ export class ReceiveWindowManager {
       borrowed = bytes;
     };
     // libp2p resets a paused stream whose buffer exceeds this.
-    stream.maxReadBufferLength = 2 * WINDOW_BYTES_MAX;
+    stream.maxReadBufferLength = 2 * RECEIVE_WINDOW_BYTES_MAX;
     stream.sendWindowUpdate = () => {
       if (stream.state !== YAMUX_STATE_ESTABLISHED || isClosed) return send();
       const bytes = credit - stream.recvWindowCapacity;
@@ -56,15 +56,15 @@ export class ReceiveWindowManager {
       const ms = roundTripMs();
       const periodMs = Math.max(PERIOD_MS_MIN, ms);
       const recent = consumed.add(bytes, this.clock.monotonic(), periodMs);
-      const wanted = WINDOW_BYTES_MIN + 2 * recent;
+      const wanted = RECEIVE_WINDOW_BYTES_MIN + 2 * recent;
       // Size the receive window for what the reader consumes in two round trips, which may be much shorter than two
       // measurement periods. This limits borrowing from the shared pool.
-      const needed = Math.min(WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
-      const useful = Math.max(WINDOW_BYTES_GUARANTEED, Math.min(WINDOW_BYTES_MAX, needed));
-      const size = Math.floor(Math.min(wanted, useful, WINDOW_BYTES_GUARANTEED + borrowed + this.pool));
+      const needed = Math.min(RECEIVE_WINDOW_BYTES_MIN + (2 * recent * ms) / periodMs, ms * BYTES_PER_MS_MAX);
+      const useful = Math.max(RECEIVE_WINDOW_BYTES_GUARANTEED, Math.min(RECEIVE_WINDOW_BYTES_MAX, needed));
+      const size = Math.floor(Math.min(wanted, useful, RECEIVE_WINDOW_BYTES_GUARANTEED + borrowed + this.pool));
       // Credit cannot be taken back, so a window shrinks only as the sender uses it.
       credit = Math.max(size, stream.recvWindowCapacity);
-      borrow(Math.max(0, credit - WINDOW_BYTES_GUARANTEED));
+      borrow(Math.max(0, credit - RECEIVE_WINDOW_BYTES_GUARANTEED));
       stream.recvWindow = credit;
       stream.maxStreamWindowSize = credit;
       send();
@@ -90,7 +90,7 @@ class RecentBytes {
     const bytes = Math.ceil((all * periodMs) / Math.max(periodMs, nowMs - this.lastMs));
     this.lastMs = nowMs;
     for (let oldest = this.samples[0]; oldest !== undefined; oldest = this.samples[0]) {
-      if (oldest.atMs > nowMs - periodMs && this.sum <= WINDOW_BYTES_MAX) break;
+      if (oldest.atMs > nowMs - periodMs && this.sum <= RECEIVE_WINDOW_BYTES_MAX) break;
       this.sum -= oldest.bytes;
       this.samples.shift();
     }

@@ -6,7 +6,7 @@
 import type { FastChannelStream } from './host.js';
 import { streamErrors } from './muxed-stream.js';
 
-export const STRIPE_BYTES = 256 * 1024;
+export const FAST_CHANNEL_STRIPE_BYTES = 256 * 1024;
 
 export class StripedChannelStream implements FastChannelStream {
   readonly remotePeer: string;
@@ -86,9 +86,9 @@ export class StripedChannelStream implements FastChannelStream {
 }
 
 function stripeAt<T>(stripes: readonly T[], position: number): T {
-  return stripes[Math.floor(position / STRIPE_BYTES) % stripes.length] as T;
+  return stripes[Math.floor(position / FAST_CHANNEL_STRIPE_BYTES) % stripes.length] as T;
 }
 
 function withinBlock(bytes: Uint8Array, position: number): Uint8Array {
-  return bytes.subarray(0, STRIPE_BYTES - (position % STRIPE_BYTES));
+  return bytes.subarray(0, FAST_CHANNEL_STRIPE_BYTES - (position % FAST_CHANNEL_STRIPE_BYTES));
 }

@@ -10,7 +10,7 @@ import { readLevelDbLogRecords } from './leveldb-log.js';
 export const BATCH_MARKER_ROW = { ns: 'store.batch', key: 'last' } as const;
 const LOG = /^\d+\.log$/;
 
-export class BatchMarkerGenerator {
+export class WriteBatchMarkerGenerator {
   private readonly opened: string;
   private count = 0;
 

@@ -126,7 +126,7 @@ const TAGS = { comparator: 1, log: 2, next: 3, last: 4, pointer: 5, deleted: 6, 
  * Returns the sizes of a manifest's live tables by file number, or undefined if it cannot be parsed. Other table files
  * are leftovers of an interrupted compaction.
  */
-export function readLiveTables(manifest: Uint8Array): Map<number, number> | undefined {
+export function readLiveLevelDbTableSizes(manifest: Uint8Array): Map<number, number> | undefined {
   const tables = new Map<number, number>();
   try {
     for (const record of readLevelDbLogRecords(manifest)) {

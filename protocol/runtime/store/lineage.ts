@@ -12,7 +12,7 @@ import { readJson, type Store, type StoreOp } from './store.js';
 
 const NS = 'lineage';
 const NOTE = 'note/';
-export const LINEAGE_MARK_INTERVAL_MS = 5000;
+export const WRITE_COUNTER_INTERVAL_MS = 5000;
 const STARTS_MAX = 1000;
 /** Key of the stored nonce that identifies the process start that peers have on record. */
 const KEPT = 'kept';
@@ -29,7 +29,7 @@ const start = z.object({ nonce: z.string(), mark: z.number().int().nonnegative()
  * Whether a data folder's history of process starts includes the start and write counter that a peer last saw. If not,
  * the folder was restored or copied.
  */
-export function continuesFromStart(last: ProcessStartMarker, starts: readonly ProcessStartMarker[]): boolean {
+export function startHistoryIncludes(last: ProcessStartMarker, starts: readonly ProcessStartMarker[]): boolean {
   return starts.some(({ nonce, mark }) => nonce === last.nonce && mark >= last.mark);
 }
 
@@ -49,7 +49,7 @@ function newest(
   return starts.filter((one) => isKept(one) || others.has(one));
 }
 
-export class DataFolderLineage {
+export class DataFolderStartHistory {
   /**
    * A wrapper around the store whose commits advance the write counter used to detect restores. Use it for ordinary
    * writes.
@@ -97,8 +97,8 @@ export class DataFolderLineage {
     clock: Pick<Clock, 'monotonic' | 'after'>,
     nonce: string,
     isWeighty: (op: StoreOp) => boolean = () => false,
-  ): Promise<DataFolderLineage> {
-    const lineage = new DataFolderLineage(inner, clock, nonce, isWeighty);
+  ): Promise<DataFolderStartHistory> {
+    const lineage = new DataFolderStartHistory(inner, clock, nonce, isWeighty);
     const known = z.array(start).parse(readJson(await inner.get(NS, 'starts')) ?? []);
     const last = start.optional().parse(readJson(await inner.get(NS, 'mark')));
     lineage.earlier = known.map((one) => (one.nonce === last?.nonce ? last : one));
@@ -176,8 +176,8 @@ export class DataFolderLineage {
       return;
     }
     const sinceMs = this.clock.monotonic() - this.markedAt;
-    if (sinceMs < LINEAGE_MARK_INTERVAL_MS) {
-      this.due ??= this.clock.after(LINEAGE_MARK_INTERVAL_MS - sinceMs, () => {
+    if (sinceMs < WRITE_COUNTER_INTERVAL_MS) {
+      this.due ??= this.clock.after(WRITE_COUNTER_INTERVAL_MS - sinceMs, () => {
         this.due = undefined;
         // Ignore the error: writers of real data will see the disk failure themselves.
         this.mark([]).catch(() => {});

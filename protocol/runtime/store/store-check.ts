@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../data-folder.js';
 import { findLogCorruptionOffset } from './leveldb-log.js';
-import { findTableCorruptionOffset, readLiveTables } from './leveldb-table.js';
+import { findTableCorruptionOffset, readLiveLevelDbTableSizes } from './leveldb-table.js';
 
 const SEAL = 'SEAL';
 /** Maximum table data hashed at each close and open, which takes about 0.1 s. */
@@ -127,7 +127,7 @@ function findSealMismatch(folder: string, seal: z.output<typeof sealFile>): stri
 export function* scanTablesForDamage(folder: string, bytesMax: number): Generator<string | undefined> {
   const current = readIfExists(join(folder, 'CURRENT'))?.toString('latin1').trim() ?? '';
   const manifest = MANIFEST.test(current) ? readIfExists(join(folder, current)) : undefined;
-  const tables = manifest && readLiveTables(manifest);
+  const tables = manifest && readLiveLevelDbTableSizes(manifest);
   let bytes = 0;
   for (const [number, size] of [...(tables ?? [])].sort(([a], [b]) => b - a)) {
     const name = ['ldb', 'sst']
@@ -164,7 +164,7 @@ export async function verifyAllTableChecksums(
     });
   const current = (await read('CURRENT'))?.toString('latin1').trim() ?? '';
   const manifest = MANIFEST.test(current) ? await read(current) : undefined;
-  for (const number of (manifest && readLiveTables(manifest))?.keys() ?? []) {
+  for (const number of (manifest && readLiveLevelDbTableSizes(manifest))?.keys() ?? []) {
     signal.throwIfAborted();
     const name = `${String(number).padStart(6, '0')}.ldb`;
     const table = await read(name);

@@ -15,7 +15,7 @@ import { yieldToEventLoop } from '../clock.js';
 import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
-import { BATCH_MARKER_ROW, BatchMarkerGenerator, isBatchInWriteAheadLog } from './batch-mark.js';
+import { BATCH_MARKER_ROW, isBatchInWriteAheadLog, WriteBatchMarkerGenerator } from './batch-mark.js';
 import {
   COMPACTION_BOUNDARY_NAMESPACES,
   compactTables,
@@ -49,7 +49,7 @@ export interface StoreKeyRange {
 }
 
 /** Reports the start or end of one group commit. Only one runs at a time. */
-export type BatchEvent = { is: 'begun' } | { is: 'ended'; commits: number; failure: Error | undefined };
+export type StoreGroupCommitEvent = { is: 'begun' } | { is: 'ended'; commits: number; failure: Error | undefined };
 
 export interface Store {
   get(ns: string, key: string): Promise<Uint8Array | undefined>;
@@ -68,7 +68,7 @@ export interface Store {
   /** Registers a listener for failed batches. It must discard any in-memory state that is ahead of the disk. */
   onFailure(listener: () => void): () => void;
   /** Registers a listener for batch starts and ends, for disk monitoring. Absent from in-memory stores. */
-  onBatch?(listener: (event: BatchEvent) => void): () => void;
+  onBatch?(listener: (event: StoreGroupCommitEvent) => void): () => void;
   /** Returns a point-in-time snapshot of all committed rows. Absent from in-memory stores. */
   snapshot?(): StoreSnapshot;
   /**
@@ -128,8 +128,8 @@ class LevelStore implements Store {
   private waiting: PendingCommit[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
-  private readonly batches = new Listeners<BatchEvent>();
-  private readonly marks = new BatchMarkerGenerator(systemRandom);
+  private readonly batches = new Listeners<StoreGroupCommitEvent>();
+  private readonly marks = new WriteBatchMarkerGenerator(systemRandom);
   private readonly iterators = new Set<{ close(): Promise<void> }>();
   private readonly snapshots = new Set<StoreSnapshot>();
   private isReopenDue = false;
@@ -224,7 +224,7 @@ class LevelStore implements Store {
     return this.listeners.add(listener);
   }
 
-  onBatch(listener: (event: BatchEvent) => void): () => void {
+  onBatch(listener: (event: StoreGroupCommitEvent) => void): () => void {
     return this.batches.add(listener);
   }
 

@@ -15,7 +15,7 @@ export interface Deadline {
  * Runs `work` with a signal that aborts after `ms` or when `signal` does. The timeout is cleared when `work` settles,
  * so it does not apply to a returned stream or body.
  */
-export async function within<T>(
+export async function runWithTimeout<T>(
   clock: Clock,
   ms: number,
   signal: AbortSignal | undefined,

@@ -4,7 +4,7 @@ export interface Deferred {
   end: () => void;
 }
 
-export function waited(): Deferred {
+export function createDeferred(): Deferred {
   let end: () => void = () => {};
   const ended = new Promise<void>((resolve) => {
     end = resolve;

@@ -5,8 +5,8 @@ import { DemoNetwork } from '../../../bin/demo/network.js';
 import { killAllPrograms } from '../../../bin/demo/processes.js';
 import { type Cancel, sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { Semaphore } from '../../../protocol/runtime/waiting/semaphore.js';
-import { until } from '../transfer/programs.js';
-import { type Cluster, Sightings } from './cluster.js';
+import { pollUntilTrue } from '../transfer/programs.js';
+import { type FailureDetectionCluster, LivenessObservations } from './cluster.js';
 
 const POLL_MS = 100;
 const START_MS = 120_000;
@@ -16,8 +16,8 @@ interface Status {
   peers: { name: string; kind: string; liveness: 'alive' | 'suspect' | 'dead' | 'left' | null }[];
 }
 
-export class Ours implements Cluster {
-  readonly sightings: Sightings;
+export class GalaxyNodeCluster implements FailureDetectionCluster {
+  readonly sightings: LivenessObservations;
   readonly members: string[] = [];
   private readonly network: DemoNetwork;
   private readonly registered = new Map<string, boolean>();
@@ -27,7 +27,7 @@ export class Ours implements Cluster {
     folder: string,
     private readonly interrupted: AbortSignal,
   ) {
-    this.sightings = new Sightings(interrupted);
+    this.sightings = new LivenessObservations(interrupted);
     const nodeArguments = ['--set', 'jobs.slots=1'];
     this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false, nodeArguments });
   }
@@ -53,7 +53,7 @@ export class Ours implements Cluster {
   /** Kills the coordinator and waits until all nodes have noticed. */
   async endCoordinator(): Promise<void> {
     await this.network.coordinator?.killGroup();
-    await until(
+    await pollUntilTrue(
       "detection of the coordinator's failure",
       async () => this.running.every((name) => !this.registered.get(name)),
       START_MS,

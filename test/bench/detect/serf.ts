@@ -1,24 +1,30 @@
 /** A cluster of Serf agents with the LAN profile. Membership events are parsed from their output. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { programPath, Running } from '../transfer/programs.js';
-import { type Cluster, type Seen, Sightings } from './cluster.js';
+import { BenchProcess, findExecutableInPath } from '../transfer/programs.js';
+import { type FailureDetectionCluster, LivenessObservations, type ObservedLiveness } from './cluster.js';
 
 const EVENT = /EventMember(Join|Failed|Leave|Update|Reap): (\S+)/;
-const SEEN: Record<string, Seen> = { Join: 'alive', Update: 'alive', Failed: 'dead', Leave: 'left', Reap: 'dead' };
+const SEEN: Record<string, ObservedLiveness> = {
+  Join: 'alive',
+  Update: 'alive',
+  Failed: 'dead',
+  Leave: 'left',
+  Reap: 'dead',
+};
 const START_MS = 30_000;
 
-export class Serf implements Cluster {
-  readonly sightings: Sightings;
+export class SerfCluster implements FailureDetectionCluster {
+  readonly sightings: LivenessObservations;
   readonly members: string[] = [];
-  private readonly agents = new Map<string, Running>();
+  private readonly agents = new Map<string, BenchProcess>();
 
   constructor(signal: AbortSignal) {
-    this.sightings = new Sightings(signal);
+    this.sightings = new LivenessObservations(signal);
   }
 
   static unavailable(): string | undefined {
-    return programPath('serf') === undefined ? 'serf is not installed' : undefined;
+    return findExecutableInPath('serf') === undefined ? 'serf is not installed' : undefined;
   }
 
   async start(count: number): Promise<void> {
@@ -45,7 +51,10 @@ export class Serf implements Cluster {
     args.push(`-rpc-addr=${address(index)}:7373`, '-log-level=info');
     const other = this.members.findIndex((name) => name !== member && this.agents.get(name)?.isRunning);
     if (other >= 0) args.push(`-join=${address(other)}:7946`);
-    const child = spawn(programPath('serf') as string, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+    const child = spawn(findExecutableInPath('serf') as string, args, {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      detached: true,
+    });
     for (const output of [child.stdout, child.stderr]) {
       createInterface({ input: output }).on('line', (line) => {
         const [, event, about] = EVENT.exec(line) ?? [];
@@ -53,7 +62,7 @@ export class Serf implements Cluster {
         if (seen !== undefined && about !== undefined) this.sightings.note(member, about, seen);
       });
     }
-    const agent = new Running('serf', child, true);
+    const agent = new BenchProcess('serf', child, true);
     this.agents.set(member, agent);
     const others = this.members.filter((name) => name !== member && this.agents.get(name)?.isRunning);
     const begun = performance.now();
@@ -70,7 +79,7 @@ export class Serf implements Cluster {
     await Promise.all([...this.agents.values()].map((agent) => agent.exited));
   }
 
-  private agent(member: string): Running {
-    return this.agents.get(member) as Running;
+  private agent(member: string): BenchProcess {
+    return this.agents.get(member) as BenchProcess;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { Agent, request } from 'node:http';
 import { z } from 'zod';
-import type { Owner } from './folder.js';
+import type { GeneratedUser } from './folder.js';
 
 const TIMEOUT_MS = 300_000;
 /** Maximum response size to buffer. The rest is discarded, so that the benchmark itself delays no requests. */
@@ -12,7 +12,7 @@ const KEPT_BYTES_MAX = 4 * 2 ** 20;
 const WITH_STATS = { accept: 'application/vnd.galaxy.history.contents.stats+json' };
 const changed = z.object({ update_time: z.string() }).nullable();
 
-export interface Asked {
+export interface BrowserRequestOptions {
   method?: string;
   json?: object;
   headers?: Record<string, string>;
@@ -20,7 +20,7 @@ export interface Asked {
   statuses?: readonly number[];
 }
 
-export class Browser {
+export class SimulatedBrowser {
   private readonly agent: Agent;
   private readonly server: { host: string; port: string };
   /** The history's `update_time` from the last poll. */
@@ -28,7 +28,7 @@ export class Browser {
 
   constructor(
     url: string,
-    readonly owner: Owner,
+    readonly owner: GeneratedUser,
     localAddress?: string,
   ) {
     const { hostname: host, port } = new URL(url);
@@ -36,7 +36,7 @@ export class Browser {
     this.agent = new Agent({ keepAlive: true, maxSockets: 1, ...(localAddress === undefined ? {} : { localAddress }) });
   }
 
-  ask(path: string, { method = 'GET', json, headers, statuses = [200] }: Asked = {}): Promise<string> {
+  ask(path: string, { method = 'GET', json, headers, statuses = [200] }: BrowserRequestOptions = {}): Promise<string> {
     return new Promise((resolve, reject) => {
       const all = { cookie: this.owner.cookie, ...(json && { 'content-type': 'application/json' }), ...headers };
       const options = { ...this.server, path, method, headers: all, agent: this.agent, timeout: TIMEOUT_MS };

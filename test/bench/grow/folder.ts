@@ -17,7 +17,7 @@ import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
 
 /** A generated user and that user's current history. */
-export interface Owner {
+export interface GeneratedUser {
   account: string;
   history: string;
   /** Cookie header value for the user's session. */
@@ -26,7 +26,7 @@ export interface Owner {
   datasets: string[];
 }
 
-export const PASSWORD = 'a password for the bench';
+export const BENCH_USER_PASSWORD = 'a password for the bench';
 const CHEAP_HASHING = { memoryKiB: 64, iterations: 1, parallelism: 1 };
 const CONTENT = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(5);
 const OUTPUTS = ['out_file1', 'rejected', 'summary', 'report', 'log'];
@@ -41,9 +41,9 @@ const earlier: Clock = { ...systemClock, now: () => systemClock.now() - AGE_MS }
 const ACCOUNTS_AT_ONCE = 64;
 
 /** Creates a node data folder at `path` and calls `fill` to populate it. */
-export async function makeFolder<T>(
+export async function generateDataFolder<T>(
   path: string,
-  fill: (maker: Maker) => Promise<T>,
+  fill: (maker: AccountGenerator) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
   await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(earlier.now()));
@@ -53,13 +53,15 @@ export async function makeFolder<T>(
   const core = await openNodeCore(options, DataFolder.open(path, 'node'), runtime);
   try {
     const content = await core.blobs.put(Readable.from([Buffer.from(CONTENT)]));
-    return await fill(new Maker(core, content, await new Passwords(CHEAP_HASHING).hash(PASSWORD), signal));
+    return await fill(
+      new AccountGenerator(core, content, await new Passwords(CHEAP_HASHING).hash(BENCH_USER_PASSWORD), signal),
+    );
   } finally {
     await core.lifecycle.stop();
   }
 }
 
-export class Maker {
+export class AccountGenerator {
   private users = 0;
 
   constructor(
@@ -71,7 +73,7 @@ export class Maker {
   ) {}
 
   /** Creates a user (`user1`, `user2`, …) with a history of `items` datasets, five per finished job. */
-  async user(items: number): Promise<Owner> {
+  async user(items: number): Promise<GeneratedUser> {
     const { accounts, localDirectory, log, ids } = this.core;
     const username = `user${++this.users}`;
     const account = ids.next();
@@ -80,7 +82,7 @@ export class Maker {
     const createdAt = earlier.now();
     const history = ids.next();
     const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
-    const owner: Owner = { account, history, cookie, datasets: [] };
+    const owner: GeneratedUser = { account, history, cookie, datasets: [] };
     let drafts: DraftEntry[] = [
       { type: 'account.created', payload: { id: account, ...names, createdAt } },
       { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt } },
@@ -99,8 +101,8 @@ export class Maker {
   }
 
   /** Creates `count` users, each with a history of `items` datasets. */
-  async crowd(count: number, items: number): Promise<Owner[]> {
-    const owners: Owner[] = [];
+  async crowd(count: number, items: number): Promise<GeneratedUser[]> {
+    const owners: GeneratedUser[] = [];
     let begun = 0;
     const work = async () => {
       while (begun < count) {
@@ -113,12 +115,12 @@ export class Maker {
     return owners;
   }
 
-  apiKey({ account }: Owner): Promise<string> {
+  apiKey({ account }: GeneratedUser): Promise<string> {
     return this.core.accounts.keys.create(account);
   }
 
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
-  private createFinishedJob({ history, datasets }: Owner, names: readonly string[]): DraftEntry[] {
+  private createFinishedJob({ history, datasets }: GeneratedUser, names: readonly string[]): DraftEntry[] {
     const id = this.core.ids.next();
     const at = earlier.now();
     const input = datasets.at(-1);

@@ -5,9 +5,16 @@
 import { z } from 'zod';
 import { BULK_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { Browser } from './browser.js';
-import type { Owner } from './folder.js';
-import { cpuMs, type Measured, memoryMb, type Note, tookMs, untilAtRest } from './node-process.js';
+import { SimulatedBrowser } from './browser.js';
+import type { GeneratedUser } from './folder.js';
+import {
+  getLiveThreadsCpuMs,
+  getProcessMemoryMb,
+  type MeasuredNodeProcess,
+  type MetricRecorder,
+  measureDurationMs,
+  waitForIdleCpu,
+} from './node-process.js';
 
 /** Time limit for repeating a request, so that slow requests are repeated less often. */
 const CALLS_MS_MAX = 1000;
@@ -23,35 +30,40 @@ const tagged = z.object({ success_count: z.number() });
  * for warm-up.
  */
 export async function measureHistory(
-  node: Measured,
-  { owner, other, calls }: { owner: Owner; other: Owner; calls: number },
-  note: Note,
+  node: MeasuredNodeProcess,
+  { owner, other, calls }: { owner: GeneratedUser; other: GeneratedUser; calls: number },
+  note: MetricRecorder,
 ): Promise<void> {
-  const browser = new Browser(node.url, owner);
-  const bystander = new Browser(node.url, other);
+  const browser = new SimulatedBrowser(node.url, owner);
+  const bystander = new SimulatedBrowser(node.url, other);
   try {
     await bystander.page();
     await bystander.poll(systemClock.now());
     await measureWithBystander(node, bystander, note, 'first_request', () => firstPage(browser));
     await smallRequests(node, browser, calls, note);
-    note('rss', 'MB', memoryMb(node, 'VmRSS'));
+    note('rss', 'MB', getProcessMemoryMb(node, 'VmRSS'));
     await largeRequests(node, browser, bystander, note);
-    note('rss_peak', 'MB', memoryMb(node, 'VmHWM'));
+    note('rss_peak', 'MB', getProcessMemoryMb(node, 'VmHWM'));
   } finally {
     browser.close();
     bystander.close();
   }
 }
 
-async function firstPage(browser: Browser): Promise<void> {
+async function firstPage(browser: SimulatedBrowser): Promise<void> {
   const { stats } = paged.parse(JSON.parse(await browser.page()));
   expectCount('items in the history', stats.total_matches, browser.owner.datasets.length);
 }
 
-async function smallRequests(node: Measured, browser: Browser, calls: number, note: Note): Promise<void> {
+async function smallRequests(
+  node: MeasuredNodeProcess,
+  browser: SimulatedBrowser,
+  calls: number,
+  note: MetricRecorder,
+): Promise<void> {
   const { history, datasets } = browser.owner;
   // Wait for the background verification of the newly loaded log, so that it is not charged to the requests below.
-  await untilAtRest(node);
+  await waitForIdleCpu(node);
   const poll = async (isChanged: boolean) => {
     if ((await browser.poll(systemClock.now())) === isChanged) return;
     throw new Error(isChanged ? 'a poll missed a change' : 'a poll reported a change that did not happen');
@@ -69,7 +81,7 @@ async function smallRequests(node: Measured, browser: Browser, calls: number, no
   note('get_history', 'CPU ms', await cpuPerCall(node, calls, () => browser.ask(`/api/histories/${history}`)));
 }
 
-async function cpuPerCall(node: Measured, calls: number, call: () => Promise<unknown>): Promise<number> {
+async function cpuPerCall(node: MeasuredNodeProcess, calls: number, call: () => Promise<unknown>): Promise<number> {
   const repeat = async (share: number) => {
     const end = systemClock.monotonic() + CALLS_MS_MAX * share;
     let count = 0;
@@ -78,12 +90,17 @@ async function cpuPerCall(node: Measured, calls: number, call: () => Promise<unk
     return count;
   };
   await repeat(0.5);
-  const before = cpuMs(node);
+  const before = getLiveThreadsCpuMs(node);
   const count = await repeat(1);
-  return (cpuMs(node) - before) / count;
+  return (getLiveThreadsCpuMs(node) - before) / count;
 }
 
-async function largeRequests(node: Measured, browser: Browser, bystander: Browser, note: Note): Promise<void> {
+async function largeRequests(
+  node: MeasuredNodeProcess,
+  browser: SimulatedBrowser,
+  bystander: SimulatedBrowser,
+  note: MetricRecorder,
+): Promise<void> {
   const path = `/api/histories/${browser.owner.history}`;
   const items = browser.owner.datasets.slice(-BULK_ITEMS_MAX).map((id) => ({ id, history_content_type: 'dataset' }));
   const requests = {
@@ -101,16 +118,16 @@ async function largeRequests(node: Measured, browser: Browser, bystander: Browse
 
 /** Records the duration of a request, and the second user's highest latency during it. */
 async function measureWithBystander(
-  node: Measured,
-  bystander: Browser,
-  note: Note,
+  node: MeasuredNodeProcess,
+  bystander: SimulatedBrowser,
+  note: MetricRecorder,
   name: string,
   request: () => Promise<unknown>,
 ): Promise<void> {
   let isOver = false;
   const work = async () => {
     try {
-      note(name, 'ms', await tookMs(request));
+      note(name, 'ms', await measureDurationMs(request));
       await sleep(systemClock, AFTERWARDS_MS, node.signal);
     } finally {
       isOver = true;
@@ -120,10 +137,10 @@ async function measureWithBystander(
   note(`${name}_wait`, 'ms', waitMs);
 }
 
-async function longestWait(bystander: Browser, isOver: () => boolean, signal: AbortSignal): Promise<number> {
+async function longestWait(bystander: SimulatedBrowser, isOver: () => boolean, signal: AbortSignal): Promise<number> {
   let longest = 0;
   while (!isOver()) {
-    longest = Math.max(longest, await tookMs(() => bystander.poll(systemClock.now())));
+    longest = Math.max(longest, await measureDurationMs(() => bystander.poll(systemClock.now())));
     await sleep(systemClock, PAUSE_MS, signal);
   }
   return longest;

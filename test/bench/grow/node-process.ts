@@ -3,17 +3,17 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { USAGE_COLLECT_DELAY_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { runProgram } from '../../support/processes.js';
-import { startArguments } from '../../support/stand-alone.js';
-import { programPath } from '../transfer/programs.js';
+import { buildNodeStartArguments } from '../../support/stand-alone.js';
+import { findExecutableInPath } from '../transfer/programs.js';
 
-export interface Measured {
+export interface MeasuredNodeProcess {
   url: string;
   pid: number;
   signal: AbortSignal;
 }
 
 /** Records one measurement for the current benchmark case. */
-export type Note = (metric: string, unit: string, value: number) => void;
+export type MetricRecorder = (metric: string, unit: string, value: number) => void;
 
 const ADDRESS = '127.0.1.96';
 /** Sampling interval. A node counts as idle when it uses less than `QUIET_CPU_MS` of CPU in one interval. */
@@ -21,14 +21,14 @@ const QUIET_MS = 500;
 const QUIET_CPU_MS = 15;
 const QUIET_WAIT_MS = 600_000;
 
-export function requireProc(): void {
+export function requireProcFilesystem(): void {
   if (existsSync('/proc/self/schedstat')) return;
   throw new Error('This benchmark reads CPU time from /proc/PID/schedstat, which does not exist. Run it on Linux.');
 }
 
 /** Returns the command prefix that pins a program to one core, or undefined without `taskset`. */
-export function oneCore(): string[] | undefined {
-  const taskset = programPath('taskset');
+export function getSingleCoreLauncher(): string[] | undefined {
+  const taskset = findExecutableInPath('taskset');
   const last = /^Cpus_allowed_list:.*?(\d+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
   return taskset === undefined || last === undefined ? undefined : [taskset, '-c', last];
 }
@@ -36,11 +36,11 @@ export function oneCore(): string[] | undefined {
 /** Starts a node, runs `work`, and stops the node gracefully. */
 export async function withNode<T>(
   { folder, signal, launcher = [] }: { folder: string; signal: AbortSignal; launcher?: string[] | undefined },
-  work: (node: Measured, startMs: number) => Promise<T>,
+  work: (node: MeasuredNodeProcess, startMs: number) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
   const from = systemClock.monotonic();
-  const program = runProgram('galaxy-node', startArguments({ folder, listen: ADDRESS }), { launcher });
+  const program = runProgram('galaxy-node', buildNodeStartArguments({ folder, listen: ADDRESS }), { launcher });
   const interrupt = () => void program.killGroup();
   signal.addEventListener('abort', interrupt);
   try {
@@ -57,7 +57,7 @@ export async function withNode<T>(
 }
 
 /** Returns the CPU time of the node's live threads, precise enough to measure a few requests. */
-export function cpuMs({ pid }: Measured): number {
+export function getLiveThreadsCpuMs({ pid }: MeasuredNodeProcess): number {
   let nanoseconds = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     try {
@@ -70,14 +70,14 @@ export function cpuMs({ pid }: Measured): number {
 }
 
 /** Returns the node's total CPU time, including exited threads, with a resolution of 10 ms. */
-export function allCpuMs({ pid }: Measured): number {
+export function getTotalCpuMs({ pid }: MeasuredNodeProcess): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * 10;
 }
 
 /** Returns the node's current (`VmRSS`) or peak (`VmHWM`) resident memory. */
-export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
+export function getProcessMemoryMb({ pid }: MeasuredNodeProcess, field: 'VmRSS' | 'VmHWM'): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return (Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024) / 1e6;
 }
@@ -85,21 +85,21 @@ export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
 /**
  * Waits until a freshly started node is idle, including the usage collection that begins a few seconds after startup.
  */
-export async function untilQuiet(node: Measured): Promise<void> {
+export async function waitForIdleAfterStart(node: MeasuredNodeProcess): Promise<void> {
   await sleep(systemClock, USAGE_COLLECT_DELAY_MS, node.signal);
-  await untilAtRest(node);
+  await waitForIdleCpu(node);
 }
 
-export async function untilAtRest(node: Measured): Promise<void> {
+export async function waitForIdleCpu(node: MeasuredNodeProcess): Promise<void> {
   for (const end = systemClock.monotonic() + QUIET_WAIT_MS; systemClock.monotonic() < end; ) {
-    const before = allCpuMs(node);
+    const before = getTotalCpuMs(node);
     await sleep(systemClock, QUIET_MS, node.signal);
-    if (allCpuMs(node) - before < QUIET_CPU_MS) return;
+    if (getTotalCpuMs(node) - before < QUIET_CPU_MS) return;
   }
   throw new Error(`the node did not become idle within ${QUIET_WAIT_MS / 1000} s`);
 }
 
-export async function tookMs(work: () => Promise<unknown>): Promise<number> {
+export async function measureDurationMs(work: () => Promise<unknown>): Promise<number> {
   const from = systemClock.monotonic();
   await work();
   return systemClock.monotonic() - from;

@@ -4,39 +4,53 @@
  */
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { percentile } from '../rows.js';
-import { Browser } from './browser.js';
-import type { Owner } from './folder.js';
-import { cpuMs, type Measured, memoryMb, type Note } from './node-process.js';
+import { SimulatedBrowser } from './browser.js';
+import type { GeneratedUser } from './folder.js';
+import {
+  getLiveThreadsCpuMs,
+  getProcessMemoryMb,
+  type MeasuredNodeProcess,
+  type MetricRecorder,
+} from './node-process.js';
 
-export const POLL_MS = 3000;
+export const PAGE_POLL_INTERVAL_MS = 3000;
 const POLLS_PER_NOTIFICATIONS = 10;
 
-export interface Schedule {
+export interface PagePollSchedule {
   runs: number;
   /** Number of polls per page in one run. */
   rounds: number;
   pollMs: number;
 }
 
-export async function measurePages(node: Measured, owners: readonly Owner[], schedule: Schedule, note: Note) {
-  const browsers = owners.map((owner, index) => new Browser(node.url, owner, addressOf(index)));
+export async function measurePagePolling(
+  node: MeasuredNodeProcess,
+  owners: readonly GeneratedUser[],
+  schedule: PagePollSchedule,
+  note: MetricRecorder,
+) {
+  const browsers = owners.map((owner, index) => new SimulatedBrowser(node.url, owner, addressOf(index)));
   try {
     for (const browser of browsers) await browser.poll(systemClock.now());
     await keepPolling(node, browsers, { ...schedule, rounds: 1 });
     for (let run = 0; run < schedule.runs; run++) {
-      const before = cpuMs(node);
+      const before = getLiveThreadsCpuMs(node);
       const waits = await keepPolling(node, browsers, schedule);
       note('p50', 'ms', percentile(waits, 0.5));
       note('p99', 'ms', percentile(waits, 0.99));
-      note('poll', 'CPU ms', (cpuMs(node) - before) / waits.length);
-      note('rss', 'MB', memoryMb(node, 'VmRSS'));
+      note('poll', 'CPU ms', (getLiveThreadsCpuMs(node) - before) / waits.length);
+      note('rss', 'MB', getProcessMemoryMb(node, 'VmRSS'));
     }
   } finally {
     for (const browser of browsers) browser.close();
   }
 }
 
-async function keepPolling(node: Measured, browsers: readonly Browser[], { rounds, pollMs }: Schedule) {
+async function keepPolling(
+  node: MeasuredNodeProcess,
+  browsers: readonly SimulatedBrowser[],
+  { rounds, pollMs }: PagePollSchedule,
+) {
   const begin = systemClock.monotonic();
   const waits: Promise<number>[] = [];
   for (let round = 0; round < rounds; round++) {

@@ -3,19 +3,19 @@
  * members are only keys that sign announcements. The fake host connects immediately and opens no streams.
  */
 
-import { createServingDomainLookup } from '../../../node/network/replication/holders.js';
+import { createServingFailureDomainLookup } from '../../../node/network/replication/holders.js';
 import { rankLikelyHolders } from '../../../node/network/replication/placement.js';
 import { FailureDetectionService } from '../../../node/peers/detection.js';
 import { PeerBook } from '../../../node/peers/peer-book.js';
 import { encodeMembershipGossip, issueAnnouncement } from '../../../protocol/membership/announcement.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../../protocol/runtime/p2p/host.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
-import { Chance } from '../../sim/chance.js';
+import { SimRandom } from '../../sim/random.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
@@ -25,21 +25,21 @@ const ANNOUNCEMENT_FIELDS = {
   ...{ capacityBytes: 2 ** 40, freeBytes: 2 ** 39, version: '1.0.0' },
 };
 
-export interface Said {
+export interface ReceivedGossipMessage {
   from: string;
   bytes: Uint8Array;
 }
 
-export class OneNode {
+export class MembershipBenchNode {
   readonly book: PeerBook;
   private readonly detection: FailureDetectionService;
   private sequence = 0;
-  hear: (message: Said) => void = () => {};
+  hear: (message: ReceivedGossipMessage) => void = () => {};
 
   /** Starts the services for a network of `count` members. `file` is the path of the peer book. */
-  static async start(count: number, file: string): Promise<OneNode> {
+  static async start(count: number, file: string): Promise<MembershipBenchNode> {
     const clock = new ManualClock();
-    const random = new Chance('members');
+    const random = new SimRandom('members');
     const key = () => NodeKey.fromSeed(random.bytes(32));
     const [coordinator, self] = [await key(), await key()];
     const others = await Promise.all(Array.from({ length: count - 1 }, key));
@@ -54,7 +54,7 @@ export class OneNode {
         clock.now(),
       );
     await members.merge([self, ...others].map((one, number) => credential(one, number).token));
-    const node = new OneNode(clock, others, { self, members, random, file });
+    const node = new MembershipBenchNode(clock, others, { self, members, random, file });
     await node.detection.start();
     await node.book.start();
     return node;
@@ -63,7 +63,7 @@ export class OneNode {
   private constructor(
     private readonly clock: ManualClock,
     private readonly others: readonly NodeKey[],
-    { self, members, random, file }: { self: NodeKey; members: MemberList; random: Chance; file: string },
+    { self, members, random, file }: { self: NodeKey; members: MemberList; random: SimRandom; file: string },
   ) {
     const connected = new Set<string>();
     const events = new Listeners<{ peer: string; connected: boolean }>();
@@ -84,7 +84,7 @@ export class OneNode {
           if (validate(from, bytes) === 'accept') deliver(from, bytes);
         };
       },
-    } satisfies Partial<Host>;
+    } satisfies Partial<P2pHost>;
     this.book = new PeerBook({
       ...{ host, members, file, clock, random, log },
       word: () => ({
@@ -104,11 +104,11 @@ export class OneNode {
     this.book.onChange(() => {
       partners = rankLikelyHolders(self.peerId, this.book.list(), 2).map(({ peer }) => peer);
     });
-    clock.every(1000, () => partners.map(createServingDomainLookup(this.book)));
+    clock.every(1000, () => partners.map(createServingFailureDomainLookup(this.book)));
   }
 
   /** Creates `count` signed announcements, cycling through the other members. */
-  announcements(count: number): Said[] {
+  announcements(count: number): ReceivedGossipMessage[] {
     return Array.from({ length: count }, () => {
       const sequence = ++this.sequence;
       const key = this.others[sequence % this.others.length] as NodeKey;

@@ -4,7 +4,7 @@
  */
 import type { DraftEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { deriveEntityId } from '../../../protocol/wire/ids.js';
-import { Seeded } from '../tools/seeded.js';
+import { BenchRandom } from '../tools/seeded.js';
 
 const JOBS_PER_HISTORY = 50;
 const TOOLS = ['bwa_mem', 'samtools_sort', 'fastqc', 'multiqc', 'Cut1', 'Filter1', 'bcftools_call', 'featurecounts'];
@@ -13,15 +13,18 @@ const WORDS = ['control', 'treated', 'day 3', 'replicate', 'trimmed', 'mapped', 
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
 const START_TIME = Date.UTC(2024, 1, 1);
 
-export function* longUsedAccount(account: string, options: { seed: number; entries: number }): Generator<DraftEntry> {
+export function* generateAccountLogEntries(
+  account: string,
+  options: { seed: number; entries: number },
+): Generator<DraftEntry> {
   let left = options.entries;
-  for (const draft of generateEntries(account, new Seeded(options.seed))) {
+  for (const draft of generateEntries(account, new BenchRandom(options.seed))) {
     if (left-- <= 0) return;
     yield draft;
   }
 }
 
-function* generateEntries(account: string, random: Seeded): Generator<DraftEntry> {
+function* generateEntries(account: string, random: BenchRandom): Generator<DraftEntry> {
   let at = START_TIME;
   let ids = 0;
   const id = () => ((BigInt(at - Date.UTC(2024, 0, 1)) << 23n) | BigInt(++ids % 32)).toString(16).padStart(16, '0');

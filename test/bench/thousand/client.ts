@@ -11,7 +11,7 @@ import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
  * Outcome of an API request. `refused`: rejected without effect. `unanswered`: the effect is unknown. `wrong`: a
  * permanent error.
  */
-export type Reply =
+export type ApiRequestOutcome =
   | { kind: 'answered'; text: string }
   | { kind: 'refused' | 'unanswered'; why: string; againMs: number }
   | { kind: 'wrong'; why: string };
@@ -26,7 +26,7 @@ const RETRY_DELAY_MS = 1000;
  */
 const NODE_FAILED_MESSAGE = gatewayErrors('node-failed').message;
 
-export function replyOf(status: number, text: string, retryAfter: string | undefined): Reply {
+export function classifyHttpResponse(status: number, text: string, retryAfter: string | undefined): ApiRequestOutcome {
   if (status >= 200 && status < 300) return { kind: 'answered', text };
   const why = `${status} ${text.slice(0, 300)}`;
   const againMs = Number(retryAfter) > 0 ? Number(retryAfter) * 1000 : RETRY_DELAY_MS;
@@ -35,7 +35,7 @@ export function replyOf(status: number, text: string, retryAfter: string | undef
   return status >= 500 ? { kind: 'unanswered', why, againMs } : { kind: 'wrong', why };
 }
 
-export class Client {
+export class RetryingApiClient {
   private readonly agent: Agent;
 
   constructor(
@@ -47,10 +47,10 @@ export class Client {
   }
 
   /** Sends one GET, or a POST if `json` is given. Rejects only when the signal is aborted. */
-  private async once(path: string, json?: object): Promise<Reply> {
+  private async once(path: string, json?: object): Promise<ApiRequestOutcome> {
     const { signal } = this.deps;
     signal.throwIfAborted();
-    const reply = await new Promise<Reply>((resolve) => {
+    const reply = await new Promise<ApiRequestOutcome>((resolve) => {
       const broken = (error: Error) => resolve({ kind: 'unanswered', why: error.message, againMs: RETRY_DELAY_MS });
       const method = json === undefined ? 'GET' : 'POST';
       const headers = { 'x-api-key': this.options.key, ...(json && { 'content-type': 'application/json' }) };
@@ -59,7 +59,13 @@ export class Client {
         const parts: Buffer[] = [];
         response.on('data', (part: Buffer) => parts.push(part)).on('error', broken);
         response.on('end', () =>
-          resolve(replyOf(response.statusCode ?? 0, Buffer.concat(parts).toString(), response.headers['retry-after'])),
+          resolve(
+            classifyHttpResponse(
+              response.statusCode ?? 0,
+              Buffer.concat(parts).toString(),
+              response.headers['retry-after'],
+            ),
+          ),
         );
       });
       sent.on('timeout', () => sent.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)));
@@ -70,7 +76,11 @@ export class Client {
   }
 
   /** Sends a request and retries temporary failures, honouring Retry-After. Calls `onSetback` for each of them. */
-  async insist(path: string, json?: object, onSetback?: (kind: 'refused' | 'unanswered') => void): Promise<Reply> {
+  async insist(
+    path: string,
+    json?: object,
+    onSetback?: (kind: 'refused' | 'unanswered') => void,
+  ): Promise<ApiRequestOutcome> {
     const end = systemClock.monotonic() + RETRY_MS_MAX;
     for (;;) {
       const reply = await this.once(path, json);
@@ -83,7 +93,7 @@ export class Client {
 
   /** Sends a request with retries and parses the response. Throws if the request fails. */
   async need<T>(schema: z.ZodType<T>, path: string, json?: object): Promise<T> {
-    return read(schema, path, await this.insist(path, json));
+    return parseApiOutcome(schema, path, await this.insist(path, json));
   }
 
   close(): void {
@@ -91,7 +101,7 @@ export class Client {
   }
 }
 
-export function read<T>(schema: z.ZodType<T>, path: string, reply: Reply): T {
+export function parseApiOutcome<T>(schema: z.ZodType<T>, path: string, reply: ApiRequestOutcome): T {
   if (reply.kind !== 'answered') throw new Error(`${path} failed: ${reply.why}`);
   try {
     return schema.parse(JSON.parse(reply.text));

@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
 import { killAllPrograms } from '../../../bin/demo/processes.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { childrenByParent, peakOf } from '../transfer/programs.js';
+import { listChildPidsByParent, readPeakMemoryBytes } from '../transfer/programs.js';
 
-export const NODES = ['First', 'Second', 'Third'] as const;
-export type NodeName = (typeof NODES)[number];
-export const TOOL = 'bench_mark';
+export const LOAD_TEST_NODE_NAMES = ['First', 'Second', 'Third'] as const;
+export type LoadTestNodeName = (typeof LOAD_TEST_NODE_NAMES)[number];
+export const LOAD_TEST_TOOL_ID = 'bench_mark';
 
 /** The load test's tool. Every job writes different content, because identical outputs would be deduplicated. */
-const WRAPPER = `<tool id="${TOOL}" name="Write a mark" version="1" profile="21.05">
+const WRAPPER = `<tool id="${LOAD_TEST_TOOL_ID}" name="Write a mark" version="1" profile="21.05">
   <command><![CDATA[echo '$mark' > '$out']]></command>
   <inputs><param name="mark" type="text" label="Mark"/></inputs>
   <outputs><data name="out" format="txt"/></outputs>
@@ -28,7 +28,7 @@ const POLL_MS = 1000;
 /** Configuration file shared by all nodes. The master API key cannot be passed on the command line. */
 const CONFIG = 'nodes.yml';
 
-export class Cluster {
+export class LoadTestCluster {
   readonly masterKey = `key-${randomBytes(24).toString('hex')}`;
   private readonly network: DemoNetwork;
   private graceEnd = 0;
@@ -43,21 +43,21 @@ export class Cluster {
   }
 
   /** Runs `work` on a new cluster, then removes all processes and files, even after a failure. */
-  static async run<T>(signal: AbortSignal, work: (cluster: Cluster) => Promise<T>): Promise<T> {
+  static async run<T>(signal: AbortSignal, work: (cluster: LoadTestCluster) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-thousand-'));
     const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
     try {
       await mkdir(join(folder, 'tools'));
-      await writeFile(join(folder, 'tools', `${TOOL}.xml`), WRAPPER);
-      const cluster = new Cluster(folder, signal);
+      await writeFile(join(folder, 'tools', `${LOAD_TEST_TOOL_ID}.xml`), WRAPPER);
+      const cluster = new LoadTestCluster(folder, signal);
       const tools = { folders: [join(folder, 'tools')] };
       const config = { masterApiKey: cluster.masterKey, passwordHashing: CHEAP_HASHING, tools };
       await writeFile(join(folder, CONFIG), JSON.stringify(config), { mode: 0o600 });
       await cluster.network.startCoordinator();
       cluster.graceEnd = systemClock.monotonic() + START_GRACE_MS;
-      for (const name of NODES) {
+      for (const name of LOAD_TEST_NODE_NAMES) {
         await cluster.start(name);
         await cluster.network.join(name);
       }
@@ -76,20 +76,24 @@ export class Cluster {
     return this.network.networkUrl;
   }
 
-  urlOf(name: NodeName): string {
+  urlOf(name: LoadTestNodeName): string {
     return this.network.node(name).ready.url;
   }
 
   /** Starts a node, reusing its data folder if it ran before. */
-  async start(name: NodeName): Promise<void> {
+  async start(name: LoadTestNodeName): Promise<void> {
     this.signal.throwIfAborted();
-    await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${NODES.indexOf(name) + 11}` });
+    await this.network.startNode(name, {
+      name,
+      at: '0,0',
+      address: `127.0.4.${LOAD_TEST_NODE_NAMES.indexOf(name) + 11}`,
+    });
   }
 
   /** Kills the node and its handlers with SIGKILL. */
-  async kill(name: NodeName): Promise<void> {
+  async kill(name: LoadTestNodeName): Promise<void> {
     const { program, ready } = this.network.node(name);
-    this.peakBytes = Math.max(this.peakBytes, peakOf(ready.pid));
+    this.peakBytes = Math.max(this.peakBytes, readPeakMemoryBytes(ready.pid));
     await program.killGroup();
   }
 
@@ -98,8 +102,8 @@ export class Cluster {
     return this.peakBytes;
   }
 
-  killHandler(name: NodeName): void {
-    const handler = childrenByParent().get(this.network.node(name).ready.pid)?.find(isHandler);
+  killHandler(name: LoadTestNodeName): void {
+    const handler = listChildPidsByParent().get(this.network.node(name).ready.pid)?.find(isHandler);
     if (handler === undefined) throw new Error(`no handler of ${name} was found in /proc, which this case needs`);
     process.kill(handler, 'SIGKILL');
   }
@@ -112,7 +116,7 @@ export class Cluster {
   async settle(withinMs: number): Promise<boolean> {
     const end = systemClock.monotonic() + withinMs;
     while (systemClock.monotonic() < end) {
-      const statuses = await Promise.all(NODES.map((name) => this.network.node(name).status()));
+      const statuses = await Promise.all(LOAD_TEST_NODE_NAMES.map((name) => this.network.node(name).status()));
       if (statuses.every(({ network, copies }) => network?.registered && copies.logEntriesAtRisk === 0)) return true;
       await sleep(systemClock, POLL_MS, this.signal);
     }

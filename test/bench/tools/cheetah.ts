@@ -2,9 +2,9 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Dict, Float, type PyValue, TemplateObject, Tuple } from '../../../node/toolbox/cheetah/values.js';
+import { PyDict, PyFloat, PyTuple, type PyValue, TemplateHostObject } from '../../../node/toolbox/cheetah/values.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { Running } from '../transfer/programs.js';
+import { BenchProcess } from '../transfer/programs.js';
 
 const PYTHON = '/usr/bin/python3';
 /** Path of the Python script. It is in the source tree, because the build does not copy it. */
@@ -15,32 +15,32 @@ export interface CheetahTemplate {
   names: Record<string, unknown>;
 }
 
-export interface CheetahAnswer {
+export interface CheetahRenderResult {
   seconds: number;
   /** Rendered text of each template, or null if rendering failed. */
   outputs: (string | null)[];
 }
 
-export function cheetahIsInstalled(): boolean {
+export function isCheetahInstalled(): boolean {
   return spawnSync(PYTHON, ['-c', 'import Cheetah.Template'], { stdio: 'ignore' }).status === 0;
 }
 
-export class Cheetah {
-  private readonly program: Running;
-  private readonly waiting: { resolve(result: CheetahAnswer): void; reject(error: Error): void }[] = [];
+export class PythonCheetahProcess {
+  private readonly program: BenchProcess;
+  private readonly waiting: { resolve(result: CheetahRenderResult): void; reject(error: Error): void }[] = [];
 
   constructor() {
     const child = spawn(PYTHON, [SCRIPT], { stdio: ['pipe', 'pipe', 'pipe'] });
-    this.program = new Running('Cheetah', child);
+    this.program = new BenchProcess('Cheetah', child);
     createInterface({ input: child.stdout }).on('line', (line) => {
-      this.waiting.shift()?.resolve(JSON.parse(line) as CheetahAnswer);
+      this.waiting.shift()?.resolve(JSON.parse(line) as CheetahRenderResult);
     });
     void this.program.exited.then(() => {
       for (const { reject } of this.waiting.splice(0)) reject(this.program.failure('ended'));
     });
   }
 
-  render(templates: readonly CheetahTemplate[], passes: number, compile: boolean): Promise<CheetahAnswer> {
+  render(templates: readonly CheetahTemplate[], passes: number, compile: boolean): Promise<CheetahRenderResult> {
     return new Promise((resolve, reject) => {
       this.waiting.push({ resolve, reject });
       this.program.child.stdin?.write(`${JSON.stringify({ templates, passes, compile })}\n`);
@@ -61,23 +61,26 @@ const ATTRIBUTES = [
 const DEPTH_MAX = 6;
 
 /** Serialises a template's variables for Python. `words` are the datatype names that the template might test for. */
-export function shared(names: ReadonlyMap<string, PyValue>, words: readonly string[]): Record<string, unknown> {
+export function serializeTemplateVariables(
+  names: ReadonlyMap<string, PyValue>,
+  words: readonly string[],
+): Record<string, unknown> {
   return Object.fromEntries([...names].map(([name, value]) => [name, serializeValue(value, words, 0)]));
 }
 
 function serializeValue(value: PyValue, words: readonly string[], depth: number): unknown {
   if (value === null || typeof value === 'boolean' || typeof value === 'number' || typeof value === 'string')
     return value;
-  if (value instanceof Float) return value.value;
-  if (value instanceof Tuple) return { list: value.items.map((one) => serializeValue(one, words, depth + 1)) };
+  if (value instanceof PyFloat) return value.value;
+  if (value instanceof PyTuple) return { list: value.items.map((one) => serializeValue(one, words, depth + 1)) };
   if (Array.isArray(value)) return { list: value.map((one) => serializeValue(one, words, depth + 1)) };
-  if (value instanceof Dict) {
+  if (value instanceof PyDict) {
     const pairs = value
       .items()
       .map(({ items: [key, held] }) => [String(key), serializeValue(held ?? null, words, depth + 1)]);
     return { dict: Object.fromEntries(pairs) as Record<string, unknown> };
   }
-  if (!(value instanceof TemplateObject) || depth > DEPTH_MAX) return null;
+  if (!(value instanceof TemplateHostObject) || depth > DEPTH_MAX) return null;
   const attributes: Record<string, unknown> = {};
   for (const name of ATTRIBUTES) {
     const held = depth < 3 ? value.attribute(name) : undefined;
@@ -96,7 +99,7 @@ function serializeValue(value: PyValue, words: readonly string[], depth: number)
   };
 }
 
-function typesOf(value: TemplateObject, words: readonly string[]): string[] {
+function typesOf(value: TemplateHostObject, words: readonly string[]): string[] {
   const isOfType = value.attribute('is_of_type');
   if (isOfType === undefined || isOfType === null || typeof isOfType !== 'object' || !('call' in isOfType)) return [];
   const meter = undefined as never;

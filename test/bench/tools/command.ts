@@ -1,14 +1,14 @@
 /** Generates a wrapper's command template, with lines for each feature assigned to the wrapper. */
-import type { Feature } from './counts.js';
-import { type Draft, named, someNamed } from './draft.js';
-import { phrase } from './words.js';
+import type { WrapperFeature } from './counts.js';
+import { findParameterOfType, pickParameterOfType, type WrapperDraft } from './draft.js';
+import { generatePhrase } from './words.js';
 
 /** Ranges for the number of `#if`, `#set` and `#for` directives in a wrapper that uses them. */
 const BRANCHES = [1, 10] as const;
 const SETS = [1, 4] as const;
 const LOOPS = [1, 2] as const;
 
-export function addCommand(draft: Draft): void {
+export function addCommandTemplate(draft: WrapperDraft): void {
   const { command } = draft;
   declareNames(draft);
   if (draft.has('def')) command.push(...definition(draft));
@@ -26,14 +26,14 @@ export function addCommand(draft: Draft): void {
   command.unshift(...[...draft.modules].sort().map((module) => `#import ${module}`));
 }
 
-function program(draft: Draft): string {
+function program(draft: WrapperDraft): string {
   if (draft.has('interpreter')) return 'run.py';
   return draft.has('__tool_directory__') ? "python '$__tool_directory__/run.py'" : 'program';
 }
 
 /** Adds the imports and variables at the top of the template. */
-function declareNames(draft: Draft): void {
-  const modules: [Feature, string][] = [
+function declareNames(draft: WrapperDraft): void {
+  const modules: [WrapperFeature, string][] = [
     ['re.sub', 're'],
     ['re.search', 're'],
     ['os.path.splitext', 'os.path'],
@@ -44,26 +44,26 @@ function declareNames(draft: Draft): void {
   if (draft.has('import') && draft.modules.size === 0) draft.modules.add('re');
   if (!draft.has('set')) return;
   for (let n = draft.random.between(...SETS); n > 0; n--)
-    draft.command.push(`#set $name_${n} = '${phrase(draft.random, 1, 3)}'`);
+    draft.command.push(`#set $name_${n} = '${generatePhrase(draft.random, 1, 3)}'`);
 }
 
-function definition(draft: Draft): string[] {
+function definition(draft: WrapperDraft): string[] {
   if (draft.has('return')) return ['#def option($value)', '#return $value', '#end def', '$option("--plain")'];
   return ['#def separator()', '--separator ,', '#end def', '$separator()'];
 }
 
-const text = (draft: Draft) => someNamed(draft, 'text', 'select', 'hidden')?.path;
-const dataset = (draft: Draft) => named(draft, 'data')?.path ?? 'none';
+const text = (draft: WrapperDraft) => pickParameterOfType(draft, 'text', 'select', 'hidden')?.path;
+const dataset = (draft: WrapperDraft) => findParameterOfType(draft, 'data')?.path ?? 'none';
 /**
  * Returns a string expression for one of the wrapper's text parameters, or `otherwise` if it has none or does not use
  * `str`.
  */
-const word = (draft: Draft, otherwise: string) => {
+const word = (draft: WrapperDraft, otherwise: string) => {
   const path = draft.has('str') ? text(draft) : undefined;
   return path === undefined ? otherwise : `str($${path})`;
 };
 
-const LINES: readonly (readonly [Feature, (draft: Draft) => string[]])[] = [
+const LINES: readonly (readonly [WrapperFeature, (draft: WrapperDraft) => string[]])[] = [
   ['from', () => ['#from os.path import basename', '--base ${basename("a/b.txt")}']],
   ['str', (draft) => [`--text '\${str($${text(draft) ?? 'tool.name'})}'`]],
   ['re.sub', (draft) => [`--clean '\${re.sub(r"[^\\w-]", "_", ${word(draft, '"a b.c"')})}'`]],
@@ -106,23 +106,23 @@ const LINES: readonly (readonly [Feature, (draft: Draft) => string[]])[] = [
   ['ext', (draft) => [`--format-of '$${dataset(draft)}.ext'`]],
   ['element_identifier', (draft) => [`--sample '$${dataset(draft)}.element_identifier'`]],
   ['metadata', (draft) => [`--build '\${${dataset(draft)}.metadata.dbkey}'`]],
-  ['fields', (draft) => [`--index '\${${named(draft, 'table')?.path}.fields.path}'`]],
+  ['fields', (draft) => [`--index '\${${findParameterOfType(draft, 'table')?.path}.fields.path}'`]],
   ['files_path', () => ["--report '$out_1.files_path'"]],
 ];
 
-function pieces(draft: Draft): string[] {
+function pieces(draft: WrapperDraft): string[] {
   const list = `${word(draft, '"a,b"')}.split(",")`;
   return draft.has('for') ? [`#for $piece in ${list}`, "--piece '$piece'", '#end for'] : [`--pieces '\${${list}}'`];
 }
 
-function number(draft: Draft, otherwise: string): string {
-  const path = someNamed(draft, 'integer', 'float')?.path;
+function number(draft: WrapperDraft, otherwise: string): string {
+  const path = pickParameterOfType(draft, 'integer', 'float')?.path;
   return path === undefined ? otherwise : `$${path}`;
 }
 
 /** Generates an `#if` block, with `#elif` and `#else` if the wrapper has those features. */
-function branch(draft: Draft, n: number): string[] {
-  const lines = [`#if ${condition(draft)}`, `--branch-${n} '${phrase(draft.random, 1, 2)}'`];
+function branch(draft: WrapperDraft, n: number): string[] {
+  const lines = [`#if ${condition(draft)}`, `--branch-${n} '${generatePhrase(draft.random, 1, 2)}'`];
   if (draft.has('elif') && (n === 1 || draft.random.next() < 0.4))
     lines.push(`#elif ${condition(draft)}`, `--other-${n}`);
   if (draft.has('else') && (n === 1 || draft.random.next() < 0.5)) lines.push('#else', `--otherwise-${n}`);
@@ -130,9 +130,9 @@ function branch(draft: Draft, n: number): string[] {
 }
 
 /** The condition kinds already used in each wrapper. Unused kinds are picked first. */
-const usedConditions = new WeakMap<Draft, Set<Feature>>();
+const usedConditions = new WeakMap<WrapperDraft, Set<WrapperFeature>>();
 
-function condition(draft: Draft): string {
+function condition(draft: WrapperDraft): string {
   let seen = usedConditions.get(draft);
   if (!seen) {
     seen = new Set();
@@ -141,25 +141,25 @@ function condition(draft: Draft): string {
   const possible = CONDITIONS.filter(([feature]) => draft.has(feature));
   const next =
     possible.find(([feature]) => !seen.has(feature)) ?? (possible.length > 0 ? draft.random.pick(possible) : undefined);
-  if (!next) return `$${someNamed(draft, 'boolean')?.path ?? 'tool.name'}`;
+  if (!next) return `$${pickParameterOfType(draft, 'boolean')?.path ?? 'tool.name'}`;
   seen.add(next[0]);
   return next[1](draft);
 }
 
 /** Returns the wrapper's condition kinds that no branch uses yet. */
-function openConditions(draft: Draft): Feature[] {
+function openConditions(draft: WrapperDraft): WrapperFeature[] {
   return CONDITIONS.map(([feature]) => feature).filter(
     (feature) => draft.has(feature) && !usedConditions.get(draft)?.has(feature),
   );
 }
 
-const compared = (draft: Draft, sign: string) => {
-  const one = someNamed(draft, 'select', 'text', 'hidden', 'boolean');
+const compared = (draft: WrapperDraft, sign: string) => {
+  const one = pickParameterOfType(draft, 'select', 'text', 'hidden', 'boolean');
   if (!one) return `"a" ${sign} "b"`;
   return `${draft.has('str') ? `str($${one.path})` : `$${one.path}`} ${sign} "${one.value}"`;
 };
 
-const CONDITIONS: readonly (readonly [Feature, (draft: Draft) => string])[] = [
+const CONDITIONS: readonly (readonly [WrapperFeature, (draft: WrapperDraft) => string])[] = [
   ['==', (draft) => compared(draft, '==')],
   ['!=', (draft) => compared(draft, '!=')],
   ['in', (draft) => `"a" in ${word(draft, '"abc"')}`],
@@ -171,10 +171,10 @@ const CONDITIONS: readonly (readonly [Feature, (draft: Draft) => string])[] = [
   ['startswith', (draft) => `${word(draft, '"a.gz"')}.startswith("a")`],
 ];
 
-const flag = (draft: Draft) => someNamed(draft, 'boolean')?.path ?? 'tool.version';
+const flag = (draft: WrapperDraft) => pickParameterOfType(draft, 'boolean')?.path ?? 'tool.version';
 
-function loop(draft: Draft, n: number): string[] {
-  const repeat = named(draft, 'repeat');
+function loop(draft: WrapperDraft, n: number): string[] {
+  const repeat = findParameterOfType(draft, 'repeat');
   const over = repeat && n === 1 ? `$${repeat.path}` : '"ab"';
   const shown = repeat && n === 1 ? '$one.word' : '$one';
   const [head, ...inside] =
@@ -189,7 +189,7 @@ function loop(draft: Draft, n: number): string[] {
 }
 
 /** Generates the template lines that pass one parameter on the command line. */
-function passParameter(draft: Draft, path: string, type: string): string[] {
+function passParameter(draft: WrapperDraft, path: string, type: string): string[] {
   switch (type) {
     case 'conditional':
     case 'repeat':

@@ -2,12 +2,12 @@
  * Survey results: how many of 3009 real wrappers use each construct. The generator reproduces these proportions.
  * Repetitions within a wrapper were not surveyed; inputs.ts and command.ts use our own ranges for those.
  */
-export const SURVEYED = 3009;
+export const SURVEYED_WRAPPER_COUNT = 3009;
 
 /** Number of surveyed wrappers with tests, and their total number of `<test>` elements. */
-export const TESTS = { tools: 2620, tests: 7273 };
+export const SURVEYED_TEST_COUNTS = { tools: 2620, tests: 7273 };
 
-export const COUNTS = {
+export const FEATURE_COUNTS_BY_GROUP = {
   directives: {
     if: 1932,
     else: 1022,
@@ -121,23 +121,23 @@ export const COUNTS = {
     environment_variables: 40,
     container: 120,
     interpreter: 167,
-    tests: TESTS.tools,
+    tests: SURVEYED_TEST_COUNTS.tools,
   },
 } as const;
 
 /** Surveyed constructs that are never generated: nodes reject `<code>`, and `#include` needs a second file. */
-export const LEFT_OUT = { code: 80, include: 2 } as const;
+export const OMITTED_WRAPPER_FEATURES = { code: 80, include: 2 } as const;
 
-type Aspects = typeof COUNTS;
-export type Feature = { [A in keyof Aspects]: keyof Aspects[A] & string }[keyof Aspects];
+type Aspects = typeof FEATURE_COUNTS_BY_GROUP;
+export type WrapperFeature = { [A in keyof Aspects]: keyof Aspects[A] & string }[keyof Aspects];
 
 /** Number of surveyed wrappers that use each construct. */
-export const FEATURES: ReadonlyMap<Feature, number> = new Map(
-  Object.values(COUNTS).flatMap((aspect) => Object.entries(aspect) as [Feature, number][]),
+export const WRAPPER_FEATURE_COUNTS: ReadonlyMap<WrapperFeature, number> = new Map(
+  Object.values(FEATURE_COUNTS_BY_GROUP).flatMap((aspect) => Object.entries(aspect) as [WrapperFeature, number][]),
 );
 
 /** For each construct, the other constructs that it requires. */
-export const WITHIN: Partial<Record<Feature, readonly Feature[]>> = {
+export const FEATURE_PREREQUISITES: Partial<Record<WrapperFeature, readonly WrapperFeature[]>> = {
   else: ['if'],
   elif: ['if'],
   return: ['def'],
@@ -190,7 +190,7 @@ export const WITHIN: Partial<Record<Feature, readonly Feature[]>> = {
 };
 
 /** Pairs of constructs that never appear in the same wrapper. */
-export const APART: Partial<Record<Feature, Feature>> = {
+export const MUTUALLY_EXCLUSIVE_FEATURES: Partial<Record<WrapperFeature, WrapperFeature>> = {
   aggressive: 'exit_code',
   range: 'enumerate',
   break: 'continue',

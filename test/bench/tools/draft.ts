@@ -1,9 +1,9 @@
 /** The state of a wrapper during generation, and helpers that write its XML. */
-import type { Feature } from './counts.js';
-import type { Seeded } from './seeded.js';
+import type { WrapperFeature } from './counts.js';
+import type { BenchRandom } from './seeded.js';
 
 /** A generated parameter, as templates and tests refer to it. */
-export interface Named {
+export interface GeneratedParameter {
   /** Dotted path of the parameter, such as `section.name`. */
   path: string;
   type: string;
@@ -11,11 +11,11 @@ export interface Named {
   value: string;
 }
 
-export interface Draft {
+export interface WrapperDraft {
   number: number;
-  random: Seeded;
-  has(feature: Feature): boolean;
-  params: Named[];
+  random: BenchRandom;
+  has(feature: WrapperFeature): boolean;
+  params: GeneratedParameter[];
   /** Python modules that the template imports. */
   modules: Set<string>;
   head: string[];
@@ -30,7 +30,11 @@ export interface Draft {
   stdio: string[];
 }
 
-export function newDraft(number: number, random: Seeded, features: ReadonlySet<Feature>): Draft {
+export function createWrapperDraft(
+  number: number,
+  random: BenchRandom,
+  features: ReadonlySet<WrapperFeature>,
+): WrapperDraft {
   return {
     number,
     random,
@@ -50,20 +54,20 @@ export function newDraft(number: number, random: Seeded, features: ReadonlySet<F
 }
 
 /** Returns the first parameter that has one of the given types. */
-export function named(draft: Draft, ...types: string[]): Named | undefined {
+export function findParameterOfType(draft: WrapperDraft, ...types: string[]): GeneratedParameter | undefined {
   return draft.params.find(({ type }) => types.includes(type));
 }
 
-export function someNamed(draft: Draft, ...types: string[]): Named | undefined {
+export function pickParameterOfType(draft: WrapperDraft, ...types: string[]): GeneratedParameter | undefined {
   const found = draft.params.filter(({ type }) => types.includes(type));
   return found.length > 0 ? draft.random.pick(found) : undefined;
 }
 
-export function block(name: string, lines: readonly string[], attributes = ''): string[] {
-  return lines.length === 0 ? [] : [`<${name}${attributes}>`, ...indented(lines), `</${name}>`];
+export function wrapInXmlElement(name: string, lines: readonly string[], attributes = ''): string[] {
+  return lines.length === 0 ? [] : [`<${name}${attributes}>`, ...indentXmlLines(lines), `</${name}>`];
 }
 
-export function indented(lines: readonly string[]): string[] {
+export function indentXmlLines(lines: readonly string[]): string[] {
   return lines.flatMap((line) => line.split('\n')).map((line) => `    ${line}`);
 }
 

@@ -7,12 +7,19 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { addCommand } from './command.js';
-import { APART, FEATURES, type Feature, SURVEYED, TESTS, WITHIN } from './counts.js';
-import { block, type Draft, indented, newDraft } from './draft.js';
-import { addInputs, addOutputs } from './inputs.js';
-import { Seeded } from './seeded.js';
-import { helpText, phrase } from './words.js';
+import { addCommandTemplate } from './command.js';
+import {
+  FEATURE_PREREQUISITES,
+  MUTUALLY_EXCLUSIVE_FEATURES,
+  SURVEYED_TEST_COUNTS,
+  SURVEYED_WRAPPER_COUNT,
+  WRAPPER_FEATURE_COUNTS,
+  type WrapperFeature,
+} from './counts.js';
+import { createWrapperDraft, indentXmlLines, type WrapperDraft, wrapInXmlElement } from './draft.js';
+import { addWrapperInputs, addWrapperOutputs } from './inputs.js';
+import { BenchRandom } from './seeded.js';
+import { generateHelpText, generatePhrase } from './words.js';
 
 export interface GeneratedFile {
   /** Path relative to the output folder. */
@@ -22,10 +29,10 @@ export interface GeneratedFile {
 
 export interface GeneratedTool extends GeneratedFile {
   id: string;
-  features: ReadonlySet<Feature>;
+  features: ReadonlySet<WrapperFeature>;
 }
 
-export interface Generated {
+export interface GeneratedWrappers {
   tools: GeneratedTool[];
   macros: GeneratedFile[];
 }
@@ -33,8 +40,8 @@ export interface Generated {
 /** Range for the number of tools in a suite, which share one macro file. */
 const SUITE = [1, 12] as const;
 
-export function generate(count: number, seed: number): Generated {
-  const random = new Seeded(seed);
+export function generateWrappers(count: number, seed: number): GeneratedWrappers {
+  const random = new BenchRandom(seed);
   const features = assignFeatures(count, random);
   const tools: GeneratedTool[] = [];
   const macros: GeneratedFile[] = [];
@@ -45,14 +52,19 @@ export function generate(count: number, seed: number): Generated {
       const number = tools.length;
       const own = features[number] ?? new Set();
       const id = `bench_${String(number).padStart(5, '0')}`;
-      tools.push({ id, features: own, path: `${folder}/${id}.xml`, text: wrapper(id, newDraft(number, random, own)) });
+      tools.push({
+        id,
+        features: own,
+        path: `${folder}/${id}.xml`,
+        text: wrapper(id, createWrapperDraft(number, random, own)),
+      });
     }
   }
   return { tools, macros };
 }
 
 /** Writes the generated files to `folder` and returns their total size in bytes. */
-export async function writeGenerated({ tools, macros }: Generated, folder: string): Promise<number> {
+export async function writeGeneratedWrappers({ tools, macros }: GeneratedWrappers, folder: string): Promise<number> {
   let bytes = 0;
   for (const { path, text } of [...macros, ...tools]) {
     await mkdir(dirname(join(folder, path)), { recursive: true });
@@ -63,39 +75,43 @@ export async function writeGenerated({ tools, macros }: Generated, folder: strin
 }
 
 /** Scales a count from the survey to a set of `count` wrappers. */
-export function share(counted: number, count: number): number {
-  return Math.round((counted * count) / SURVEYED);
+export function scaleSurveyCount(counted: number, count: number): number {
+  return Math.round((counted * count) / SURVEYED_WRAPPER_COUNT);
 }
 
-function assignFeatures(count: number, random: Seeded): Set<Feature>[] {
-  const all = Array.from({ length: count }, () => new Set<Feature>());
+function assignFeatures(count: number, random: BenchRandom): Set<WrapperFeature>[] {
+  const all = Array.from({ length: count }, () => new Set<WrapperFeature>());
   for (const feature of sortFeatures()) {
-    const apart = APART[feature];
-    const within = WITHIN[feature] ?? [];
+    const apart = MUTUALLY_EXCLUSIVE_FEATURES[feature];
+    const within = FEATURE_PREREQUISITES[feature] ?? [];
     const fit = all.filter((one) => within.every((outer) => one.has(outer)) && !(apart && one.has(apart)));
-    const wanted = Math.min(share(FEATURES.get(feature) ?? 0, count), fit.length);
+    const wanted = Math.min(scaleSurveyCount(WRAPPER_FEATURE_COUNTS.get(feature) ?? 0, count), fit.length);
     for (const one of random.shuffled(fit).slice(0, wanted)) one.add(feature);
   }
   return all;
 }
 
 /** Returns all features, sorted so that prerequisites come first. */
-function sortFeatures(): Feature[] {
-  const done = new Set<Feature>();
-  const visit = (feature: Feature) => {
+function sortFeatures(): WrapperFeature[] {
+  const done = new Set<WrapperFeature>();
+  const visit = (feature: WrapperFeature) => {
     if (done.has(feature)) return;
-    for (const outer of [...(WITHIN[feature] ?? []), ...(APART[feature] ? [APART[feature]] : [])]) visit(outer);
+    for (const outer of [
+      ...(FEATURE_PREREQUISITES[feature] ?? []),
+      ...(MUTUALLY_EXCLUSIVE_FEATURES[feature] ? [MUTUALLY_EXCLUSIVE_FEATURES[feature]] : []),
+    ])
+      visit(outer);
     done.add(feature);
   };
-  for (const feature of FEATURES.keys()) visit(feature);
+  for (const feature of WRAPPER_FEATURE_COUNTS.keys()) visit(feature);
   return [...done];
 }
 
-function macroFile(suite: number, random: Seeded): string {
+function macroFile(suite: number, random: BenchRandom): string {
   const version = `${random.between(0, 3)}.${random.between(0, 20)}.${random.between(0, 9)}`;
   return [
     '<macros>',
-    ...indented([
+    ...indentXmlLines([
       `<token name="@TOOL_VERSION@">${version}</token>`,
       '<token name="@VERSION_SUFFIX@">0</token>',
       '<token name="@PREPARE@"><![CDATA[mkdir -p work &&\nexport LC_ALL=C &&]]></token>',
@@ -119,11 +135,11 @@ function macroFile(suite: number, random: Seeded): string {
   ].join('\n');
 }
 
-function wrapper(id: string, draft: Draft): string {
+function wrapper(id: string, draft: WrapperDraft): string {
   const { random, has } = draft;
-  addInputs(draft);
-  addOutputs(draft);
-  addCommand(draft);
+  addWrapperInputs(draft);
+  addWrapperOutputs(draft);
+  addCommandTemplate(draft);
   const imports = has('import_file');
   const expands = has('expand');
   if (expands && !imports) draft.tokens.push(...OWN_MACROS);
@@ -131,33 +147,33 @@ function wrapper(id: string, draft: Draft): string {
   const version = has('token') ? '@TOOL_VERSION@+galaxy0' : `1.${random.between(0, 9)}.0`;
   const profile = has('interpreter') ? '' : ` profile="${random.pick(['20.01', '20.05', '21.05', '22.01', '23.0'])}"`;
   const lines = [
-    `<description>${phrase(random, 3, 9).toLowerCase()}</description>`,
+    `<description>${generatePhrase(random, 3, 9).toLowerCase()}</description>`,
     ...macrosOf(draft, imports),
     ...requirementsOf(draft, expands),
     ...stdioOf(draft),
     ...commandOf(draft),
     ...configOf(draft),
-    ...block('inputs', [...draft.inputs, ...(expands && imports ? verbose(draft) : [])]),
-    ...block('outputs', draft.outputs),
+    ...wrapInXmlElement('inputs', [...draft.inputs, ...(expands && imports ? verbose(draft) : [])]),
+    ...wrapInXmlElement('outputs', draft.outputs),
     ...testsOf(draft),
-    `<help><![CDATA[\n${helpText(random)}\n    ]]></help>`,
+    `<help><![CDATA[\n${generateHelpText(random)}\n    ]]></help>`,
     ...(expands ? ['<expand macro="citations"/>'] : citations(draft)),
   ];
-  return `<tool id="${id}" name="${phrase(random, 1, 4)}" version="${version}"${profile}>\n${withoutIndentInCdata(lines)}\n</tool>\n`;
+  return `<tool id="${id}" name="${generatePhrase(random, 1, 4)}" version="${version}"${profile}>\n${withoutIndentInCdata(lines)}\n</tool>\n`;
 }
 
 const OWN_MACROS = ['<xml name="citations">', '    <citations/>', '</xml>'];
 const OWN_PREPARE = '<token name="@PREPARE@">mkdir -p work &amp;&amp;</token>';
 
-function macrosOf(draft: Draft, imports: boolean): string[] {
+function macrosOf(draft: WrapperDraft, imports: boolean): string[] {
   if (!draft.has('macros')) return [];
   const own = imports ? ['<import>macros.xml</import>'] : draft.tokens;
-  return own.length > 0 ? block('macros', own) : ['<macros/>'];
+  return own.length > 0 ? wrapInXmlElement('macros', own) : ['<macros/>'];
 }
 
-function verbose({ random }: Draft): string[] {
+function verbose({ random }: WrapperDraft): string[] {
   return [
-    `<expand macro="verbose" label="${phrase(random, 2, 4)}">`,
+    `<expand macro="verbose" label="${generatePhrase(random, 2, 4)}">`,
     '    <token name="more">',
     `        <param name="log" type="hidden" value="log.txt"/>`,
     '    </token>',
@@ -165,7 +181,7 @@ function verbose({ random }: Draft): string[] {
   ];
 }
 
-function requirementsOf(draft: Draft, expands: boolean): string[] {
+function requirementsOf(draft: WrapperDraft, expands: boolean): string[] {
   const { has, number } = draft;
   const lines = has('requirements')
     ? expands && has('import_file')
@@ -177,18 +193,18 @@ function requirementsOf(draft: Draft, expands: boolean): string[] {
       : [`<requirement type="package" version="1.${number % 10}">package${number % 500}</requirement>`]
     : [];
   if (has('container')) lines.push(`<container type="docker">example.org/bench/tool:${number % 20}</container>`);
-  return block('requirements', lines);
+  return wrapInXmlElement('requirements', lines);
 }
 
-function stdioOf(draft: Draft): string[] {
+function stdioOf(draft: WrapperDraft): string[] {
   if (!draft.has('stdio')) return [];
   const lines = ['<exit_code range="1:" level="fatal" description="It failed"/>'];
   if (draft.has('regex'))
     lines.push('<regex match="[Ee]rror:?\\s+\\w+" source="both" level="fatal" description="An error"/>');
-  return block('stdio', lines);
+  return wrapInXmlElement('stdio', lines);
 }
 
-function commandOf(draft: Draft): string[] {
+function commandOf(draft: WrapperDraft): string[] {
   const { has } = draft;
   const detect = has('exit_code')
     ? ' detect_errors="exit_code"'
@@ -199,35 +215,39 @@ function commandOf(draft: Draft): string[] {
   return [`<command${detect}${interpreter}><![CDATA[\n${draft.command.join('\n')}\n    ]]></command>`];
 }
 
-function configOf(draft: Draft): string[] {
+function configOf(draft: WrapperDraft): string[] {
   const lines: string[] = [];
   if (draft.has('environment_variables')) {
     lines.push(
-      ...block('environment_variables', ['<environment_variable name="BENCH_MODE">plain</environment_variable>']),
+      ...wrapInXmlElement('environment_variables', [
+        '<environment_variable name="BENCH_MODE">plain</environment_variable>',
+      ]),
     );
   }
   if (draft.has('configfile')) {
     const shown = draft.params.filter(({ type }) => type === 'integer' || type === 'text' || type === 'select');
     const text = shown.map(({ path }) => `${path} = $${path}`).join('\n');
     lines.push(
-      ...block('configfiles', [`<configfile name="settings"><![CDATA[\n[settings]\n${text}\n]]></configfile>`]),
+      ...wrapInXmlElement('configfiles', [
+        `<configfile name="settings"><![CDATA[\n[settings]\n${text}\n]]></configfile>`,
+      ]),
     );
   }
   return lines;
 }
 
-const PER_TOOL = TESTS.tests / TESTS.tools;
+const PER_TOOL = SURVEYED_TEST_COUNTS.tests / SURVEYED_TEST_COUNTS.tools;
 
-function testsOf(draft: Draft): string[] {
+function testsOf(draft: WrapperDraft): string[] {
   const { random } = draft;
   if (!draft.has('tests')) return [];
   // Draw the number of tests from a geometric distribution with the surveyed mean.
   let count = 1;
   while (count < 20 && random.next() < 1 - 1 / PER_TOOL) count += 1;
-  return block('tests', Array.from({ length: count }, () => testOf(draft)).flat());
+  return wrapInXmlElement('tests', Array.from({ length: count }, () => testOf(draft)).flat());
 }
 
-function testOf(draft: Draft): string[] {
+function testOf(draft: WrapperDraft): string[] {
   const { random } = draft;
   const lines: string[] = [];
   for (const { path, type, value } of draft.params) {
@@ -241,18 +261,18 @@ function testOf(draft: Draft): string[] {
         : [
             '<output name="out_1">',
             '    <assert_contents>',
-            `        <has_text text="${phrase(random, 1, 3)}"/>`,
+            `        <has_text text="${generatePhrase(random, 1, 3)}"/>`,
             '        <has_n_lines n="10" delta="2"/>',
             '    </assert_contents>',
             '</output>',
           ]),
     );
   }
-  return block('test', lines, ` expect_num_outputs="${Math.max(1, draft.outputs.length)}"`);
+  return wrapInXmlElement('test', lines, ` expect_num_outputs="${Math.max(1, draft.outputs.length)}"`);
 }
 
-function citations({ number }: Draft): string[] {
-  return block('citations', [`<citation type="doi">10.1000/tool.${number}</citation>`]);
+function citations({ number }: WrapperDraft): string[] {
+  return wrapInXmlElement('citations', [`<citation type="doi">10.1000/tool.${number}</citation>`]);
 }
 
 /** Indents XML lines, except inside CDATA sections, where white space affects templates and help texts. */

@@ -1,6 +1,13 @@
 /** Parameters and outputs of a generated wrapper. */
-import { type Draft, escapeXml, indented, type Named, named, someNamed } from './draft.js';
-import { phrase } from './words.js';
+import {
+  escapeXml,
+  findParameterOfType,
+  type GeneratedParameter,
+  indentXmlLines,
+  pickParameterOfType,
+  type WrapperDraft,
+} from './draft.js';
+import { generatePhrase } from './words.js';
 
 /** Ranges for the number of parameters of each type, options and outputs in one wrapper. */
 const COUNT_RANGES = {
@@ -27,7 +34,7 @@ const FORMATS = [
   'fastqsanger,fastqsanger.gz',
 ];
 
-export function addInputs(draft: Draft): void {
+export function addWrapperInputs(draft: WrapperDraft): void {
   const { random, has } = draft;
   const times = (range: readonly [number, number]) => random.between(...range);
   if (has('data')) for (let n = times(COUNT_RANGES.data); n > 0; n--) draft.inputs.push(data(draft));
@@ -42,7 +49,7 @@ export function addInputs(draft: Draft): void {
   if (has('text')) for (let n = times(COUNT_RANGES.text); n > 0; n--) put(text(draft, has('section')));
   if (has('section')) {
     draft.inputs.push(
-      `<section name="advanced" title="${phrase(random, 1, 3)}" expanded="false">\n${indented(inner).join('\n')}\n</section>`,
+      `<section name="advanced" title="${generatePhrase(random, 1, 3)}" expanded="false">\n${indentXmlLines(inner).join('\n')}\n</section>`,
     );
   } else draft.inputs.push(...inner);
   if (has('hidden')) {
@@ -51,13 +58,13 @@ export function addInputs(draft: Draft): void {
   }
   if (has('color')) {
     const { name } = addParameter(draft, 'color', '#ff0000');
-    draft.inputs.push(`<param name="${name}" type="color" value="#ff0000" label="${phrase(random, 1, 4)}"/>`);
+    draft.inputs.push(`<param name="${name}" type="color" value="#ff0000" label="${generatePhrase(random, 1, 4)}"/>`);
   }
   if (has('data_column')) {
     const { name } = addParameter(draft, 'data_column', '1');
-    const reference = named(draft, 'data')?.path ?? '';
+    const reference = findParameterOfType(draft, 'data')?.path ?? '';
     draft.inputs.push(
-      `<param name="${name}" type="data_column" data_ref="${reference}" label="${phrase(random, 1, 4)}"/>`,
+      `<param name="${name}" type="data_column" data_ref="${reference}" label="${generatePhrase(random, 1, 4)}"/>`,
     );
   }
   if (has('from_data_table')) draft.inputs.push(tableSelect(draft));
@@ -67,54 +74,59 @@ export function addInputs(draft: Draft): void {
   if (has('validator') && !has('text')) draft.inputs.push(validated(draft));
 }
 
-function addParameter(draft: Draft, type: string, value: string, inSection = false): { name: string; named: Named } {
+function addParameter(
+  draft: WrapperDraft,
+  type: string,
+  value: string,
+  inSection = false,
+): { name: string; named: GeneratedParameter } {
   const name = `${type}_${draft.params.length + 1}`;
   const parameter = { path: inSection ? `advanced.${name}` : name, type, value };
   draft.params.push(parameter);
   return { name, named: parameter };
 }
 
-function label(draft: Draft): string {
+function label(draft: WrapperDraft): string {
   const { random } = draft;
-  const help = random.next() < 0.5 ? ` help="${phrase(random, 4, 16)}"` : '';
-  return `label="${phrase(random, 2, 8)}"${help}`;
+  const help = random.next() < 0.5 ? ` help="${generatePhrase(random, 4, 16)}"` : '';
+  return `label="${generatePhrase(random, 2, 8)}"${help}`;
 }
 
-function data(draft: Draft): string {
+function data(draft: WrapperDraft): string {
   const format = draft.has('data_column') ? 'tabular' : draft.random.pick(FORMATS);
   const { name } = addParameter(draft, 'data', 'input.txt');
   return `<param name="${name}" type="data" format="${format}" ${label(draft)}/>`;
 }
 
-function collectionInput(draft: Draft): string {
+function collectionInput(draft: WrapperDraft): string {
   const { name } = addParameter(draft, 'data_collection', 'input.txt');
   const type = draft.random.pick(['list', 'paired', 'list:paired']);
   return `<param name="${name}" type="data_collection" collection_type="${type}" format="txt" ${label(draft)}/>`;
 }
 
-function options(draft: Draft): { values: string[]; lines: string[] } {
+function options(draft: WrapperDraft): { values: string[]; lines: string[] } {
   const { random } = draft;
   const values = Array.from({ length: random.between(...COUNT_RANGES.options) }, (_, index) => `choice${index + 1}`);
   const lines = values.map(
     (value, index) =>
-      `<option value="${value}"${index === 0 ? ' selected="true"' : ''}>${phrase(random, 1, 5)}</option>`,
+      `<option value="${value}"${index === 0 ? ' selected="true"' : ''}>${generatePhrase(random, 1, 5)}</option>`,
   );
   return { values, lines };
 }
 
-function select(draft: Draft, inSection: boolean): string {
+function select(draft: WrapperDraft, inSection: boolean): string {
   const { values, lines } = options(draft);
   const { name } = addParameter(draft, 'select', draft.random.pick(values), inSection);
-  return `<param name="${name}" type="select" ${label(draft)}>\n${indented(lines).join('\n')}\n</param>`;
+  return `<param name="${name}" type="select" ${label(draft)}>\n${indentXmlLines(lines).join('\n')}\n</param>`;
 }
 
-function multipleSelect(draft: Draft): string {
+function multipleSelect(draft: WrapperDraft): string {
   const { lines } = options(draft);
   const { name } = addParameter(draft, 'several', 'choice1,choice2');
-  return `<param name="${name}" type="select" multiple="true" optional="true" ${label(draft)}>\n${indented(lines).join('\n')}\n</param>`;
+  return `<param name="${name}" type="select" multiple="true" optional="true" ${label(draft)}>\n${indentXmlLines(lines).join('\n')}\n</param>`;
 }
 
-function tableSelect(draft: Draft): string {
+function tableSelect(draft: WrapperDraft): string {
   const { name } = addParameter(draft, 'table', 'one');
   const lines = [
     '<options from_data_table="bench_indexes">',
@@ -122,23 +134,23 @@ function tableSelect(draft: Draft): string {
     '    <validator type="no_options" message="No indexes are available"/>',
     '</options>',
   ];
-  return `<param name="${name}" type="select" ${label(draft)}>\n${indented(lines).join('\n')}\n</param>`;
+  return `<param name="${name}" type="select" ${label(draft)}>\n${indentXmlLines(lines).join('\n')}\n</param>`;
 }
 
-function boolean(draft: Draft, inSection: boolean): string {
+function boolean(draft: WrapperDraft, inSection: boolean): string {
   const { name } = addParameter(draft, 'boolean', 'true', inSection);
   const values = draft.random.next() < 0.6 ? ` truevalue="--${name.replace('_', '-')}" falsevalue=""` : '';
   return `<param name="${name}" type="boolean"${values} checked="${draft.random.next() < 0.5}" ${label(draft)}/>`;
 }
 
-function number(draft: Draft, type: 'integer' | 'float', inSection: boolean): string {
+function number(draft: WrapperDraft, type: 'integer' | 'float', inSection: boolean): string {
   const value = type === 'integer' ? String(draft.random.between(1, 100)) : `0.${draft.random.between(1, 99)}`;
   const { name } = addParameter(draft, type, value, inSection);
   const bounds = draft.random.next() < 0.6 ? ' min="0" max="1000"' : '';
   return `<param name="${name}" type="${type}" value="${value}"${bounds} ${label(draft)}/>`;
 }
 
-function text(draft: Draft, inSection: boolean): string {
+function text(draft: WrapperDraft, inSection: boolean): string {
   const { name } = addParameter(draft, 'text', 'sample', inSection);
   const inside: string[] = [];
   if (draft.has('validator')) {
@@ -154,12 +166,12 @@ function text(draft: Draft, inSection: boolean): string {
     inside.push('    </valid>', '</sanitizer>');
   }
   const open = `<param name="${name}" type="text" value="sample" ${label(draft)}`;
-  return inside.length === 0 ? `${open}/>` : `${open}>\n${indented(inside).join('\n')}\n</param>`;
+  return inside.length === 0 ? `${open}/>` : `${open}>\n${indentXmlLines(inside).join('\n')}\n</param>`;
 }
 
 /** Generates a parameter with a validator, for a wrapper that has no text parameter to attach one to. */
-function validated(draft: Draft): string {
-  const first = named(draft, 'data');
+function validated(draft: WrapperDraft): string {
+  const first = findParameterOfType(draft, 'data');
   if (first) {
     const { name } = addParameter(draft, 'data', 'other.txt');
     return `<param name="${name}" type="data" format="txt" ${label(draft)}>\n    <validator type="unspecified_build"/>\n</param>`;
@@ -168,7 +180,7 @@ function validated(draft: Draft): string {
   return `<param name="${name}" type="hidden" value="fixed">\n    <validator type="empty_field"/>\n</param>`;
 }
 
-function conditional(draft: Draft): string {
+function conditional(draft: WrapperDraft): string {
   const { name } = addParameter(draft, 'conditional', '');
   const inner = (index: number) => `<param name="inner_${index}" type="integer" value="${index}" ${label(draft)}/>`;
   const lines = [
@@ -179,21 +191,21 @@ function conditional(draft: Draft): string {
     '</param>',
     '<when value="no"/>',
     '<when value="yes">',
-    ...(draft.has('integer') ? indented([inner(1), inner(2)]) : []),
+    ...(draft.has('integer') ? indentXmlLines([inner(1), inner(2)]) : []),
     '</when>',
   ];
-  return `<conditional name="${name}">\n${indented(lines).join('\n')}\n</conditional>`;
+  return `<conditional name="${name}">\n${indentXmlLines(lines).join('\n')}\n</conditional>`;
 }
 
-function repeat(draft: Draft): string {
+function repeat(draft: WrapperDraft): string {
   const { name } = addParameter(draft, 'repeat', '');
   const inner = draft.has('text')
-    ? `<param name="word" type="text" value="a" label="${phrase(draft.random, 1, 3)}"/>`
+    ? `<param name="word" type="text" value="a" label="${generatePhrase(draft.random, 1, 3)}"/>`
     : '<param name="word" type="hidden" value="a"/>';
-  return `<repeat name="${name}" title="${phrase(draft.random, 1, 3)}" min="1">\n    ${inner}\n</repeat>`;
+  return `<repeat name="${name}" title="${generatePhrase(draft.random, 1, 3)}" min="1">\n    ${inner}\n</repeat>`;
 }
 
-export function addOutputs(draft: Draft): void {
+export function addWrapperOutputs(draft: WrapperDraft): void {
   const { random, has } = draft;
   if (has('data_output')) {
     const least = has('filter') ? 2 : COUNT_RANGES.outputs[0];
@@ -208,13 +220,13 @@ function collection(discovered: boolean): string {
   const inside = discovered
     ? ['<discover_datasets pattern="__name_and_ext__" directory="pieces"/>']
     : ['<data name="forward" format="txt"/>', '<data name="reverse" format="txt"/>'];
-  return `<collection name="pieces" type="${discovered ? 'list' : 'paired'}" ${label}>\n${indented(inside).join('\n')}\n</collection>`;
+  return `<collection name="pieces" type="${discovered ? 'list' : 'paired'}" ${label}>\n${indentXmlLines(inside).join('\n')}\n</collection>`;
 }
 
-function output(draft: Draft, index: number): string {
+function output(draft: WrapperDraft, index: number): string {
   const { has, random } = draft;
   const first = index === 1;
-  const reference = named(draft, 'data')?.path;
+  const reference = findParameterOfType(draft, 'data')?.path;
   const format =
     first && has('format_source') && reference !== undefined
       ? `format_source="${reference}"`
@@ -222,7 +234,7 @@ function output(draft: Draft, index: number): string {
   const from = first && has('from_work_dir') ? ' from_work_dir="result.txt"' : '';
   const inside: string[] = [];
   if (first && has('change_format')) {
-    const input = named(draft, 'select');
+    const input = findParameterOfType(draft, 'select');
     if (input)
       inside.push(
         '<change_format>',
@@ -238,10 +250,10 @@ function output(draft: Draft, index: number): string {
     );
   }
   if (first && has('discover_datasets') && !has('collection')) inside.push(discover());
-  const flag = someNamed(draft, 'boolean');
+  const flag = pickParameterOfType(draft, 'boolean');
   if (index === 2 && has('filter') && flag) inside.push(`<filter>${filterText(flag.path)}</filter>`);
-  const open = `<data name="out_${index}" ${format}${from} label="\${tool.name} on \${on_string}: ${phrase(random, 1, 3)}"`;
-  return inside.length === 0 ? `${open}/>` : `${open}>\n${indented(inside).join('\n')}\n</data>`;
+  const open = `<data name="out_${index}" ${format}${from} label="\${tool.name} on \${on_string}: ${generatePhrase(random, 1, 3)}"`;
+  return inside.length === 0 ? `${open}/>` : `${open}>\n${indentXmlLines(inside).join('\n')}\n</data>`;
 }
 
 const discover = () => '<discover_datasets pattern="__designation_and_ext__" directory="found" visible="true"/>';

@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { Running } from '../transfer/programs.js';
+import { BenchProcess } from '../transfer/programs.js';
 
-export interface Begun {
-  program: Running;
+export interface FirstOutputLine {
+  program: BenchProcess;
   /** The first line that the program printed. */
   line: string;
   /** Time from the program's start to its first line. */
@@ -13,11 +13,15 @@ export interface Begun {
 }
 
 /** Starts a script and waits for its first output line. Rejects if the script exits without one. */
-export async function firstLine(script: string, args: readonly string[], signal: AbortSignal): Promise<Begun> {
+export async function spawnUntilFirstLine(
+  script: string,
+  args: readonly string[],
+  signal: AbortSignal,
+): Promise<FirstOutputLine> {
   signal.throwIfAborted();
   const from = systemClock.monotonic();
   const child = spawn(process.execPath, [script, ...args], { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-  const program = new Running(script, child, true);
+  const program = new BenchProcess(script, child, true);
   const stop = () => program.kill('SIGTERM');
   signal.addEventListener('abort', stop, { once: true });
   try {

@@ -1,5 +1,5 @@
 /** A seeded pseudo-random generator, for reproducible benchmark data. Not cryptographically secure. */
-export class Seeded {
+export class BenchRandom {
   private state: number;
 
   constructor(seed: number) {

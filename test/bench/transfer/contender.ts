@@ -1,7 +1,7 @@
 /** Common interface of the programs that the transfer benchmark compares. */
-import type { Material } from './material.js';
+import type { TransferFileSet } from './file-sets.js';
 
-export interface Measured {
+export interface TransferMeasurement {
   ms: number;
   /** CPU time (user and system) of sender and receiver during the transfer. */
   cpuSeconds: number;
@@ -11,12 +11,12 @@ export interface Measured {
   received: string;
 }
 
-export interface Contender {
+export interface TransferProgram {
   readonly name: string;
   /** Returns why the program cannot run on this machine, or undefined if it can. */
   unavailable(): Promise<string | undefined>;
   /** Untimed setup: imports the files into the sender's store, if the program has one. */
-  prepare?(material: Material, folder: string): Promise<void>;
+  prepare?(material: TransferFileSet, folder: string): Promise<void>;
   /** Transfers the files into an empty folder, and stops all its processes before returning. */
-  run(material: Material, folder: string): Promise<Measured>;
+  run(material: TransferFileSet, folder: string): Promise<TransferMeasurement>;
 }

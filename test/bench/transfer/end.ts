@@ -15,15 +15,15 @@ import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { systemClock as clock, createTimeoutSignal } from '../../../protocol/runtime/clock.js';
 import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../../protocol/runtime/p2p/host.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import { peakOf } from './programs.js';
+import { readPeakMemoryBytes } from './programs.js';
 
-export interface EndCalls {
+export interface TransferEndpointApi {
   /** Opens the host and the store, and returns the peer id and addresses. */
   open(folder: string): Promise<{ peer: string; addresses: string[] }>;
   /** Imports all files of a folder into the store, and returns their blob ids. */
@@ -39,14 +39,16 @@ export interface EndCalls {
   close(): Promise<void>;
 }
 
-export type EndCall = { [Name in keyof EndCalls]: { method: Name; args: Parameters<EndCalls[Name]> } }[keyof EndCalls];
-export type EndAnswer = { result: unknown } | { error: string };
+export type TransferEndpointRequest = {
+  [Name in keyof TransferEndpointApi]: { method: Name; args: Parameters<TransferEndpointApi[Name]> };
+}[keyof TransferEndpointApi];
+export type TransferEndpointResponse = { result: unknown } | { error: string };
 
 const CONNECT_MS = 15_000;
 const IMPORT_BATCH_SIZE = 64;
 
-class TransferEndpoint implements EndCalls {
-  private opened: { host: Host; fastLane: FastTransferChannel; store: Store; blobs: BlobStore } | undefined;
+class TransferEndpoint implements TransferEndpointApi {
+  private opened: { host: P2pHost; fastLane: FastTransferChannel; store: Store; blobs: BlobStore } | undefined;
   private throttle: Throttle | undefined;
 
   async open(folder: string) {
@@ -128,7 +130,7 @@ class TransferEndpoint implements EndCalls {
   }
 
   async peakBytes(): Promise<number> {
-    return peakOf('self') || process.resourceUsage().maxRSS * 1024;
+    return readPeakMemoryBytes('self') || process.resourceUsage().maxRSS * 1024;
   }
 
   async close(): Promise<void> {
@@ -182,7 +184,10 @@ function* splitIntoBatches(refs: readonly BlobRef[]): Generator<string[]> {
   if (ids.length > 0) yield ids;
 }
 
-async function handleCall(end: TransferEndpoint, { method, args }: EndCall): Promise<EndAnswer> {
+async function handleCall(
+  end: TransferEndpoint,
+  { method, args }: TransferEndpointRequest,
+): Promise<TransferEndpointResponse> {
   try {
     const call = end[method] as (...given: unknown[]) => Promise<unknown>;
     return { result: await call.apply(end, args) };
@@ -192,7 +197,7 @@ async function handleCall(end: TransferEndpoint, { method, args }: EndCall): Pro
 }
 
 const end = new TransferEndpoint();
-process.on('message', (call: EndCall) => {
+process.on('message', (call: TransferEndpointRequest) => {
   void handleCall(end, call).then((reply) => process.send?.(reply));
 });
 // Shut down when the parent process disconnects.

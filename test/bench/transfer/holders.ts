@@ -4,9 +4,9 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Row } from '../rows.js';
-import { digestOf, type Material, makeLarge } from './material.js';
-import { EndProcess } from './ours.js';
+import type { BenchResultRow } from '../rows.js';
+import { createLargeFileSet, hashFolderContents, type TransferFileSet } from './file-sets.js';
+import { TransferEndpointProcess } from './ours.js';
 
 const MIB_MAX = 256;
 const BANDWIDTH = 40e6;
@@ -19,39 +19,39 @@ const METRICS = {
 };
 const STORES = ['a', 'b', 'c'];
 
-export class Holders {
+export class MultiHolderFetchBench {
   static readonly NAME = 'holders';
 
   private constructor(
     private readonly folder: string,
-    private readonly material: Material,
+    private readonly material: TransferFileSet,
     private readonly blob: string,
   ) {}
 
-  static async prepare(folder: string, largeMib: number): Promise<Holders> {
-    const material = await makeLarge(join(folder, 'material'), Math.min(largeMib, MIB_MAX));
+  static async prepare(folder: string, largeMib: number): Promise<MultiHolderFetchBench> {
+    const material = await createLargeFileSet(join(folder, 'material'), Math.min(largeMib, MIB_MAX));
     let blob = '';
     for (const name of STORES) {
-      await using end = new EndProcess(`holder ${name}`);
+      await using end = new TransferEndpointProcess(`holder ${name}`);
       await end.call('open', join(folder, name));
       [blob = ''] = await end.call('take', material.folder);
     }
-    return new Holders(folder, material, blob);
+    return new MultiHolderFetchBench(folder, material, blob);
   }
 
-  async run(): Promise<Row[]> {
-    await using a = new EndProcess('holder a');
-    await using b = new EndProcess('holder b');
-    await using c = new EndProcess('holder c');
+  async run(): Promise<BenchResultRow[]> {
+    await using a = new TransferEndpointProcess('holder a');
+    await using b = new TransferEndpointProcess('holder b');
+    await using c = new TransferEndpointProcess('holder c');
     const holders = await Promise.all(
       [a, b, c].map(async (end, at) => ({ end, ...(await end.call('open', join(this.folder, STORES[at] as string))) })),
     );
-    const rows: Row[] = [];
+    const rows: BenchResultRow[] = [];
     for (const [metric, bandwidths] of Object.entries(METRICS)) {
       const used = holders.slice(0, bandwidths.length);
       for (const [at, { end }] of used.entries()) await end.call('limit', bandwidths[at] as number);
       const ms = await this.fetch(used.map(({ peer, addresses }) => ({ peer, addresses })));
-      rows.push({ case: Holders.NAME, metric, value: this.material.bytes / 1e3 / ms, unit: 'MB/s' });
+      rows.push({ case: MultiHolderFetchBench.NAME, metric, value: this.material.bytes / 1e3 / ms, unit: 'MB/s' });
     }
     return rows;
   }
@@ -59,11 +59,11 @@ export class Holders {
   private async fetch(sources: { peer: string; addresses: string[] }[]): Promise<number> {
     const folder = join(this.folder, 'fetcher');
     try {
-      await using fetcher = new EndProcess('the fetcher');
+      await using fetcher = new TransferEndpointProcess('the fetcher');
       await fetcher.call('open', folder);
       for (const { peer, addresses } of sources) await fetcher.call('connect', peer, addresses);
       const { ms } = await fetcher.call('fetch', this.blob, sources);
-      if ((await digestOf(join(folder, 'blobs'))) === this.material.digest) return ms;
+      if ((await hashFolderContents(join(folder, 'blobs'))) === this.material.digest) return ms;
       throw new Error('the fetched file differs from the original');
     } finally {
       await rm(folder, { recursive: true, force: true });

@@ -2,15 +2,15 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Contender, Measured } from './contender.js';
-import type { EndAnswer, EndCall, EndCalls } from './end.js';
-import type { Material } from './material.js';
-import { Running } from './programs.js';
+import type { TransferMeasurement, TransferProgram } from './contender.js';
+import type { TransferEndpointApi, TransferEndpointRequest, TransferEndpointResponse } from './end.js';
+import type { TransferFileSet } from './file-sets.js';
+import { BenchProcess } from './programs.js';
 
 const END_MS = 5000;
 const SCRIPT = fileURLToPath(new URL('./end.js', import.meta.url));
 
-export class Ours implements Contender {
+export class GalaxyBlobTransfer implements TransferProgram {
   readonly name = 'ours';
   private readonly stores = new Map<string, string>();
 
@@ -18,16 +18,16 @@ export class Ours implements Contender {
     return undefined;
   }
 
-  async prepare(material: Material, folder: string): Promise<void> {
-    await using end = new EndProcess('the sender');
+  async prepare(material: TransferFileSet, folder: string): Promise<void> {
+    await using end = new TransferEndpointProcess('the sender');
     await end.call('open', folder);
     await end.call('take', material.folder);
     this.stores.set(material.name, folder);
   }
 
-  async run(material: Material, folder: string): Promise<Measured> {
-    await using sender = new EndProcess('the sender');
-    await using receiver = new EndProcess('the receiver');
+  async run(material: TransferFileSet, folder: string): Promise<TransferMeasurement> {
+    await using sender = new TransferEndpointProcess('the sender');
+    await using receiver = new TransferEndpointProcess('the receiver');
     const { peer, addresses } = await receiver.call('open', folder);
     await sender.call('open', this.stores.get(material.name) as string);
     await sender.call('connect', peer, addresses);
@@ -40,25 +40,28 @@ export class Ours implements Contender {
   }
 }
 
-export class EndProcess implements AsyncDisposable {
-  private readonly running: Running;
+export class TransferEndpointProcess implements AsyncDisposable {
+  private readonly running: BenchProcess;
 
   constructor(name: string) {
     const child = fork(SCRIPT, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: execArgvOf(name) });
-    this.running = new Running(name, child);
+    this.running = new BenchProcess(name, child);
   }
 
-  call<Name extends keyof EndCalls>(method: Name, ...args: Parameters<EndCalls[Name]>): ReturnType<EndCalls[Name]> {
+  call<Name extends keyof TransferEndpointApi>(
+    method: Name,
+    ...args: Parameters<TransferEndpointApi[Name]>
+  ): ReturnType<TransferEndpointApi[Name]> {
     const { child, exited } = this.running;
     const answered = new Promise<unknown>((resolve, reject) => {
-      child.once('message', (response: EndAnswer) => {
+      child.once('message', (response: TransferEndpointResponse) => {
         if ('error' in response) reject(new Error(`${this.running.name}: ${response.error}`));
         else resolve(response.result);
       });
       void exited.then(() => reject(this.running.failure('exited unexpectedly')));
-      child.send({ method, args } as EndCall);
+      child.send({ method, args } as TransferEndpointRequest);
     });
-    return answered as ReturnType<EndCalls[Name]>;
+    return answered as ReturnType<TransferEndpointApi[Name]>;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

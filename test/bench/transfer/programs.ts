@@ -9,7 +9,7 @@ const STOP_MS = 10_000;
 const SAMPLE_MS = 50;
 const ERRORS_KEPT = 20;
 
-export function programPath(name: string): string | undefined {
+export function findExecutableInPath(name: string): string | undefined {
   for (const folder of (process.env.PATH ?? '').split(delimiter)) {
     try {
       accessSync(join(folder, name), constants.X_OK);
@@ -21,14 +21,14 @@ export function programPath(name: string): string | undefined {
   return undefined;
 }
 
-const all = new Set<Running>();
+const all = new Set<BenchProcess>();
 
 /** Sends SIGTERM to all child processes after an interrupt, so that code waiting for them resumes and cleans up. */
-export function endAllPrograms(): void {
+export function terminateBenchProcesses(): void {
   for (const program of all) program.kill('SIGTERM');
 }
 
-export class Running {
+export class BenchProcess {
   readonly exited: Promise<number | null>;
   private readonly errors: string[] = [];
 
@@ -100,9 +100,13 @@ function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
 }
 
-export function run(path: string, args: readonly string[], environment: NodeJS.ProcessEnv = process.env): Running {
+export function spawnBenchProcess(
+  path: string,
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv = process.env,
+): BenchProcess {
   const options = { stdio: ['ignore', 'ignore', 'pipe'], env: environment, detached: true } satisfies SpawnOptions;
-  return new Running(path, spawn(path, [...args], options), true);
+  return new BenchProcess(path, spawn(path, [...args], options), true);
 }
 
 /** Returns a currently unused port. Another program may bind it first, so callers should retry a failed start. */
@@ -120,7 +124,12 @@ export async function freePort(): Promise<number> {
 }
 
 /** Polls until `isTrue` returns true. Throws after `limitMs`. */
-export async function until(what: string, isTrue: () => Promise<boolean>, limitMs: number, pollMs = 20): Promise<void> {
+export async function pollUntilTrue(
+  what: string,
+  isTrue: () => Promise<boolean>,
+  limitMs: number,
+  pollMs = 20,
+): Promise<void> {
   const end = systemClock.monotonic() + limitMs;
   while (!(await isTrue())) {
     if (systemClock.monotonic() > end) throw new Error(`${what} did not happen within ${limitMs / 1000} s`);
@@ -129,12 +138,12 @@ export async function until(what: string, isTrue: () => Promise<boolean>, limitM
 }
 
 /** Tracks the highest peak memory of any process among the programs and their descendants. Reports 0 without /proc. */
-export class Scales {
+export class PeakMemorySampler {
   private readonly roots: number[];
   private peak = 0;
   private readonly cancel: () => void;
 
-  constructor(...programs: readonly Running[]) {
+  constructor(...programs: readonly BenchProcess[]) {
     this.roots = programs.map(({ pid }) => pid);
     this.cancel = systemClock.every(SAMPLE_MS, () => this.sample());
   }
@@ -147,17 +156,17 @@ export class Scales {
   }
 
   private sample(): void {
-    const children = childrenByParent();
+    const children = listChildPidsByParent();
     const pids = [...this.roots];
     for (let pid = pids.pop(); pid !== undefined; pid = pids.pop()) {
-      this.peak = Math.max(this.peak, peakOf(pid));
+      this.peak = Math.max(this.peak, readPeakMemoryBytes(pid));
       pids.push(...(children.get(pid) ?? []));
     }
   }
 }
 
 /** Returns a process's peak resident memory in bytes, as recorded by Linux, or 0 if unavailable. */
-export function peakOf(pid: number | 'self'): number {
+export function readPeakMemoryBytes(pid: number | 'self'): number {
   try {
     return Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * 1024;
   } catch {
@@ -169,12 +178,12 @@ export function peakOf(pid: number | 'self'): number {
 const TICKS_PER_SECOND = 100;
 
 /** Returns the CPU time of the programs and all their descendants, including exited ones, or 0 without /proc. */
-export function cpuSecondsOf(...programs: readonly Running[]): number {
-  const children = childrenByParent();
+export function getProgramCpuSeconds(...programs: readonly BenchProcess[]): number {
+  const children = listChildPidsByParent();
   const pids = programs.map(({ pid }) => pid);
   let seconds = 0;
   for (let pid = pids.pop(); pid !== undefined; pid = pids.pop()) {
-    const { own, endedChildren } = timesOf(pid);
+    const { own, endedChildren } = readProcessCpuTimes(pid);
     seconds += own + endedChildren;
     pids.push(...(children.get(pid) ?? []));
   }
@@ -182,7 +191,7 @@ export function cpuSecondsOf(...programs: readonly Running[]): number {
 }
 
 /** Returns the CPU seconds of a process and of its exited children (fields 14 to 17 in proc_pid_stat(5)). */
-export function timesOf(pid: number | 'self'): { own: number; endedChildren: number } {
+export function readProcessCpuTimes(pid: number | 'self'): { own: number; endedChildren: number } {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -193,7 +202,7 @@ export function timesOf(pid: number | 'self'): { own: number; endedChildren: num
   }
 }
 
-export function childrenByParent(): Map<number, number[]> {
+export function listChildPidsByParent(): Map<number, number[]> {
   const children = new Map<number, number[]>();
   let pids: string[] = [];
   try {

@@ -3,36 +3,45 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import type { Contender, Measured } from './contender.js';
-import type { Material } from './material.js';
-import { cpuSecondsOf, freePort, programPath, type Running, run, Scales, timesOf, until } from './programs.js';
+import type { TransferMeasurement, TransferProgram } from './contender.js';
+import type { TransferFileSet } from './file-sets.js';
+import {
+  type BenchProcess,
+  findExecutableInPath,
+  freePort,
+  getProgramCpuSeconds,
+  PeakMemorySampler,
+  pollUntilTrue,
+  readProcessCpuTimes,
+  spawnBenchProcess,
+} from './programs.js';
 
 const START_MS = 10_000;
 const STARTS_MAX = 3;
 
-export class Rsync implements Contender {
+export class RsyncTransfer implements TransferProgram {
   readonly name = 'rsync';
 
   async unavailable(): Promise<string | undefined> {
-    return programPath('rsync') === undefined ? 'rsync is not installed' : undefined;
+    return findExecutableInPath('rsync') === undefined ? 'rsync is not installed' : undefined;
   }
 
-  async run(material: Material, folder: string): Promise<Measured> {
+  async run(material: TransferFileSet, folder: string): Promise<TransferMeasurement> {
     const received = join(folder, 'received');
     await mkdir(received, { recursive: true });
     const { daemon, port } = await this.startDaemon(folder, received);
     try {
-      const cpu = () => cpuSecondsOf(daemon) + timesOf('self').endedChildren;
+      const cpu = () => getProgramCpuSeconds(daemon) + readProcessCpuTimes('self').endedChildren;
       const before = cpu();
       const begun = systemClock.monotonic();
-      const client = run(programPath('rsync') as string, [
+      const client = spawnBenchProcess(findExecutableInPath('rsync') as string, [
         '--recursive',
         '--whole-file',
         '--fsync',
         `${material.folder}/`,
         `rsync://127.0.0.1:${port}/received/`,
       ]);
-      const scales = new Scales(daemon, client);
+      const scales = new PeakMemorySampler(daemon, client);
       try {
         await client.done();
         const ms = systemClock.monotonic() - begun;
@@ -46,7 +55,7 @@ export class Rsync implements Contender {
     }
   }
 
-  private async startDaemon(folder: string, received: string): Promise<{ daemon: Running; port: number }> {
+  private async startDaemon(folder: string, received: string): Promise<{ daemon: BenchProcess; port: number }> {
     for (let start = 1; ; start++) {
       const port = await freePort();
       const config = join(folder, 'rsyncd.conf');
@@ -54,9 +63,9 @@ export class Rsync implements Contender {
       const user = process.getuid?.() === 0 ? 'uid = 0\ngid = 0\n' : '';
       await writeFile(config, `use chroot = no\n${user}[received]\npath = ${received}\nread only = no\n`);
       const args = ['--daemon', '--no-detach', `--config=${config}`, '--address=127.0.0.1', `--port=${port}`];
-      const daemon = run(programPath('rsync') as string, args);
+      const daemon = spawnBenchProcess(findExecutableInPath('rsync') as string, args);
       try {
-        await until(
+        await pollUntilTrue(
           'the start of the rsync daemon',
           async () => !daemon.isRunning || (await isListening(port)),
           START_MS,

@@ -6,9 +6,17 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import type { Contender, Measured } from './contender.js';
-import type { Material } from './material.js';
-import { cpuSecondsOf, freePort, programPath, type Running, run, Scales, until } from './programs.js';
+import type { TransferMeasurement, TransferProgram } from './contender.js';
+import type { TransferFileSet } from './file-sets.js';
+import {
+  type BenchProcess,
+  findExecutableInPath,
+  freePort,
+  getProgramCpuSeconds,
+  PeakMemorySampler,
+  pollUntilTrue,
+  spawnBenchProcess,
+} from './programs.js';
 
 const START_MS = 30_000;
 const TRANSFER_MS = 10 * 60_000;
@@ -24,38 +32,38 @@ interface Side {
   port: number;
 }
 
-export class Syncthing implements Contender {
+export class SyncthingTransfer implements TransferProgram {
   readonly name = 'syncthing';
 
   async unavailable(): Promise<string | undefined> {
-    return programPath('syncthing') === undefined ? 'syncthing is not installed' : undefined;
+    return findExecutableInPath('syncthing') === undefined ? 'syncthing is not installed' : undefined;
   }
 
-  async run(material: Material, folder: string): Promise<Measured> {
+  async run(material: TransferFileSet, folder: string): Promise<TransferMeasurement> {
     const received = join(folder, 'received');
     await mkdir(received, { recursive: true });
     const sender = await this.createSide(join(folder, 'sender'), material.folder);
     const receiver = await this.createSide(join(folder, 'receiver'), received);
     await writeConfig(sender, receiver, 'sendonly');
     await writeConfig(receiver, sender, 'receiveonly');
-    const running: Running[] = [];
+    const running: BenchProcess[] = [];
     try {
       running.push(await this.start(sender));
       await call(sender, 'POST', `/rest/db/scan?folder=${FOLDER}`);
-      await until(
+      await pollUntilTrue(
         'the scan',
         async () => (await status(sender)).localBytes === material.bytes && (await status(sender)).state === 'idle',
         TRANSFER_MS,
       );
       running.push(await this.start(receiver));
-      const scales = new Scales(...running);
+      const scales = new PeakMemorySampler(...running);
       try {
-        await until('the connection', () => isConnected(receiver, sender), START_MS, POLL_MS);
+        await pollUntilTrue('the connection', () => isConnected(receiver, sender), START_MS, POLL_MS);
         const begun = systemClock.monotonic();
-        const before = cpuSecondsOf(...running);
-        await until('the end of the transfer', () => isComplete(receiver, material), TRANSFER_MS, POLL_MS);
+        const before = getProgramCpuSeconds(...running);
+        await pollUntilTrue('the end of the transfer', () => isComplete(receiver, material), TRANSFER_MS, POLL_MS);
         const ms = systemClock.monotonic() - begun;
-        return { ms, cpuSeconds: cpuSecondsOf(...running) - before, peakBytes: scales.end(), received };
+        return { ms, cpuSeconds: getProgramCpuSeconds(...running) - before, peakBytes: scales.end(), received };
       } finally {
         scales.end();
       }
@@ -66,7 +74,11 @@ export class Syncthing implements Contender {
 
   private async createSide(home: string, content: string): Promise<Side> {
     await mkdir(home, { recursive: true });
-    const generate = run(programPath('syncthing') as string, ['generate', `--home=${home}`, '--no-default-folder']);
+    const generate = spawnBenchProcess(findExecutableInPath('syncthing') as string, [
+      'generate',
+      `--home=${home}`,
+      '--no-default-folder',
+    ]);
     await generate.done();
     const id = /<device id="([A-Z0-9-]+)"/.exec(await readFile(join(home, 'config.xml'), 'utf8'))?.[1];
     if (id === undefined) throw new Error('Syncthing generated no device');
@@ -74,7 +86,7 @@ export class Syncthing implements Contender {
     return { id, home, content, apiKey, apiPort: await freePort(), port: await freePort() };
   }
 
-  private async start(side: Side): Promise<Running> {
+  private async start(side: Side): Promise<BenchProcess> {
     const args = [
       'serve',
       `--home=${side.home}`,
@@ -83,10 +95,13 @@ export class Syncthing implements Contender {
       '--no-upgrade',
       '--skip-port-probing',
     ];
-    const program = run(programPath('syncthing') as string, args, { ...process.env, STNOUPGRADE: '1' });
+    const program = spawnBenchProcess(findExecutableInPath('syncthing') as string, args, {
+      ...process.env,
+      STNOUPGRADE: '1',
+    });
     const isReady = () => call(side, 'GET', '/rest/system/ping').then(Boolean, () => !program.isRunning);
     try {
-      await until('the start of Syncthing', isReady, START_MS);
+      await pollUntilTrue('the start of Syncthing', isReady, START_MS);
       if (!program.isRunning) throw program.failure('did not start');
       return program;
     } catch (error) {
@@ -114,7 +129,7 @@ async function status(side: Side): Promise<Status> {
   return (await call(side, 'GET', `/rest/db/status?folder=${FOLDER}`)) as Status;
 }
 
-async function isComplete(side: Side, { bytes, files }: Material): Promise<boolean> {
+async function isComplete(side: Side, { bytes, files }: TransferFileSet): Promise<boolean> {
   const { state, localBytes, localFiles, needTotalItems } = await status(side);
   return localBytes === bytes && localFiles === files && needTotalItems === 0 && state === 'idle';
 }

@@ -1,9 +1,9 @@
 /** Generates usage records typical of a large network, where a few tools and users account for most jobs. */
 import {
-  type TableName,
   toUtcDateString,
   type UsageRow,
   type UsageRowChange,
+  type UsageTableName,
 } from '../../../protocol/ops/usage/tables.js';
 
 const USERS = 20_000;
@@ -11,7 +11,7 @@ const TOOLS = 2000;
 const NODES = 50;
 const FAILURES = ['tool', 'memory', 'time', 'signal', 'disk', 'other'];
 
-function change<T extends TableName>(table: T, row: UsageRow<T>): UsageRowChange {
+function change<T extends UsageTableName>(table: T, row: UsageRow<T>): UsageRowChange {
   return Object.assign(row, { table });
 }
 
@@ -31,7 +31,7 @@ function hex(number: number, digits: number): string {
 }
 
 /** Generates a usage record deterministically from its number. */
-export function recordOf(number: number, at: number): UsageRowChange {
+export function generateUsageRecord(number: number, at: number): UsageRowChange {
   let seed = hashInteger(number);
   const random = () => {
     seed = hashInteger(seed + 1);

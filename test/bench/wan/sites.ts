@@ -10,14 +10,14 @@ import { join } from 'node:path';
 import { DemoNetwork } from '../../../bin/demo/network.js';
 import { killAllPrograms } from '../../../bin/demo/processes.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
-import { callControl } from '../../../protocol/runtime/control.js';
-import { Machines } from '../../support/machines/machines.js';
-import { STEP_MS } from '../small-network.js';
-import { programPath, type Running, run, until } from '../transfer/programs.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
+import { NamespaceNetwork } from '../../support/machines/machines.js';
+import { BENCH_STEP_TIMEOUT_MS } from '../small-network.js';
+import { type BenchProcess, findExecutableInPath, pollUntilTrue, spawnBenchProcess } from '../transfer/programs.js';
 
-export type Site = 'near' | 'far';
+export type WanSite = 'near' | 'far';
 
-export interface SitesOptions {
+export interface WanTestbedOptions {
   roundTripMs: number;
   /** The folder of another release, from which the coordinator and the near node run. */
   nearPackage?: string;
@@ -31,22 +31,22 @@ const LOGIN = 'ada@example.org';
  */
 const NODE_OPTIONS = ['replication.copies=1', 'replication.busyBytesPerSecond=null'];
 
-export class Sites {
+export class WanTestbed {
   /** The user's client through the network address. `direct` connects to the far node instead. */
   readonly proxied: SimulatedUser;
   readonly direct: SimulatedUser;
   private readonly network: DemoNetwork;
-  private readonly programs: Running[] = [];
+  private readonly programs: BenchProcess[] = [];
 
   private constructor(
     readonly folder: string,
-    private readonly machines: Machines,
-    readonly addresses: Record<Site, string>,
+    private readonly machines: NamespaceNetwork,
+    readonly addresses: Record<WanSite, string>,
     readonly agent: Agent,
     nearPackage: string | undefined,
   ) {
-    this.proxied = new SimulatedUser('', { agent, timeoutMs: STEP_MS });
-    this.direct = new SimulatedUser('', { agent, timeoutMs: STEP_MS });
+    this.proxied = new SimulatedUser('', { agent, timeoutMs: BENCH_STEP_TIMEOUT_MS });
+    this.direct = new SimulatedUser('', { agent, timeoutMs: BENCH_STEP_TIMEOUT_MS });
     this.network = new DemoNetwork({
       folder,
       logLevel: 'info',
@@ -59,20 +59,29 @@ export class Sites {
   }
 
   /** Sets up both sites, runs `work`, and removes all processes, namespaces and files. */
-  static async run({ roundTripMs, nearPackage, signal }: SitesOptions, work: (sites: Sites) => Promise<void>) {
-    const missing = ['python3', 'rsync'].find((name) => programPath(name) === undefined);
-    const obstacle = missing === undefined ? Machines.whyNot() : `needs ${missing}`;
+  static async run(
+    { roundTripMs, nearPackage, signal }: WanTestbedOptions,
+    work: (sites: WanTestbed) => Promise<void>,
+  ) {
+    const missing = ['python3', 'rsync'].find((name) => findExecutableInPath(name) === undefined);
+    const obstacle = missing === undefined ? NamespaceNetwork.whyNot() : `needs ${missing}`;
     if (obstacle !== undefined)
       throw new Error(`${obstacle}. Run it as root, with iproute2, nftables, python3 and rsync`);
     const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-wan-'));
-    const machines = new Machines(folder);
+    const machines = new NamespaceNetwork(folder);
     const interrupt = () => void killAllPrograms();
     signal.addEventListener('abort', interrupt);
-    let sites: Sites | undefined;
+    let sites: WanTestbed | undefined;
     try {
       const addresses = { near: machines.add('near'), far: machines.add('far') };
       await machines.delay('far', roundTripMs);
-      sites = new Sites(folder, machines, addresses, await machines.agent('near', { keepAlive: true }), nearPackage);
+      sites = new WanTestbed(
+        folder,
+        machines,
+        addresses,
+        await machines.agent('near', { keepAlive: true }),
+        nearPackage,
+      );
       await sites.start();
       await work(sites);
     } catch (error) {
@@ -86,19 +95,19 @@ export class Sites {
     }
   }
 
-  launch(site: Site, ...command: string[]): Running {
+  launch(site: WanSite, ...command: string[]): BenchProcess {
     const [launcher = '', ...args] = [...this.machines.launcher(site), ...command];
-    const program = run(launcher, args);
+    const program = spawnBenchProcess(launcher, args);
     this.programs.push(program);
     return program;
   }
 
-  async moveUser(to: Site): Promise<void> {
-    await callControl(this.network.folderOf('coordinator'), 'rehome', { login: LOGIN, from: null, to });
+  async moveUser(to: WanSite): Promise<void> {
+    await sendControlCommand(this.network.folderOf('coordinator'), 'rehome', { login: LOGIN, from: null, to });
   }
 
   async setAtFar(name: string, value: unknown): Promise<void> {
-    await callControl(this.network.folderOf('far'), 'option', { name, value });
+    await sendControlCommand(this.network.folderOf('far'), 'option', { name, value });
   }
 
   async fetchedAtFar(): Promise<number> {
@@ -106,14 +115,14 @@ export class Sites {
     return asked + dht;
   }
 
-  untilSafe(site: Site): Promise<void> {
+  untilSafe(site: WanSite): Promise<void> {
     const isSafe = async () => (await this.network.node(site).status()).copies.atRisk.objects === 0;
-    return until('copying all files', isSafe, STEP_MS, 50);
+    return pollUntilTrue('copying all files', isSafe, BENCH_STEP_TIMEOUT_MS, 50);
   }
 
   private async start(): Promise<void> {
     const { network, proxied, direct } = this;
-    const startNode = (name: Site) => network.startNode(name, { name, at: '0,0', address: this.addresses[name] });
+    const startNode = (name: WanSite) => network.startNode(name, { name, at: '0,0', address: this.addresses[name] });
     await Promise.all([network.startCoordinator(), startNode('near'), startNode('far')]);
     await network.join('near');
     proxied.base = network.networkUrl;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import type { Connection } from '@libp2p/interface';
 import { blake3 } from '@napi-rs/blake-hash';
 import { base32 } from 'multiformats/bases/base32';
-import { Frames, Refusal } from './frames.js';
-import { encode, Fields } from './protobuf.js';
+import { LengthPrefixedStream, PeerRejectionError } from './frames.js';
+import { encodeProtobufFields, ProtobufFields } from './protobuf.js';
 
 const CHUNK_BYTES = 2 ** 20;
 const HEADER_BYTES = 16;
@@ -29,40 +29,43 @@ function buildHeader(size: number): Buffer {
 }
 
 /** Builds the canonical manifest of the content: a header and the hash of each chunk. */
-export function manifestOf(content: Buffer): Buffer {
+export function buildManifestFromContent(content: Buffer): Buffer {
   const parts = [buildHeader(content.length)];
   for (let at = 0; at < content.length; at += CHUNK_BYTES) parts.push(blake3(content.subarray(at, at + CHUNK_BYTES)));
   return Buffer.concat(parts);
 }
 
 /** The id of the blob that has this manifest. */
-export function idOf(manifest: Buffer): string {
+export function computeIdFromManifest(manifest: Buffer): string {
   return base32.encode(Buffer.concat([CID_PREFIX, blake3(manifest)]));
 }
 
 /** Encodes a request for the chunks from `start`. The first request also asks for the manifest. */
-export function getRequest(id: string, start: number): Buffer {
-  const get = encode({
+export function encodeChunkRequest(id: string, start: number): Buffer {
+  const get = encodeProtobufFields({
     [GET.id]: Buffer.from(id),
     [GET.manifest]: Number(start === 0),
     [GET.start]: start,
     [GET.count]: CHUNKS_PER_GET,
   });
-  return encode({ [REQUEST.get]: get });
+  return encodeProtobufFields({ [REQUEST.get]: get });
 }
 
 function throwIfRefused(refusal: Buffer | undefined): void {
   if (!refusal) return;
-  const fields = new Fields(refusal);
-  throw new Refusal({ code: `${fields.bytes(REFUSAL.code) ?? ''}`, message: `${fields.bytes(REFUSAL.reason) ?? ''}` });
+  const fields = new ProtobufFields(refusal);
+  throw new PeerRejectionError({
+    code: `${fields.bytes(REFUSAL.code) ?? ''}`,
+    message: `${fields.bytes(REFUSAL.reason) ?? ''}`,
+  });
 }
 
 /** The stream methods needed to fetch a blob. */
-export type BlobStream = Pick<Frames, 'read' | 'readRaw' | 'write'>;
+export type BlobStream = Pick<LengthPrefixedStream, 'read' | 'readRaw' | 'write'>;
 
 async function requestChunks(stream: BlobStream, id: string, start: number): Promise<number> {
-  await stream.write(getRequest(id, start));
-  const reply = new Fields(await stream.read());
+  await stream.write(encodeChunkRequest(id, start));
+  const reply = new ProtobufFields(await stream.read());
   throwIfRefused(reply.bytes(REPLY.refusal));
   const size = reply.number(REPLY.size);
   const count = Math.min(CHUNKS_PER_GET, Math.ceil(size / CHUNK_BYTES) - start);
@@ -75,12 +78,12 @@ export async function readBlob(stream: BlobStream, id: string): Promise<Buffer> 
   const size = await requestChunks(stream, id, 0);
   const count = Math.ceil(size / CHUNK_BYTES);
   const manifest = await stream.readRaw(HEADER_BYTES + HASH_BYTES * count);
-  assert(idOf(manifest) === id, 'The manifest belongs to another blob.');
+  assert(computeIdFromManifest(manifest) === id, 'The manifest belongs to another blob.');
   assert(buildHeader(size).equals(manifest.subarray(0, HEADER_BYTES)), 'The manifest declares another size.');
   const chunks: Buffer[] = [];
   for (let index = 0; index < count; index++) {
     if (index > 0 && index % CHUNKS_PER_GET === 0) await requestChunks(stream, id, index);
-    const piece = new Fields(await stream.read());
+    const piece = new ProtobufFields(await stream.read());
     throwIfRefused(piece.bytes(PIECE.givenUp));
     assert(piece.number(PIECE.chunk) === index, `Received another chunk in place of ${index}.`);
     const chunk = await stream.readRaw(Math.min(CHUNK_BYTES, size - index * CHUNK_BYTES));
@@ -96,7 +99,7 @@ export async function readBlob(stream: BlobStream, id: string): Promise<Buffer> 
 
 /** Gets a blob from a node or from the repository, into memory. */
 export async function fetchBlob(connection: Connection, id: string): Promise<Buffer> {
-  const frames = await Frames.open(connection, '/galaxy/blob/1');
+  const frames = await LengthPrefixedStream.open(connection, '/galaxy/blob/1');
   try {
     return await readBlob(frames, id);
   } finally {

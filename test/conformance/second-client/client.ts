@@ -14,7 +14,7 @@ import { yamux } from '@libp2p/yamux';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { z } from 'zod';
-import { call, inTime } from './frames.js';
+import { callPeerMethod, createTimeoutOptions } from './frames.js';
 import { type Credential, type Invitation, readCredential, readInvitation } from './tokens.js';
 
 /** The version of the product whose protocol this client speaks. */
@@ -46,20 +46,20 @@ export function createHost(): Promise<Libp2p> {
 export async function connect(host: Libp2p, peerId: string, addresses: string[]): Promise<Connection> {
   const connection = await host.dial(
     addresses.map((address) => multiaddr(address)),
-    inTime(),
+    createTimeoutOptions(),
   );
   assert(connection.remotePeer.toString() === peerId, `The remote peer is not ${peerId}.`);
   return connection;
 }
 
 /** Turns an invitation line into a verified credential. */
-export async function join(host: Libp2p, line: string): Promise<Membership> {
+export async function joinWithInvitation(host: Libp2p, line: string): Promise<Membership> {
   const invitation = await readInvitation(line);
   const { network, secret } = invitation;
   const body = { network, secret, version: VERSION, addresses: [], publicUrl: null };
   const lobby = await connect(host, invitation.coordinator, invitation.lobby);
   // Close the lobby connection, or libp2p would reuse it for the members' host, which has the same PeerId.
-  const response = await call(lobby, '/galaxy/join/1', { call: 'join', body }).finally(() => lobby.close());
+  const response = await callPeerMethod(lobby, '/galaxy/join/1', { call: 'join', body }).finally(() => lobby.close());
   const joined = joinedSchema.parse(response);
   const credential = await readCredential(joined.credential, invitation);
   assert(credential.peerId === host.peerId.toString(), 'The credential is for another key.');

@@ -8,26 +8,26 @@ const LENGTH_BYTES_MAX = 4;
 const DEADLINE_MS = 60_000;
 
 /** Schema of the error with which a peer rejects a request. */
-export const refusalSchema = z.object({ code: z.string(), message: z.string() });
-const responseSchema = z.object({ ok: z.unknown().optional(), error: refusalSchema.optional() });
+export const peerRejectionSchema = z.object({ code: z.string(), message: z.string() });
+const responseSchema = z.object({ ok: z.unknown().optional(), error: peerRejectionSchema.optional() });
 
 /** Error thrown when the peer rejects a request. */
-export class Refusal extends Error {
+export class PeerRejectionError extends Error {
   readonly code: string;
 
-  constructor({ code, message }: z.infer<typeof refusalSchema>) {
+  constructor({ code, message }: z.infer<typeof peerRejectionSchema>) {
     super(`${code}: ${message}`);
     this.code = code;
   }
 }
 
 /** Returns options with a timeout signal for one network operation. */
-export function inTime(): { signal: AbortSignal } {
+export function createTimeoutOptions(): { signal: AbortSignal } {
   return { signal: AbortSignal.timeout(DEADLINE_MS) };
 }
 
 /** Encodes an unsigned LEB128 integer. Avoids bit shifts, because sizes can exceed 32 bits. */
-export function varint(value: number): Buffer {
+export function encodeLeb128(value: number): Buffer {
   const bytes: number[] = [];
   let rest = value;
   for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push(128 + (rest % 128));
@@ -35,12 +35,12 @@ export function varint(value: number): Buffer {
 }
 
 /** Prefixes a message body with its length. */
-export function frame(body: Uint8Array): Buffer {
-  return Buffer.concat([varint(body.length), body]);
+export function prefixWithLength(body: Uint8Array): Buffer {
+  return Buffer.concat([encodeLeb128(body.length), body]);
 }
 
 /** One stream, read as frames or as raw bytes. */
-export class Frames {
+export class LengthPrefixedStream {
   readonly #stream: Stream;
   readonly #bytes: ByteStream<Stream>;
 
@@ -49,13 +49,13 @@ export class Frames {
     this.#bytes = byteStream(stream, { maxBufferSize: FRAME_BYTES_MAX });
   }
 
-  static async open(connection: Connection, protocol: string): Promise<Frames> {
-    return new Frames(await connection.newStream(protocol, inTime()));
+  static async open(connection: Connection, protocol: string): Promise<LengthPrefixedStream> {
+    return new LengthPrefixedStream(await connection.newStream(protocol, createTimeoutOptions()));
   }
 
   async readRaw(bytes: number): Promise<Buffer> {
     if (bytes === 0) return Buffer.alloc(0);
-    return Buffer.from((await this.#bytes.read({ bytes, ...inTime() })).subarray());
+    return Buffer.from((await this.#bytes.read({ bytes, ...createTimeoutOptions() })).subarray());
   }
 
   async read(): Promise<Buffer> {
@@ -73,7 +73,7 @@ export class Frames {
   }
 
   write(body: Uint8Array): Promise<void> {
-    return this.#bytes.write(frame(body), inTime());
+    return this.#bytes.write(prefixWithLength(body), createTimeoutOptions());
   }
 
   writeJson(message: object): Promise<void> {
@@ -81,21 +81,21 @@ export class Frames {
   }
 
   close(): Promise<void> {
-    return this.#stream.close(inTime());
+    return this.#stream.close(createTimeoutOptions());
   }
 }
 
 /** Makes one call on a new stream, and returns the response's `ok` value. */
-export async function call(
+export async function callPeerMethod(
   connection: Connection,
   protocol: string,
   request: { call: string; body: object },
 ): Promise<unknown> {
-  const frames = await Frames.open(connection, protocol);
+  const frames = await LengthPrefixedStream.open(connection, protocol);
   try {
     await frames.writeJson(request);
     const { ok, error } = responseSchema.parse(await frames.readJson());
-    if (error) throw new Refusal(error);
+    if (error) throw new PeerRejectionError(error);
     return ok;
   } finally {
     await frames.close();

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import type { Connection } from '@libp2p/interface';
 import { z } from 'zod';
-import { call } from './frames.js';
+import { callPeerMethod } from './frames.js';
 import {
   type Credential,
   type Invitation,
-  isOfKind,
+  isTokenOfKind,
   type Revocation,
   readCredential,
   readRevocation,
@@ -22,21 +22,21 @@ const pageSchema = z.object({
 });
 
 /** Computes the order-independent digest of a member list's tokens. */
-export function digestOf(tokens: string[]): string {
+export function hashMemberTokens(tokens: string[]): string {
   const hash = createHash('sha256');
   for (const token of [...tokens].sort()) hash.update(`${token}\n`);
   return hash.digest('hex');
 }
 
 /** The version of an empty member list. */
-export const EMPTY_LIST = { digest: digestOf([]), members: 0, revocation: 0 };
+export const EMPTY_LIST_VERSION = { digest: hashMemberTokens([]), members: 0, revocation: 0 };
 
 async function allPages(connection: Connection): Promise<z.infer<typeof pageSchema>> {
   const tokens: string[] = [];
   let after: string | undefined;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const body = { version: EMPTY_LIST, after };
-    const page = pageSchema.parse(await call(connection, '/galaxy/members/1', { call: 'members', body }));
+    const body = { version: EMPTY_LIST_VERSION, after };
+    const page = pageSchema.parse(await callPeerMethod(connection, '/galaxy/members/1', { call: 'members', body }));
     tokens.push(...page.tokens);
     if (page.next === undefined) return { version: page.version, tokens };
     after = page.next;
@@ -53,10 +53,10 @@ export async function fetchMembers(
   const members: Credential[] = [];
   const revoked: Revocation[] = [];
   for (const token of tokens) {
-    if (isOfKind(token, 'revocation')) revoked.push(await readRevocation(token, invitation));
+    if (isTokenOfKind(token, 'revocation')) revoked.push(await readRevocation(token, invitation));
     else members.push(await readCredential(token, invitation));
   }
   const revocation = Math.max(0, ...revoked.map(({ number }) => number));
-  assert.deepEqual(version, { digest: digestOf(tokens), members: members.length, revocation });
+  assert.deepEqual(version, { digest: hashMemberTokens(tokens), members: members.length, revocation });
   return { members, revoked };
 }

@@ -1,23 +1,23 @@
 /** The subset of protobuf that a blob `get` needs: varints and length-delimited fields. */
 import assert from 'node:assert/strict';
 import { reader } from 'protons-runtime';
-import { frame, varint } from './frames.js';
+import { encodeLeb128, prefixWithLength } from './frames.js';
 
 const VARINT = 0;
 const WITH_LENGTH = 2;
 
 /** Encodes fields by their numbers; a zero is left out, as proto3 does. */
-export function encode(fields: Record<number, number | Buffer>): Buffer {
+export function encodeProtobufFields(fields: Record<number, number | Buffer>): Buffer {
   const parts = Object.entries(fields).flatMap(([field, value]) => {
     const tag = Number(field) * 8;
-    if (typeof value !== 'number') return [varint(tag + WITH_LENGTH), frame(value)];
-    return value === 0 ? [] : [varint(tag + VARINT), varint(value)];
+    if (typeof value !== 'number') return [encodeLeb128(tag + WITH_LENGTH), prefixWithLength(value)];
+    return value === 0 ? [] : [encodeLeb128(tag + VARINT), encodeLeb128(value)];
   });
   return Buffer.concat(parts);
 }
 
 /** A decoded protobuf message, with access to its fields by number. */
-export class Fields {
+export class ProtobufFields {
   readonly #values = new Map<number, number | Buffer>();
 
   constructor(message: Buffer) {

@@ -6,8 +6,8 @@ import { randomBytes } from 'node:crypto';
 import type { Connection } from '@libp2p/interface';
 import { z } from 'zod';
 import { type Membership, VERSION } from './client.js';
-import { Frames, Refusal, refusalSchema } from './frames.js';
-import { EMPTY_LIST } from './members.js';
+import { LengthPrefixedStream, PeerRejectionError, peerRejectionSchema } from './frames.js';
+import { EMPTY_LIST_VERSION } from './members.js';
 
 const MESSAGES_MAX = 30;
 const IDLE = {
@@ -28,7 +28,7 @@ const peerSchema = z.object({
   addresses: z.array(z.string()),
 });
 const downSchema = z.discriminatedUnion('kind', [
-  refusalSchema.extend({ kind: z.literal('refused') }),
+  peerRejectionSchema.extend({ kind: z.literal('refused') }),
   z.object({ kind: z.literal('peers'), peers: z.array(peerSchema) }),
   z.object({ kind: z.enum(['welcome', 'members', 'reachable', 'beat', 'command']) }),
 ]);
@@ -49,7 +49,7 @@ function hello(credential: string): object {
     addresses: [],
     capacityBytes: 0,
     credential,
-    members: EMPTY_LIST,
+    members: EMPTY_LIST_VERSION,
   };
 }
 
@@ -58,13 +58,13 @@ function hello(credential: string): object {
  * routable.
  */
 export async function register(coordinator: Connection, { token, credential }: Membership): Promise<Map<string, Peer>> {
-  const frames = await Frames.open(coordinator, '/galaxy/register/1');
+  const frames = await LengthPrefixedStream.open(coordinator, '/galaxy/register/1');
   const peers = new Map<string, Peer>();
   try {
     await frames.writeJson(hello(token));
     for (let sequence = 1; sequence <= MESSAGES_MAX; sequence++) {
       const message = downSchema.parse(await frames.readJson());
-      if (message.kind === 'refused') throw new Refusal(message);
+      if (message.kind === 'refused') throw new PeerRejectionError(message);
       if (message.kind === 'peers') for (const peer of message.peers) peers.set(peer.peerId, peer);
       if (peers.get(credential.peerId)?.routable) return peers;
       // The coordinator sends a message every second, so replying to each one replaces a timer.

@@ -26,12 +26,12 @@ export type Credential = z.infer<typeof credentialSchema>;
 export type Revocation = z.infer<typeof revocationSchema>;
 
 /** Whether the token's header declares the given kind. Does not verify the signature. */
-export function isOfKind(token: string, kind: string): boolean {
+export function isTokenOfKind(token: string, kind: string): boolean {
   return decodeProtectedHeader(token).typ === `galaxy-${kind}`;
 }
 
 async function verify(token: string, kind: string): Promise<{ signer: string; payload: unknown }> {
-  assert(isOfKind(token, kind), `The token is not a valid ${kind}.`);
+  assert(isTokenOfKind(token, kind), `The token is not a valid ${kind}.`);
   const { kid } = headerSchema.parse(decodeProtectedHeader(token));
   const key = peerIdFromString(kid).publicKey;
   assert(key?.type === 'Ed25519', 'The signer has no Ed25519 key.');

@@ -8,12 +8,18 @@ import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { childElements, elementText, parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { COUNTS, FEATURES, type Feature, LEFT_OUT, WITHIN } from '../../bench/tools/counts.js';
-import { generate, share, writeGenerated } from '../../bench/tools/generate.js';
-import { renderMix } from '../../bench/tools/render-mix.js';
+import {
+  FEATURE_COUNTS_BY_GROUP,
+  FEATURE_PREREQUISITES,
+  OMITTED_WRAPPER_FEATURES,
+  WRAPPER_FEATURE_COUNTS,
+  type WrapperFeature,
+} from '../../bench/tools/counts.js';
+import { generateWrappers, scaleSurveyCount, writeGeneratedWrappers } from '../../bench/tools/generate.js';
+import { renderSampleJobs } from '../../bench/tools/sample-jobs.js';
 
 const COUNT = 900;
-const generated = generate(COUNT, 1);
+const generated = generateWrappers(COUNT, 1);
 const commands = generated.tools.map(({ text, path }) => {
   const root = parseXml(text, path);
   return { root, template: elementText(childElements(root, 'command')[0]) };
@@ -28,42 +34,46 @@ const having = (name: string, fits: (one: XmlElement) => boolean = () => true) =
 
 describe('the generated wrappers', () => {
   it('are identical for the same seed and differ for another', () => {
-    const text = (seed: number) => JSON.stringify(generate(60, seed));
+    const text = (seed: number) => JSON.stringify(generateWrappers(60, seed));
     expect(text(7)).toBe(text(7));
     expect(text(7)).not.toBe(text(8));
   });
 
   it('use every construct in the surveyed proportion', () => {
-    const short = [...FEATURES].filter(
+    const short = [...WRAPPER_FEATURE_COUNTS].filter(
       ([feature, counted]) =>
-        generated.tools.filter(({ features }) => features.has(feature)).length !== share(counted, COUNT),
+        generated.tools.filter(({ features }) => features.has(feature)).length !== scaleSurveyCount(counted, COUNT),
     );
     expect(short).toEqual([]);
-    expect(FEATURES.size).toBeGreaterThan(95);
-    expect(Object.keys(LEFT_OUT).filter((name) => FEATURES.has(name as Feature))).toEqual([]);
+    expect(WRAPPER_FEATURE_COUNTS.size).toBeGreaterThan(95);
+    expect(
+      Object.keys(OMITTED_WRAPPER_FEATURES).filter((name) => WRAPPER_FEATURE_COUNTS.has(name as WrapperFeature)),
+    ).toEqual([]);
   });
 
   it('never use a construct without its prerequisites', () => {
     const wrong = generated.tools.flatMap(({ id, features }) =>
       [...features].flatMap((one) =>
-        (WITHIN[one] ?? []).filter((outer) => !features.has(outer)).map(() => `${id} ${one}`),
+        (FEATURE_PREREQUISITES[one] ?? []).filter((outer) => !features.has(outer)).map(() => `${id} ${one}`),
       ),
     );
     expect(wrong).toEqual([]);
   });
 
-  it.each(Object.entries(COUNTS.directives))('use #%s in the surveyed proportion', (name, counted) => {
-    expect(using(new RegExp(`^\\s*(?:--one)?#${name}\\b`, 'm'))).toBe(share(counted, COUNT));
+  it.each(Object.entries(FEATURE_COUNTS_BY_GROUP.directives))('use #%s in the surveyed proportion', (name, counted) => {
+    expect(using(new RegExp(`^\\s*(?:--one)?#${name}\\b`, 'm'))).toBe(scaleSurveyCount(counted, COUNT));
   });
 
   it.each(
     Object.entries({
-      ...COUNTS.functions,
-      ...Object.fromEntries(Object.entries(COUNTS.methods).map(([k, v]) => [`.${k}`, v])),
+      ...FEATURE_COUNTS_BY_GROUP.functions,
+      ...Object.fromEntries(Object.entries(FEATURE_COUNTS_BY_GROUP.methods).map(([k, v]) => [`.${k}`, v])),
     }),
   )('call %s( in the surveyed proportion', (name, counted) => {
     const escaped = name.replace('()', '').replaceAll('.', '\\.');
-    expect(using(new RegExp(`${name.startsWith('.') ? '' : '(?<![\\w.])'}${escaped}\\(`))).toBe(share(counted, COUNT));
+    expect(using(new RegExp(`${name.startsWith('.') ? '' : '(?<![\\w.])'}${escaped}\\(`))).toBe(
+      scaleSurveyCount(counted, COUNT),
+    );
   });
 
   it.each([
@@ -79,13 +89,13 @@ describe('the generated wrappers', () => {
     'color',
   ] as const)('have a parameter of type %s in at least the surveyed proportion', (type) => {
     const found = having('param', ({ attributes }) => attributes.type === type);
-    expect(found).toBeGreaterThanOrEqual(share(COUNTS.params[type], COUNT));
+    expect(found).toBeGreaterThanOrEqual(scaleSurveyCount(FEATURE_COUNTS_BY_GROUP.params[type], COUNT));
   });
 
   it.each(['validator', 'sanitizer', 'conditional', 'section', 'repeat'] as const)(
     'have <%s> in the surveyed proportion',
     (name) => {
-      const wanted = share(COUNTS.params[name], COUNT);
+      const wanted = scaleSurveyCount(FEATURE_COUNTS_BY_GROUP.params[name], COUNT);
       // Ignore the validator that every data table select includes.
       const found = having(name, ({ attributes }) => attributes.type !== 'no_options');
       expect(found).toBe(wanted);
@@ -95,10 +105,10 @@ describe('the generated wrappers', () => {
   it.each(['stdio', 'regex', 'configfile', 'environment_variables', 'container', 'requirements', 'tests'] as const)(
     'have <%s> in the surveyed proportion',
     (name) => {
-      const counted = FEATURES.get(name) ?? 0;
-      const extra = name === 'requirements' ? share(COUNTS.rest.container, COUNT) : 0;
-      expect(having(name) - share(counted, COUNT)).toBeGreaterThanOrEqual(0);
-      expect(having(name) - share(counted, COUNT)).toBeLessThanOrEqual(extra);
+      const counted = WRAPPER_FEATURE_COUNTS.get(name) ?? 0;
+      const extra = name === 'requirements' ? scaleSurveyCount(FEATURE_COUNTS_BY_GROUP.rest.container, COUNT) : 0;
+      expect(having(name) - scaleSurveyCount(counted, COUNT)).toBeGreaterThanOrEqual(0);
+      expect(having(name) - scaleSurveyCount(counted, COUNT)).toBeLessThanOrEqual(extra);
     },
   );
 
@@ -108,7 +118,7 @@ describe('the generated wrappers', () => {
       const found = commands.filter(({ root }) =>
         childElements(root, 'outputs').some((one) => descendants(one, name).length > 0),
       );
-      expect(found.length).toBe(share(COUNTS.outputs[name], COUNT));
+      expect(found.length).toBe(scaleSurveyCount(FEATURE_COUNTS_BY_GROUP.outputs[name], COUNT));
     },
   );
 });
@@ -118,7 +128,7 @@ describe('the generated wrappers in a toolbox', () => {
   let toolbox: Toolbox;
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-generated-'));
-    await writeGenerated(generated, folder);
+    await writeGeneratedWrappers(generated, folder);
     toolbox = await createToolbox(
       { datatypes: createDatatypes(), log: silentLogger },
       { folders: [folder], bundled: false },
@@ -132,7 +142,7 @@ describe('the generated wrappers in a toolbox', () => {
   });
 
   it('all render a command', () => {
-    const { jobs, failed } = renderMix(toolbox, toolbox.tools());
+    const { jobs, failed } = renderSampleJobs(toolbox, toolbox.tools());
     expect(failed).toEqual([]);
     expect(jobs).toHaveLength(COUNT);
     expect(jobs.filter(({ rendered }) => rendered.trim() === '')).toEqual([]);

@@ -3,24 +3,24 @@ import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { INVENTORY_ITEMS_MAX, INVENTORY_PAGE_MAX } from '../../../protocol/calls/handover.js';
 import {
-  blob,
+  CoordinatorDrainFixture,
+  computeMerkleRootHex,
+  createBlobItem,
   DRAINING_NODE,
-  DrainWorld,
   FREIBURG,
   MELBOURNE,
-  rootOf,
-} from '../../fixtures/coordinator/drain-world.js';
+} from '../../fixtures/coordinator/drain-fixture.js';
 
-const ITEMS = Array.from({ length: 60 }, (_, n) => blob(`b${String(n).padStart(3, '0')}`));
+const ITEMS = Array.from({ length: 60 }, (_, n) => createBlobItem(`b${String(n).padStart(3, '0')}`));
 const IDS = ITEMS.map(({ id }) => id);
 const PER_PAGE = 10;
-const ROOT = rootOf(ITEMS);
+const ROOT = computeMerkleRootHex(ITEMS);
 
 describe('an inventory comparison', () => {
-  let fixture: DrainWorld;
+  let fixture: CoordinatorDrainFixture;
 
   beforeEach(async () => {
-    fixture = await DrainWorld.create();
+    fixture = await CoordinatorDrainFixture.create();
     fixture.held.set('repository', new Set(IDS));
     fixture.addHolder(FREIBURG, IDS);
     await fixture.drains.announce(DRAINING_NODE, undefined);
@@ -153,7 +153,7 @@ describe('an inventory comparison', () => {
 
 describe('an inventory upload', () => {
   it('accepts duplicate pages, and must start over if it was incomplete at a restart', async () => {
-    const fixture = await DrainWorld.create();
+    const fixture = await CoordinatorDrainFixture.create();
     await fixture.drains.announce(DRAINING_NODE, 1);
     fixture.held.set('repository', new Set(IDS));
     const pages = [ITEMS.slice(0, 30), ITEMS.slice(30)] as const;
@@ -171,13 +171,13 @@ describe('an inventory upload', () => {
   });
 
   it('of the maximum size, a million objects, is compared with one page in memory at a time', async () => {
-    const fixture = await DrainWorld.create();
+    const fixture = await CoordinatorDrainFixture.create();
     await fixture.drains.announce(DRAINING_NODE, 1);
     // Write the pages directly to the store instead of uploading them; the comparison only reads the store.
     const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${DRAINING_NODE}`;
     const record = JSON.parse(Buffer.from(fixture.store.data.get(key) as Uint8Array).toString('utf8'));
     const page = (first: number) =>
-      Array.from({ length: INVENTORY_PAGE_MAX }, (_, n) => blob(`b${String(first + n).padStart(8, '0')}`));
+      Array.from({ length: INVENTORY_PAGE_MAX }, (_, n) => createBlobItem(`b${String(first + n).padStart(8, '0')}`));
     const pages = INVENTORY_ITEMS_MAX / INVENTORY_PAGE_MAX;
     for (let n = 0; n < pages; n++) {
       const at = `${COORDINATOR_STORE_NAMESPACES.inventories}\u0000${DRAINING_NODE}/${String(n).padStart(6, '0')}`;
@@ -213,12 +213,12 @@ describe('an inventory upload', () => {
   });
 
   it('over the limit is rejected with a specific error', async () => {
-    const fixture = await DrainWorld.create();
+    const fixture = await CoordinatorDrainFixture.create();
     await fixture.drains.announce(DRAINING_NODE, 1);
     const key = `${COORDINATOR_STORE_NAMESPACES.drains}\u0000${DRAINING_NODE}`;
-    await fixture.drains.addPage(DRAINING_NODE, 0, [blob('a')], false);
+    await fixture.drains.addPage(DRAINING_NODE, 0, [createBlobItem('a')], false);
     expect(fixture.store.data.has(key)).toBe(true);
-    const many = { length: INVENTORY_ITEMS_MAX, at: () => blob('z'), [Symbol.iterator]: () => [].values() };
+    const many = { length: INVENTORY_ITEMS_MAX, at: () => createBlobItem('z'), [Symbol.iterator]: () => [].values() };
     await expect(fixture.drains.addPage(DRAINING_NODE, 1, many as never, false)).rejects.toMatchObject({
       code: 'handover/inventory-too-large',
       data: { max: INVENTORY_ITEMS_MAX },

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
-import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
 import { handoverCalls } from '../../../protocol/calls/handover.js';
-import { membersCall } from '../../../protocol/calls/members.js';
+import { fetchMemberListCall } from '../../../protocol/calls/members.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
@@ -154,32 +154,32 @@ describe('a coordinator on loopback', () => {
   it('enforces unique names across nodes, issues leases only to the home node, and persists both', async () => {
     const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
     const at = (peer: TestPeer) => [peer.host, peer.joined.coordinator] as const;
-    const claimed = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(1));
+    const claimed = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(1));
     expect(checkLease(claimed.lease, { coordinator: coordinator.key.peerId })).toMatchObject({
       account: createClaim(1).account,
       node: uppsala.key.peerId,
       epoch: claimed.account.epoch,
     });
     await expect(
-      callPeer(...at(freiburg), directoryCalls.claim, { ...createClaim(2), email: 'USER1@example.org' }),
+      callPeer(...at(freiburg), accountDirectoryCalls.claim, { ...createClaim(2), email: 'USER1@example.org' }),
     ).rejects.toMatchObject({ code: 'directory/email-taken' });
-    const seen = await callPeer(...at(freiburg), directoryCalls.find, { login: 'User1' });
+    const seen = await callPeer(...at(freiburg), accountDirectoryCalls.find, { login: 'User1' });
     expect(seen.account).toMatchObject({ home: uppsala.key.peerId, passwordHash: '' });
     const change = { account: createClaim(1).account, change: { username: 'other' } };
-    await expect(callPeer(...at(freiburg), directoryCalls.update, change)).rejects.toMatchObject({
+    await expect(callPeer(...at(freiburg), accountDirectoryCalls.update, change)).rejects.toMatchObject({
       code: 'directory/not-home',
     });
-    const mine = await callPeer(...at(uppsala), directoryCalls.leases, {});
+    const mine = await callPeer(...at(uppsala), accountDirectoryCalls.leases, {});
     expect(mine.leases.map(({ account }) => account)).toEqual([createClaim(1).account]);
-    expect((await callPeer(...at(freiburg), directoryCalls.leases, {})).leases).toEqual([]);
+    expect((await callPeer(...at(freiburg), accountDirectoryCalls.leases, {})).leases).toEqual([]);
 
     await coordinator.stop();
     coordinator = await startCoordinator(folder.path);
     const addresses = coordinator.addresses().network;
     await uppsala.host.connect(coordinator.key.peerId, addresses, AbortSignal.timeout(HANG_MS));
-    const after = await callPeer(...at(uppsala), directoryCalls.byId, { account: createClaim(1).account });
+    const after = await callPeer(...at(uppsala), accountDirectoryCalls.byId, { account: createClaim(1).account });
     expect(after.account).toMatchObject({ epoch: claimed.account.epoch, email: 'user1@example.org' });
-    const next = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(3));
+    const next = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(3));
     expect(next.account.epoch).toBeGreaterThan(claimed.account.epoch);
   });
 
@@ -188,7 +188,7 @@ describe('a coordinator on loopback', () => {
     const [drainingNode] = [await serve(uppsala), await serve(freiburg)];
     await eventually(() => row(freiburg)?.state === 'serving');
     const connection = [uppsala.host, coordinator.key.peerId] as const;
-    await callPeer(...connection, directoryCalls.claim, createClaim(1));
+    await callPeer(...connection, accountDirectoryCalls.claim, createClaim(1));
     await callPeer(...connection, handoverCalls.announce, { acceptCopies: 1 });
     await callPeer(...connection, handoverCalls.rehome, { account: createClaim(1).account });
     type CommandMessage = { kind: string; id: number; do: { what: string } };
@@ -216,9 +216,11 @@ describe('a coordinator on loopback', () => {
   it('sends the member list only to a peer that has a different version', async () => {
     const [uppsala] = [await join('Uppsala'), await join('Freiburg')];
     const none = { digest: '0'.repeat(64), members: 0, revocation: 0 };
-    const got = await callPeer(uppsala.host, uppsala.joined.coordinator, membersCall, { version: none });
+    const got = await callPeer(uppsala.host, uppsala.joined.coordinator, fetchMemberListCall, { version: none });
     expect(got.tokens).toHaveLength(2);
-    const same = await callPeer(uppsala.host, uppsala.joined.coordinator, membersCall, { version: got.version });
+    const same = await callPeer(uppsala.host, uppsala.joined.coordinator, fetchMemberListCall, {
+      version: got.version,
+    });
     expect(same.tokens).toEqual([]);
   });
 });

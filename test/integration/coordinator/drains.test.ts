@@ -8,8 +8,8 @@ import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { merkleRoot } from '../../../protocol/blobs/inventory.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
-import { directoryCalls } from '../../../protocol/calls/directory.js';
-import { formatInventoryLine, handoverCalls, type InventoryItem } from '../../../protocol/calls/handover.js';
+import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
+import { type DrainInventoryItem, handoverCalls, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
@@ -71,20 +71,21 @@ describe('drain verification at the coordinator', () => {
     expect(outcomes).toEqual(ids.map(() => true));
   };
   const connection = (node: Node) => [node.peer.host, coordinator.key.peerId] as const;
-  const buildInventory = async (node: Node): Promise<InventoryItem[]> => {
-    const items: InventoryItem[] = [{ kind: 'account', id: ACCOUNT, bytes: 0, vector: {} }];
+  const buildInventory = async (node: Node): Promise<DrainInventoryItem[]> => {
+    const items: DrainInventoryItem[] = [{ kind: 'account', id: ACCOUNT, bytes: 0, vector: {} }];
     for await (const { blob, size } of node.blobs.list()) items.push({ kind: 'blob', id: blob, bytes: size });
     return items;
   };
-  const rootOf = (items: InventoryItem[]) => Buffer.from(merkleRoot(items.map(formatInventoryLine))).toString('hex');
-  const send = async (node: Node, items: InventoryItem[]) => {
+  const rootOf = (items: DrainInventoryItem[]) =>
+    Buffer.from(merkleRoot(items.map(toInventoryMerkleLeaf))).toString('hex');
+  const send = async (node: Node, items: DrainInventoryItem[]) => {
     await callPeer(...connection(node), handoverCalls.inventory, { page: 0, items: items.slice(0, 1), last: false });
     await callPeer(...connection(node), handoverCalls.inventory, { page: 1, items: items.slice(1), last: true });
     return runComparison(node, items);
   };
   let round = 0;
   /** Runs a new comparison round to completion, and requests the receipt if no copies are missing. */
-  const runComparison = async (node: Node, items: InventoryItem[]) => {
+  const runComparison = async (node: Node, items: DrainInventoryItem[]) => {
     const root = rootOf(items);
     round += 1;
     const { missing } = await eventually(async () => {
@@ -119,16 +120,16 @@ describe('drain verification at the coordinator', () => {
   it('leaves accounts on a node that has just announced an absence, and assigns it no new ones', async () => {
     const [drainingNode] = [await addNode('Uppsala'), await addNode('Freiburg')];
     const claim = { account: ACCOUNT, email: 'a@example.org', username: 'a', passwordHash: HASH };
-    await callPeer(...connection(drainingNode), directoryCalls.claim, claim);
+    await callPeer(...connection(drainingNode), accountDirectoryCalls.claim, claim);
     await callPeer(...connection(drainingNode), handoverCalls.away, { forMs: 60_000 });
-    const located = await callPeer(...connection(drainingNode), directoryCalls.locate, { account: ACCOUNT });
+    const located = await callPeer(...connection(drainingNode), accountDirectoryCalls.locate, { account: ACCOUNT });
     expect(located).toMatchObject({ home: drainingNode.peer.key.peerId, serves: true });
     await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/has announced a temporary absence/);
   });
 
   it('issues a verifiable receipt only when every object has enough copies', async () => {
     const [drainingNode, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
-    await callPeer(...connection(drainingNode), directoryCalls.claim, {
+    await callPeer(...connection(drainingNode), accountDirectoryCalls.claim, {
       account: ACCOUNT,
       email: 'a@example.org',
       username: 'a',
@@ -250,8 +251,8 @@ describe('drain verification at the coordinator', () => {
     const drainingNode = await addNode('Uppsala');
     await callPeer(...connection(drainingNode), handoverCalls.announce, { acceptCopies: 1 });
     const [a, b] = [await put(drainingNode, 'a'), await put(drainingNode, 'b')].sort() as [string, string];
-    const item = (id: string): InventoryItem => ({ kind: 'blob', id, bytes: 1 });
-    const page = (number: number, items: InventoryItem[], last = false) =>
+    const item = (id: string): DrainInventoryItem => ({ kind: 'blob', id, bytes: 1 });
+    const page = (number: number, items: DrainInventoryItem[], last = false) =>
       callPeer(...connection(drainingNode), handoverCalls.inventory, { page: number, items, last });
     const outOfOrder = { code: 'handover/inventory-order' };
     await expect(page(1, [item(a)])).rejects.toMatchObject(outOfOrder);

@@ -10,7 +10,7 @@ import {
   type TestCoordinator,
   type TestPeer,
 } from '../../fixtures/coordinator/support.js';
-import { hex } from '../../fixtures/protocol/log/fixture.js';
+import { toHexEntityId } from '../../fixtures/protocol/log/fixture.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const folder = scratchFolder();
@@ -28,7 +28,7 @@ async function join(name: string): Promise<TestPeer> {
 
 async function signUp(at: TestPeer, home = at) {
   const { directory } = coordinator.parts;
-  const account = hex(++users);
+  const account = toHexEntityId(++users);
   await directory.claim(
     { account, email: `${account}@example.org`, username: account, passwordHash: '' },
     at.key.peerId,
@@ -65,7 +65,7 @@ it('accepts an order from a node of the same institution, and never restores the
 it('rejects wrong signatures and unknown accounts', async () => {
   const { account } = await signUp(alpha);
   await expectCode(order(alpha, account, beta), 'trust/wrong-signer');
-  await expectCode(order(alpha, hex(0xfff)), 'erasure/unknown-account');
+  await expectCode(order(alpha, toHexEntityId(0xfff)), 'erasure/unknown-account');
   const tombstones = [countersignErasure(beta.key, signErasureOrder(beta.key, account), 1)];
   await expectCode(
     callPeer(beta.host, coordinator.key.peerId, erasureCalls.restore, { tombstones }),

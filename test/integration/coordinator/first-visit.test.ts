@@ -1,7 +1,10 @@
-/** Tests first visits: browsers get the timing page, and the location database routes other clients. No public address is contacted. */
+/**
+ * Tests first visits: browsers get the timing page, and the location database routes other clients. No public address
+ * is contacted.
+ */
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { createGeoSource } from '../../../bin/coordinator-commands/geo-asset.js';
+import { createGeoDatabaseSource } from '../../../bin/coordinator-commands/geo-asset.js';
 import { DefaultGeoDatabase } from '../../../coordinator/members/default-geo.js';
 import { locateNode, openIpLocator } from '../../../coordinator/members/location.js';
 import { greatCircleKm } from '../../../coordinator/members/routing.js';
@@ -32,7 +35,7 @@ const ADDRESSES = {
 };
 
 const folder = await temporaryFolder();
-const files = await createGeoSource(folder.path).find();
+const files = await createGeoDatabaseSource(folder.path).find();
 const installed = { find: async () => files, fetch: () => Promise.reject(new Error('run npm ci')) };
 const withDatabase = it.skipIf(files === undefined && process.env.CI !== 'true');
 const stops: (() => Promise<void>)[] = [];

@@ -2,12 +2,12 @@ import { createHash, randomBytes } from 'node:crypto';
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QUEUED_REQUESTS_PER_CLIENT_MAX } from '../../../coordinator/http/client-limiter.js';
-import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueReturnUrlToken } from '../../../protocol/trust/return-url.js';
 import { signToken } from '../../../protocol/trust/signed.js';
-import { checkTicket, nonceHash } from '../../../protocol/trust/ticket.js';
+import { nonceHash, verifySignInTicket } from '../../../protocol/trust/ticket.js';
 import { acceptTunnel } from '../../../protocol/wire/http-tunnel.js';
 import { PROTOCOL_LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
@@ -144,12 +144,12 @@ describe("the gateway at the network's address", () => {
 
   const account = async (node: FakeNode, id: string, name: string) => {
     const claim = { account: id, email: `${name}@example.org`, username: name, passwordHash: HASH };
-    return callPeer(node.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
+    return callPeer(node.peer.host, coordinator.key.peerId, accountDirectoryCalls.claim, claim);
   };
   const putKey = async (node: FakeNode, id: string) => {
     const key = id + randomBytes(16).toString('hex');
     const hash = createHash('sha256').update(key).digest('hex');
-    await callPeer(node.peer.host, coordinator.key.peerId, directoryCalls.putKey, {
+    await callPeer(node.peer.host, coordinator.key.peerId, accountDirectoryCalls.putKey, {
       account: id,
       hash,
       revoked: false,
@@ -253,7 +253,11 @@ describe("the gateway at the network's address", () => {
     const keys = [await putKey(far, id), await putKey(far, id)];
     const [gone, good] = keys.map((key) => createHash('sha256').update(key).digest('hex')) as [string, string];
     const { host } = far.peer;
-    await callPeer(host, coordinator.key.peerId, directoryCalls.putKey, { account: id, hash: gone, revoked: true });
+    await callPeer(host, coordinator.key.peerId, accountDirectoryCalls.putKey, {
+      account: id,
+      hash: gone,
+      revoked: true,
+    });
     const before = far.seen.length;
     const refused = await sendRequest(`${base}/api/whoami`, {
       headers: { 'x-api-key': keys[0], ...from('192.0.2.9') },
@@ -264,11 +268,11 @@ describe("the gateway at the network's address", () => {
     });
     expect(json(accepted)).toMatchObject({ node: 'Melbourne' });
     const query = { account: id, hashes: [gone, good, 'f'.repeat(64)] };
-    expect(await callPeer(host, coordinator.key.peerId, directoryCalls.revocations, query)).toEqual({
+    expect(await callPeer(host, coordinator.key.peerId, accountDirectoryCalls.revocations, query)).toEqual({
       revoked: [gone],
       sessionsNotBefore: 0,
     });
-    const other = callPeer(near.peer.host, coordinator.key.peerId, directoryCalls.revocations, query);
+    const other = callPeer(near.peer.host, coordinator.key.peerId, accountDirectoryCalls.revocations, query);
     await expect(other).rejects.toMatchObject({ code: 'directory/not-home' });
   });
 
@@ -308,9 +312,9 @@ describe("the gateway at the network's address", () => {
       nonce: 'n0nce',
       now: systemClock.now(),
     };
-    expect(checkTicket(ticket, expected).account).toBe('00000000000000b1');
-    expect(() => checkTicket(ticket, { ...expected, nonce: 'another' })).toThrow('another browser');
-    expect(() => checkTicket(ticket, { ...expected, node: near.peer.key.peerId })).toThrow('another node');
+    expect(verifySignInTicket(ticket, expected).account).toBe('00000000000000b1');
+    expect(() => verifySignInTicket(ticket, { ...expected, nonce: 'another' })).toThrow('another browser');
+    expect(() => verifySignInTicket(ticket, { ...expected, node: near.peer.key.peerId })).toThrow('another node');
     // No ticket is issued for a node other than the user's home node.
     const wrong = new URLSearchParams({ node: near.peer.key.peerId, nonce: nonceHash('n0nce'), to: '/' });
     const refused = await sendRequest(`${base}/network/ticket?${wrong}`, { headers: { cookie } });
@@ -599,7 +603,7 @@ describe("the gateway at the network's address", () => {
     // The request waited until the home node was declared dead, instead of failing.
     expect(json(response)).toMatchObject({ node: 'Melbourne' });
     expect(performance.now() - lostAt).toBeGreaterThan(coordinator.options['liveness.deadMs'] / 2);
-    const found = await callPeer(far.peer.host, coordinator.key.peerId, directoryCalls.byId, {
+    const found = await callPeer(far.peer.host, coordinator.key.peerId, accountDirectoryCalls.byId, {
       account: '00000000000000b2',
     });
     expect(found.account?.home).toBe(far.peer.key.peerId);

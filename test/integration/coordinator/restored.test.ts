@@ -3,10 +3,10 @@ import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { formatPeerTable } from '../../../bin/coordinator-commands/peer-table.js';
 import { hasLostCoordinatorState } from '../../../coordinator/directory/terms.js';
-import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
-import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
+import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
 import { revocationStatusCall } from '../../../protocol/calls/join.js';
-import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/calls/members.js';
+import { fetchMemberListCall, MEMBERS_PAGE_CHARS } from '../../../protocol/calls/members.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
@@ -62,9 +62,9 @@ const at = (peer: TestPeer) => [peer.host, coordinator.key.peerId] as const;
 /** Makes the peer fetch the current member list and serve it to others, as a real node does. */
 async function serveMemberList(peer: TestPeer): Promise<void> {
   const version = { digest: '0'.repeat(64), members: 0, revocation: 0 };
-  const { tokens } = await callPeer(...at(peer), membersCall, { version });
+  const { tokens } = await callPeer(...at(peer), fetchMemberListCall, { version });
   await serveCalls({ host: peer.host, clock: systemClock, log: silentLogger }, 'members', [
-    defineRpcHandler(membersCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
+    defineRpcHandler(fetchMemberListCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
   ]);
 }
 
@@ -80,7 +80,7 @@ async function restore(...peers: TestPeer[]): Promise<void> {
 
 it('a restored coordinator recovers its lost state from one member, and reuses no epoch or node number', async () => {
   const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
-  const before = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(1));
+  const before = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(1));
   await coordinator.stop();
   await cp(folder.path, `${folder.path}.backup`, { recursive: true });
   coordinator = await startCoordinator(folder.path);
@@ -91,7 +91,7 @@ it('a restored coordinator recovers its lost state from one member, and reuses n
 
   // The following changes are not in the backup.
   const late = await join('Melbourne');
-  const since = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(2));
+  const since = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(2));
   await coordinator.revoke('Freiburg', 'stolen');
   await serveMemberList(uppsala);
   const first = await serveAsNode(uppsala, { mark: 0, starts: [] });
@@ -112,7 +112,7 @@ it('a restored coordinator recovers its lost state from one member, and reuses n
   await eventually(() => !freiburg.host.isConnected(coordinator.key.peerId));
   // Melbourne is known only from the member list, and may have accounts that still refer to the blob.
   const question = { graceMs: 0, blobs: [{ blob: 'old', keptAt: 0 }] };
-  expect((await callPeer(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
+  expect((await callPeer(...at(uppsala), checkBlobDeletionCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
   const { notice } = coordinator.peers();
   expect(notice).toMatch(/restored from a backup \(detected from Uppsala\).* 1 open invitation was withdrawn/);
   expect(formatPeerTable(coordinator.peers()).join('\n')).toContain(notice);
@@ -122,18 +122,21 @@ it('a restored coordinator recovers its lost state from one member, and reuses n
   });
 
   // An account missing from the backup is restored under its old lease; a new account gets a higher epoch.
-  const { account } = await callPeer(...at(uppsala), directoryCalls.restore, { ...createClaim(2), lease: since.lease });
+  const { account } = await callPeer(...at(uppsala), accountDirectoryCalls.restore, {
+    ...createClaim(2),
+    lease: since.lease,
+  });
   expect(account).toMatchObject({ home: uppsala.key.peerId, epoch: since.account.epoch });
-  const next = await callPeer(...at(uppsala), directoryCalls.claim, createClaim(3));
+  const next = await callPeer(...at(uppsala), accountDirectoryCalls.claim, createClaim(3));
   expect(next.account.epoch).toBeGreaterThan(2 ** 33);
   const newcomer = await join('Oslo');
   expect(newcomer.joined.nodeNumber).toBeGreaterThan(1000);
   // A former home node reports a move that the restored directory does not have.
   const moved = { account: before.account.account, epoch: since.account.epoch + 1, home: late.key.peerId };
-  await callPeer(...at(uppsala), directoryCalls.wentOn, moved);
-  expect((await callPeer(...at(uppsala), directoryCalls.byId, { account: moved.account })).account).toMatchObject(
-    moved,
-  );
+  await callPeer(...at(uppsala), accountDirectoryCalls.wentOn, moved);
+  expect(
+    (await callPeer(...at(uppsala), accountDirectoryCalls.byId, { account: moved.account })).account,
+  ).toMatchObject(moved);
 });
 
 it('a member that joined after the backup is readmitted when it presents its credential in the lobby', async () => {
@@ -174,7 +177,7 @@ it('a restore is detected, but not on an ordinary restart or from evidence of an
 
 it('a restored node is rejected at every start until it uses a new store id, and then regains its accounts', async () => {
   const peer = await join('Uppsala');
-  const { account, lease } = await callPeer(...at(peer), directoryCalls.claim, createClaim(1));
+  const { account, lease } = await callPeer(...at(peer), accountDirectoryCalls.claim, createClaim(1));
   const original = await serveAsNode(peer, { boot: 7, mark: 3, starts: [] });
   await original.stop();
   const old = { mark: 0, starts: [{ nonce: 'ab'.repeat(8), mark: 2 }] };
@@ -185,7 +188,7 @@ it('a restored node is rejected at every start until it uses a new store id, and
   const resetHello = { ...old, boot: 50_000_000, bootNonce: 'ef'.repeat(8), storeId: '11'.repeat(16) };
   const node = await serveAsNode(peer, resetHello);
   stops.push(() => node.stop());
-  const { leases } = await callPeer(...at(peer), directoryCalls.leases, {});
+  const { leases } = await callPeer(...at(peer), accountDirectoryCalls.leases, {});
   expect(leases.map((one) => one.account)).toEqual([account.account]);
   const given = checkLease(leases[0]?.lease ?? '', { coordinator: coordinator.key.peerId });
   expect(given.epoch).toBeGreaterThan(checkLease(lease, { coordinator: coordinator.key.peerId }).epoch);

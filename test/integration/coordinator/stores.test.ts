@@ -3,13 +3,13 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { CoordinatorCounters } from '../../../coordinator/directory/counters.js';
 import { Directory } from '../../../coordinator/directory/directory.js';
 import { Invitations } from '../../../coordinator/directory/invitations.js';
-import { Sessions } from '../../../coordinator/directory/sessions.js';
+import { GatewaySessions } from '../../../coordinator/directory/sessions.js';
 import { isAcceptablePasswordHash, SignInVerifier } from '../../../coordinator/directory/sign-in.js';
 import { SpentTokens } from '../../../coordinator/directory/spent.js';
-import { Homes } from '../../../coordinator/homes/homes.js';
+import { HomeNodeAssigner } from '../../../coordinator/homes/homes.js';
 import { Locks } from '../../../coordinator/legacy.js';
-import { hasLeftLongAgo, type PeerRow } from '../../../coordinator/members/peer.js';
-import { Registry } from '../../../coordinator/members/registry.js';
+import { hasLeftLongAgo, type PeerListEntry } from '../../../coordinator/members/peer.js';
+import { MemberNodeRegistry } from '../../../coordinator/members/registry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { composeEpoch } from '../../../protocol/trust/epoch.js';
@@ -276,11 +276,11 @@ describe('sessions at the network address', () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
-    const sessions = new Sessions({ ...deps, store }, { sessionDays: 30 });
+    const sessions = new GatewaySessions({ ...deps, store }, { sessionDays: 30 });
     const handOff = sessions.issueHandOff(id(1));
     const results = await Promise.allSettled(Array.from({ length: 5 }, () => sessions.acceptHandOff(handOff)));
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-    const again = new Sessions({ ...deps, store: store.restart() }, { sessionDays: 30 });
+    const again = new GatewaySessions({ ...deps, store: store.restart() }, { sessionDays: 30 });
     await again.start();
     await expect(again.acceptHandOff(handOff)).rejects.toMatchObject({ code: 'gateway/bad-token' });
     const late = sessions.issueHandOff(id(1));
@@ -291,7 +291,10 @@ describe('sessions at the network address', () => {
   it('expire with time or a password change, and accept only a genuine session cookie', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
-    const sessions = new Sessions({ store, clock, random: systemRandom, signer: key, directory }, { sessionDays: 1 });
+    const sessions = new GatewaySessions(
+      { store, clock, random: systemRandom, signer: key, directory },
+      { sessionDays: 1 },
+    );
     const sign = async () => (await sessions.acceptHandOff(sessions.issueHandOff(id(1)))).cookie;
     const first = await sign();
     expect((await sessions.account(first))?.account).toBe(id(1));
@@ -311,7 +314,10 @@ describe('sessions at the network address', () => {
   it('expire on a password change even if they were created while the clock was ahead', async () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
-    const sessions = new Sessions({ store, clock, random: systemRandom, signer: key, directory }, { sessionDays: 1 });
+    const sessions = new GatewaySessions(
+      { store, clock, random: systemRandom, signer: key, directory },
+      { sessionDays: 1 },
+    );
     clock.jump(3_600_000);
     const { cookie } = await sessions.acceptHandOff(sessions.issueHandOff(id(1)));
     clock.jump(-3_600_000);
@@ -323,7 +329,7 @@ describe('sessions at the network address', () => {
     const directory = await openDirectory(store);
     await directory.claim(claim(1), 'a');
     const deps = { clock, random: systemRandom, signer: key, directory };
-    const sessions = new Sessions({ ...deps, store }, { sessionDays: 1 });
+    const sessions = new GatewaySessions({ ...deps, store }, { sessionDays: 1 });
     await sessions.start();
     const remembered = async (on: MemoryStore) => {
       let count = 0;
@@ -336,7 +342,7 @@ describe('sessions at the network address', () => {
       clock.jump(60_000);
     }
     const later = store.restart();
-    await new Sessions({ ...deps, store: later }, { sessionDays: 1 }).start();
+    await new GatewaySessions({ ...deps, store: later }, { sessionDays: 1 }).start();
     expect(await remembered(later)).toBe(0);
   });
 });
@@ -411,7 +417,7 @@ describe('invitations', () => {
     await members.start();
     const counters = new CoordinatorCounters({ store: on });
     await counters.start();
-    const registry = new Registry(
+    const registry = new MemberNodeRegistry(
       { store: on, clock, log: silentLogger, members },
       { silentMs: 4000, deadMs: 5000, redialMs: 700, peersMax: 10 },
     );
@@ -566,7 +572,7 @@ describe('the registry', () => {
       { network: 'testnet', coordinator: key.peerId, namespace: 'members' },
     );
     await members.start();
-    const registry = new Registry(
+    const registry = new MemberNodeRegistry(
       { store: on, clock, log: silentLogger, members },
       { silentMs: 4000, deadMs: 5000, redialMs: 700, peersMax: 10 },
     );
@@ -627,7 +633,7 @@ describe('the registry', () => {
       leftAtMs: clock.now() - 60_000,
     });
     const again = await build(store.restart());
-    const [later] = again.registry.rows() as [PeerRow];
+    const [later] = again.registry.rows() as [PeerListEntry];
     expect(later.presence).toBe('left');
     const month = 30 * 24 * 3600 * 1000;
     const at = later.leftAtMs as number;
@@ -706,7 +712,7 @@ describe('the registry', () => {
       const directory = await openDirectory(store);
       const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
       const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
-      const homes = new Homes(
+      const homes = new HomeNodeAssigner(
         {
           directory,
           registry,
@@ -758,7 +764,7 @@ describe('the registry', () => {
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
     const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
     const known = { missing: async () => undefined, logEntries: async () => 0 };
-    const homes = new Homes(
+    const homes = new HomeNodeAssigner(
       { directory, registry, witnesses, ...known, clock, log: silentLogger },
       { thresholds, wellMs: 60_000 },
     );
@@ -800,7 +806,7 @@ describe('the registry', () => {
     const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 0 };
     const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
     const known = { missing: async () => undefined, logEntries: async () => 0 };
-    const homes = new Homes(
+    const homes = new HomeNodeAssigner(
       { directory, registry, witnesses, ...known, clock, log: silentLogger },
       { thresholds, wellMs: 60_000 },
     );

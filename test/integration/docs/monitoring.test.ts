@@ -11,10 +11,16 @@ import type { MetricDefinition } from '../../../protocol/ops/monitor/metrics.js'
 import { NOT_READY_MESSAGES } from '../../../protocol/ops/monitor/readiness.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { startCoordinator } from '../../fixtures/coordinator/support.js';
-import { cell, expectSection, ROOT, table, textOf } from '../../fixtures/docs/markdown.js';
-import { newNodeOptions, promtool, QUIET, TOKEN } from '../../fixtures/protocol/ops/monitor/support.js';
+import {
+  escapeTableCell,
+  expectSection,
+  formatMarkdownTable,
+  ROOT,
+  readProjectFile,
+} from '../../fixtures/docs/markdown.js';
+import { JOBLESS_NODE_RUNTIME, newNodeOptions, promtool, TOKEN } from '../../fixtures/protocol/ops/monitor/support.js';
 import { scratchFolder } from '../../support/processes.js';
-import { itWith } from '../../support/programs.js';
+import { itWithPrograms } from '../../support/programs.js';
 
 interface Rule {
   alert: string;
@@ -32,8 +38,10 @@ interface Panel {
 const FILE = 'docs/operate/monitoring.md';
 const METRICS = 'docs/reference/metrics.md';
 const ALERTS = 'docs/monitoring/alerts.yml';
-const rules = (parse(textOf(ALERTS)) as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
-const { panels } = JSON.parse(textOf('docs/monitoring/grafana-dashboard.json')) as { panels: Panel[] };
+const rules = (parse(readProjectFile(ALERTS)) as { groups: { rules: Rule[] }[] }).groups.flatMap(
+  (group) => group.rules,
+);
+const { panels } = JSON.parse(readProjectFile('docs/monitoring/grafana-dashboard.json')) as { panels: Panel[] };
 const queries = panels.flatMap(({ title, targets = [] }) =>
   targets.map(({ expr, legendFormat = '' }) => ({
     title,
@@ -49,7 +57,7 @@ let coordinatorMetrics: readonly MetricDefinition[] = [];
 beforeAll(async () => {
   const on = { 'metrics.token': TOKEN };
   const options = await newNodeOptions(join(scratch.path, 'node'), on);
-  const node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), QUIET);
+  const node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), JOBLESS_NODE_RUNTIME);
   nodeMetrics = node.parts.monitor.metrics?.declared() ?? [];
   await node.stop();
   const coordinator = await startCoordinator(join(scratch.path, 'coordinator'), on);
@@ -103,9 +111,9 @@ describe('the monitoring documentation', () => {
     const isIn = (list: readonly MetricDefinition[], { name }: MetricDefinition) =>
       list.some((other) => other.name === name);
     const render = (list: readonly MetricDefinition[]) =>
-      table(
+      formatMarkdownTable(
         ['metric', 'type', 'labels', 'description'],
-        list.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), cell(help)]),
+        list.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), escapeTableCell(help)]),
       );
     expect(Math.min(nodeMetrics.length, coordinatorMetrics.length)).toBeGreaterThan(40);
     expectSection(METRICS, 'metrics of both', render(nodeMetrics.filter((one) => isIn(coordinatorMetrics, one))));
@@ -119,7 +127,7 @@ describe('the monitoring documentation', () => {
 
   it('lists every reason for not being ready', () => {
     const rows = Object.entries(NOT_READY_MESSAGES).map(([code, message]) => [`\`${code}\``, message]);
-    expectSection(FILE, 'reasons', table(['reason', 'description'], rows));
+    expectSection(FILE, 'reasons', formatMarkdownTable(['reason', 'description'], rows));
   });
 
   it('documents the meaning of every alert and what to do', () => {
@@ -127,9 +135,13 @@ describe('the monitoring documentation', () => {
       expect(`${labels.severity}: ${description} | ${action}`, alert).toMatch(
         /^(warning|critical): .{20,}\. \| .{20,}\.$/,
       );
-      return [`\`${alert}\``, labels.severity, after, cell(description), cell(action)];
+      return [`\`${alert}\``, labels.severity, after, escapeTableCell(description), escapeTableCell(action)];
     });
-    expectSection(FILE, 'alerts', table(['alert', 'severity', 'fires after', 'what it means', 'what to do'], rows));
+    expectSection(
+      FILE,
+      'alerts',
+      formatMarkdownTable(['alert', 'severity', 'fires after', 'what it means', 'what to do'], rows),
+    );
   });
 });
 
@@ -159,7 +171,7 @@ describe('the alerts and the dashboard', () => {
     expect([...watched, 'disk-full', 'draining', 'drained'].sort()).toEqual(Object.keys(NOT_READY_MESSAGES).sort());
   });
 
-  itWith('promtool')('pass promtool, with the example configuration', () => {
+  itWithPrograms('promtool')('pass promtool, with the example configuration', () => {
     const file = join(scratch.path, 'panels.yml');
     const asRules = queries.map(({ expr }, index) => ({ record: `panel:number${index}`, expr }));
     writeFileSync(file, stringify({ groups: [{ name: 'panels', rules: asRules }] }));
@@ -172,7 +184,7 @@ describe('the alerts and the dashboard', () => {
     }
   });
 
-  itWith('promtool')('fire when they should, and stay quiet on a healthy network', () => {
+  itWithPrograms('promtool')('fire when they should, and stay quiet on a healthy network', () => {
     const { status, said } = promtool(['test', 'rules', join(ROOT, 'test/data/alerts-test.yml')]);
     expect(status, said).toBe(0);
   });

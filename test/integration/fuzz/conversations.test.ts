@@ -5,7 +5,7 @@
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
-import { encodeRequest } from '../../../protocol/blobs/frames.js';
+import { encodeBlobRequest } from '../../../protocol/blobs/frames.js';
 import { computeBlobId, encodeManifest } from '../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { DomainError } from '../../../protocol/runtime/errors.js';
@@ -16,27 +16,27 @@ import { MessageChannel } from '../../../protocol/wire/channel.js';
 import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { PROTOCOL_LIMITS, PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
-import { type CallDef, callPeer, defineRpcHandler, serveCalls } from '../../../protocol/wire/rpc.js';
-import { definitions } from '../../fixtures/fuzz/calls.js';
-import { type Chance, changedBytes, changedJson, type Json, jsonText } from '../../fixtures/fuzz/chance.js';
-import { known, streamOf } from '../../fixtures/fuzz/decoders.js';
-import { eachRound } from '../../fixtures/fuzz/rounds.js';
-import { sampleOf } from '../../fixtures/fuzz/samples.js';
-import { inTurns, verdictOf } from '../../fixtures/fuzz/verdict.js';
+import { callPeer, defineRpcHandler, type RpcMethodDefinition, serveCalls } from '../../../protocol/wire/rpc.js';
+import { loadProtocolDefinitions } from '../../fixtures/fuzz/calls.js';
+import { awaitOrDetectHang, decodeWithinLimits } from '../../fixtures/fuzz/decoder-invariants.js';
+import { createFakePeerStream, sampleHints } from '../../fixtures/fuzz/decoders.js';
+import { type Json, mutateBytes, mutateJson, type SeededRng, stringifyDeepJson } from '../../fixtures/fuzz/mutation.js';
+import { runFuzzRounds } from '../../fixtures/fuzz/rounds.js';
+import { generateSchemaSample } from '../../fixtures/fuzz/samples.js';
 import { TransferFixture, type TransferNode } from '../../fixtures/protocol/blobs/transfer-fixture.js';
-import { HandClock } from '../../fixtures/protocol/wire/fixture.js';
+import { SteppedTestClock } from '../../fixtures/protocol/wire/fixture.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
-const { calls, channels } = await definitions();
+const { calls, channels } = await loadProtocolDefinitions();
 
 const PEER = 'peer';
 const SERVER = 'server';
 const NEVER = new AbortController().signal;
 
 /** Returns a mutated encoding of the message: usually with a changed JSON value, sometimes with changed bytes. */
-function mutateMessage(message: Json, rng: Chance): Uint8Array {
-  if (rng.below(4) === 0) return changedBytes(Buffer.from(jsonText(message)), rng);
-  return Buffer.from(jsonText(changedJson(message, rng)));
+function mutateMessage(message: Json, rng: SeededRng): Uint8Array {
+  if (rng.below(4) === 0) return mutateBytes(Buffer.from(stringifyDeepJson(message)), rng);
+  return Buffer.from(stringifyDeepJson(mutateJson(message, rng)));
 }
 
 async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -46,13 +46,13 @@ async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 /** Sends a valid and a mutated request to a server with a working handler. The server must not log an error. */
-async function fuzzServer(def: CallDef, rng: Chance): Promise<void> {
+async function fuzzServer(def: RpcMethodDefinition, rng: SeededRng): Promise<void> {
   const { protocol, name } = def;
   const network = new MemoryNetwork();
   const faults: unknown[] = [];
   const log = { ...silentLogger, error: (fault: unknown) => void faults.push(fault) } as unknown as Logger;
-  const response = sampleOf(def.response, rng, known);
-  const serving = { host: network.host(SERVER), clock: new HandClock(), log };
+  const response = generateSchemaSample(def.response, rng, sampleHints);
+  const serving = { host: network.host(SERVER), clock: new SteppedTestClock(), log };
   await serveCalls(serving, protocol, [defineRpcHandler(def, async () => response as z.input<typeof def.response>)]);
   const send = async (message: Uint8Array) => {
     const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS[protocol], NEVER);
@@ -61,15 +61,18 @@ async function fuzzServer(def: CallDef, rng: Chance): Promise<void> {
     const reply = await new FrameReader(stream).readFrame(PROTOCOL_LIMITS[protocol].messageBytesMax);
     return JSON.parse(Buffer.from(reply ?? []).toString()) as { ok?: unknown; error?: { code: string } };
   };
-  const request: Json = { call: name, body: sampleOf(def.request, rng, known) };
-  expect(await inTurns(send(Buffer.from(jsonText(request)))), jsonText(request)).toHaveProperty('ok');
-  const reply = await inTurns(send(mutateMessage(request, rng)));
+  const request: Json = { call: name, body: generateSchemaSample(def.request, rng, sampleHints) };
+  expect(
+    await awaitOrDetectHang(send(Buffer.from(stringifyDeepJson(request)))),
+    stringifyDeepJson(request),
+  ).toHaveProperty('ok');
+  const reply = await awaitOrDetectHang(send(mutateMessage(request, rng)));
   expect(reply.error?.code ?? 'ok').toMatch(/^(ok|wire\/(malformed|unknown-method|too-large))$/);
   expect(faults).toEqual([]);
 }
 
 /** Calls a peer that returns first a valid and then a mutated response. */
-async function fuzzClient(def: CallDef, rng: Chance): Promise<void> {
+async function fuzzClient(def: RpcMethodDefinition, rng: SeededRng): Promise<void> {
   const network = new MemoryNetwork();
   let reply: Uint8Array = new Uint8Array();
   await network.host(SERVER).handle(PROTOCOLS[def.protocol], PROTOCOL_LIMITS[def.protocol], async (stream) => {
@@ -81,17 +84,17 @@ async function fuzzClient(def: CallDef, rng: Chance): Promise<void> {
       network.host(PEER),
       SERVER,
       def,
-      sampleOf(def.request, rng, known) as z.input<typeof def.request>,
+      generateSchemaSample(def.request, rng, sampleHints) as z.input<typeof def.request>,
       undefined,
-      new HandClock(),
+      new SteppedTestClock(),
     );
-  const ok: Json = { ok: sampleOf(def.response, rng, known) };
+  const ok: Json = { ok: generateSchemaSample(def.response, rng, sampleHints) };
   const error: Json = { error: { code: 'wire/internal', message: 'it {failed}', data: { method: 'x', limit: 3 } } };
-  reply = encodeFrame(Buffer.from(jsonText(ok)));
-  expect(await verdictOf(reply.length, call), jsonText(ok)).toBe('taken');
+  reply = encodeFrame(Buffer.from(stringifyDeepJson(ok)));
+  expect(await decodeWithinLimits(reply.length, call), stringifyDeepJson(ok)).toBe('taken');
   const message = mutateMessage(rng.below(4) === 0 ? error : ok, rng);
-  reply = rng.below(8) === 0 ? changedBytes(encodeFrame(message), rng) : encodeFrame(message);
-  await verdictOf(reply.length, call);
+  reply = rng.below(8) === 0 ? mutateBytes(encodeFrame(message), rng) : encodeFrame(message);
+  await decodeWithinLimits(reply.length, call);
 }
 
 const REQUEST = 'POST /api/tools HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\ncookie: galaxysession=a\r\n\r\n{"a"}';
@@ -102,7 +105,7 @@ const tunnel = {
    * Sends a mutated request through the tunnel to a Node.js HTTP server. The stream must end without an unhandled
    * error.
    */
-  async serve(rng: Chance): Promise<void> {
+  async serve(rng: SeededRng): Promise<void> {
     const server = http.createServer((request, response) => {
       request.on('error', () => {});
       request.resume();
@@ -112,20 +115,23 @@ const tunnel = {
     await network
       .host(SERVER)
       .handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, (stream) =>
-        acceptTunnel(server, stream, { clock: new HandClock() }),
+        acceptTunnel(server, stream, { clock: new SteppedTestClock() }),
       );
     const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS.http, NEVER);
-    await stream.write(changedBytes(Buffer.from(REQUEST), rng));
+    await stream.write(mutateBytes(Buffer.from(REQUEST), rng));
     await stream.closeWrite();
-    await inTurns(readAll(stream.source()).catch(() => {}));
-    await inTurns(network.quiet());
+    await awaitOrDetectHang(readAll(stream.source()).catch(() => {}));
+    await awaitOrDetectHang(network.quiet());
   },
-  async call(rng: Chance): Promise<void> {
+  async call(rng: SeededRng): Promise<void> {
     const network = new MemoryNetwork();
     await network.host(SERVER).handle(PROTOCOLS.http, PROTOCOL_LIMITS.http, async (stream) => {
-      await stream.write(changedBytes(Buffer.from(RESPONSE), rng));
+      await stream.write(mutateBytes(Buffer.from(RESPONSE), rng));
     });
-    const agent = new TunnelAgent({ host: network.host(PEER), clock: new HandClock() }, { streamsPerPeerMax: 1 });
+    const agent = new TunnelAgent(
+      { host: network.host(PEER), clock: new SteppedTestClock() },
+      { streamsPerPeerMax: 1 },
+    );
     const request = http.request({ agent, host: SERVER, path: '/' });
     const over = new Promise<void>((resolve) => {
       request.on('error', () => resolve());
@@ -140,13 +146,13 @@ const tunnel = {
       });
     });
     request.end();
-    await inTurns(over);
+    await awaitOrDetectHang(over);
     agent.destroy();
   },
 };
 
 describe('a peer that sends arbitrary messages', () => {
-  const fixture = new TransferFixture(new HandClock());
+  const fixture = new TransferFixture(new SteppedTestClock());
   let holder: TransferNode;
 
   beforeAll(async () => {
@@ -155,20 +161,23 @@ describe('a peer that sends arbitrary messages', () => {
   afterAll(() => fixture.remove());
 
   /** Sends an offer, its chunk, a `have` and a `get` request, one of them mutated, to a holder with a real store. */
-  const blobs = async (rng: Chance) => {
+  const blobs = async (rng: SeededRng) => {
     const bytes = rng.bytes(20);
     const manifest = encodeManifest(bytes.length, blake3(bytes));
     const id = computeBlobId(manifest);
     const isInside = rng.below(2) === 0;
     const messages = [
-      encodeRequest({ kind: 'offer', items: [{ id, size: bytes.length, manifest: isInside ? manifest : undefined }] }),
+      encodeBlobRequest({
+        kind: 'offer',
+        items: [{ id, size: bytes.length, manifest: isInside ? manifest : undefined }],
+      }),
       BlobPiece.encode({ item: 0, chunk: 0 }),
-      encodeRequest({ kind: 'have', ids: [id] }),
-      encodeRequest({ kind: 'get', id, manifest: true, start: 0, count: 3 }),
+      encodeBlobRequest({ kind: 'have', ids: [id] }),
+      encodeBlobRequest({ kind: 'get', id, manifest: true, start: 0, count: 3 }),
     ];
     const at = rng.below(messages.length);
-    const frames = messages.map((message, index) => encodeFrame(index === at ? changedBytes(message, rng) : message));
-    const raw = [isInside ? new Uint8Array() : manifest, rng.below(4) === 0 ? changedBytes(bytes, rng) : bytes];
+    const frames = messages.map((message, index) => encodeFrame(index === at ? mutateBytes(message, rng) : message));
+    const raw = [isInside ? new Uint8Array() : manifest, rng.below(4) === 0 ? mutateBytes(bytes, rng) : bytes];
     const sent = frames.flatMap((frame, index) => [frame, raw[index] ?? new Uint8Array()]);
     const stream = await fixture.network.host(PEER).openStream('holder', PROTOCOLS.blob, NEVER);
     await stream.write(Buffer.concat(sent));
@@ -179,26 +188,26 @@ describe('a peer that sends arbitrary messages', () => {
     expect(holder.fixture.lines.filter(({ level }) => level === 'error')).toEqual([]);
   };
 
-  const byChannel = (name: ProtocolName) => async (rng: Chance) => {
+  const byChannel = (name: ProtocolName) => async (rng: SeededRng) => {
     for (const { protocol, up, down } of channels.filter((one) => one.protocol === name)) {
       for (const receives of [up, down]) {
-        const message = sampleOf(receives, rng, known);
+        const message = generateSchemaSample(receives, rng, sampleHints);
         const read = (bytes: Uint8Array) =>
-          new MessageChannel(streamOf(encodeFrame(bytes)), {
+          new MessageChannel(createFakePeerStream(encodeFrame(bytes)), {
             protocol,
             sends: up,
             receives,
-            clock: new HandClock(),
+            clock: new SteppedTestClock(),
           }).receive();
-        const valid = Buffer.from(jsonText(message));
-        expect(await verdictOf(valid.length, () => read(valid)), jsonText(message)).toBe('taken');
+        const valid = Buffer.from(stringifyDeepJson(message));
+        expect(await decodeWithinLimits(valid.length, () => read(valid)), stringifyDeepJson(message)).toBe('taken');
         const other = mutateMessage(message, rng);
-        await verdictOf(other.length, () => read(other));
+        await decodeWithinLimits(other.length, () => read(other));
       }
     }
   };
 
-  const byCalls = (protocol: ProtocolName) => async (rng: Chance) => {
+  const byCalls = (protocol: ProtocolName) => async (rng: SeededRng) => {
     for (const def of calls.filter((one) => one.protocol === protocol)) {
       await fuzzServer(def, rng);
       await fuzzClient(def, rng);
@@ -206,7 +215,7 @@ describe('a peer that sends arbitrary messages', () => {
   };
 
   /** The fuzz routine for each protocol. The type makes a missing protocol a compile error. */
-  const CONVERSATIONS: Record<ProtocolName, (rng: Chance) => Promise<void>> = {
+  const CONVERSATIONS: Record<ProtocolName, (rng: SeededRng) => Promise<void>> = {
     join: byCalls('join'),
     members: byCalls('members'),
     register: byChannel('register'),
@@ -231,7 +240,7 @@ describe('a peer that sends arbitrary messages', () => {
   };
 
   it.each(Object.entries(CONVERSATIONS))('gets responses or typed errors on %s', async (protocol, converse) => {
-    await eachRound(protocol, 1 / 3, converse);
+    await runFuzzRounds(protocol, 1 / 3, converse);
   });
 
   it('cannot stop a holder from accepting the offer of another peer', async () => {

@@ -16,7 +16,7 @@ import { readSpreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
 import { readTarEntries, streamTarArchive } from '../../../node/formats/archives/tar.js';
 import { streamZipArchive } from '../../../node/formats/archives/zip-writer.js';
 import { parseUserYaml, stringifyUserYaml } from '../../../node/formats/yaml.js';
-import { applyRules, ruleSetSchema } from '../../../node/jobs/collection-ops/rule-set.js';
+import { applyRuleBuilderRules, ruleBuilderRuleSetSchema } from '../../../node/jobs/collection-ops/rule-set.js';
 import { parseGaWorkflow, serializeGaWorkflow } from '../../../node/workflows/ga.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -25,18 +25,18 @@ import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
 import { INPUT_LIMITS, InputBudget } from '../../../protocol/runtime/input/limits.js';
 import { validateWithSchema } from '../../../protocol/runtime/text/schema-messages.js';
 import {
-  doublingRules,
-  emptyObjects,
-  member,
-  NAME_COLUMN,
-  nestedAliases,
-  nestedGraph,
-  times,
-  xlsx,
+  buildColumnDoublingRules,
+  buildEmptyObjectsJson,
+  buildNestedAliasYaml,
+  buildNestedWorkflowGraph,
+  buildXlsxFile,
+  createZipMember,
+  generateArray,
+  IDENTIFIER_COLUMN_RULE,
 } from '../../fixtures/node/oversized.js';
 import { scratchFolder } from '../../support/processes.js';
-import { tar } from '../../support/tar.js';
-import { textsInZip } from '../../support/zip.js';
+import { buildTarArchive } from '../../support/tar.js';
+import { readZipTexts } from '../../support/zip.js';
 
 const scratch = scratchFolder();
 afterAll(() => scratch.remove());
@@ -68,7 +68,7 @@ function damaged(bytes: Buffer, changes: [number, number][]): Buffer {
 
 describe('JSON', () => {
   const read = (text: string) => parseUserJson(text, new InputBudget('anonymous', 'It'));
-  const large = emptyObjects(INPUT_LIMITS.anonymous.max.values);
+  const large = buildEmptyObjectsJson(INPUT_LIMITS.anonymous.max.values);
 
   it('counts a large list wherever it is and however it is encoded', () => {
     const wrapper = fc.constantFrom<(text: string, other: string) => string>(
@@ -93,7 +93,7 @@ describe('JSON', () => {
     const noise = fc.string({ unit: words('[ ] { } , " \\ 1 "é" []'), maxLength: 5 }).map((text) => `[${text}]`);
     return forAll(fc.tuple(fc.oneof(valid, noise), between(1, 30)), 600, async ([text, size]) => {
       const bytes = Buffer.from(text);
-      const chunks = times(Math.ceil(bytes.length / size), (n) => bytes.subarray(n * size, (n + 1) * size));
+      const chunks = generateArray(Math.ceil(bytes.length / size), (n) => bytes.subarray(n * size, (n + 1) * size));
       const items = Readable.from(jsonListItems(Readable.from(chunks), new InputBudget('importItem', 'It'))).toArray();
       const found = await items.then((all) => all.map((item) => JSON.parse(item))).catch(() => undefined);
       expect(found).toEqual(read(text));
@@ -102,7 +102,7 @@ describe('JSON', () => {
 
   it('reports only one of 200,000 validation problems', () => {
     const names = z.array(z.string().min(1));
-    const value = times(200_000, () => '');
+    const value = generateArray(200_000, () => '');
     expect(validateWithSchema(names, value).problem).toMatchObject({ path: '0', reason: 'must not be empty' });
     expect(validateWithSchema(z.union([names, names.max(1e6)]), value).problem?.reason).toBe(
       'has too many invalid values',
@@ -123,21 +123,21 @@ describe('workflows', () => {
   });
 
   it('writes a very large value as JSON', () => {
-    const value = { list: times(50_000, (n) => n) };
+    const value = { list: generateArray(50_000, (n) => n) };
     expect(JSON.parse(stringifyUserYaml(value))).toEqual(value);
   });
 
   it('limits aliases by their expanded size', () =>
     forAll(fc.tuple(between(1, 14), between(1, 9), words('[] {} x [x,x] ~')), 80, async ([levels, width, leaf]) => {
-      const read = () => readWorkflow(nestedAliases(levels, width, leaf));
+      const read = () => readWorkflow(buildNestedAliasYaml(levels, width, leaf));
       if (width ** levels < 5000) expect(read().rest[`a${levels}`]).toHaveLength(width);
       if (width ** levels > INPUT_LIMITS.yaml.max.values) expect(read).toThrow('yaml.values');
     }));
 
   it('limits a $graph by its number of expanded steps', () =>
     forAll(fc.tuple(between(1, 12), between(1, 10)), 25, async ([levels, width]) => {
-      const steps = times(levels, (level) => width ** (level + 1)).reduce((sum, count) => sum + count);
-      const read = () => readWorkflow(nestedGraph(levels, width));
+      const steps = generateArray(levels, (level) => width ** (level + 1)).reduce((sum, count) => sum + count);
+      const read = () => readWorkflow(buildNestedWorkflowGraph(levels, width));
       if (steps <= INPUT_LIMITS.workflow.max.steps) expect(read().steps).toHaveLength(width);
       else expect(read).toThrow('workflow.steps');
     }));
@@ -173,8 +173,8 @@ describe('workflows', () => {
 
 describe('rules', () => {
   const apply = (rules: object[], names: string[]) =>
-    applyRules(
-      ruleSetSchema.parse({ rules: [NAME_COLUMN, ...rules] }),
+    applyRuleBuilderRules(
+      ruleBuilderRuleSetSchema.parse({ rules: [IDENTIFIER_COLUMN_RULE, ...rules] }),
       names.map((name) => ({ identifiers: [name], tags: [] })),
     );
 
@@ -182,10 +182,12 @@ describe('rules', () => {
     const expression = fc.string({ unit: words('a . (a+)+ (.*) (?:){999} (a|a)* $ \\1 (?=a) ( {99}'), maxLength: 4 });
     const replacement = fc.nat(3000).map((count) => '\\0'.repeat(count));
     const some = fc.oneof(
-      fc.nat(30).map(doublingRules),
+      fc.nat(30).map(buildColumnDoublingRules),
       fc
         .nat(20)
-        .map((count) => times(count, () => ({ type: 'split_columns', target_columns_0: [], target_columns_1: [] }))),
+        .map((count) =>
+          generateArray(count, () => ({ type: 'split_columns', target_columns_0: [], target_columns_1: [] })),
+        ),
       fc.tuple(
         fc.record({
           type: words('add_column_regex add_filter_regex sort add_column_basename'),
@@ -206,10 +208,14 @@ describe('rules', () => {
   });
 
   it('applies twenty rules, five of them with patterns, to 10,000 paired samples', () => {
-    const names = times(20_000, (n) => `project_2024_patient_${n >> 1}_S1_L001_R${(n % 2) + 1}_001.fastq.gz`);
+    const names = generateArray(20_000, (n) => `project_2024_patient_${n >> 1}_S1_L001_R${(n % 2) + 1}_001.fastq.gz`);
     const split = { type: 'add_column_regex', target_column: 0, expression: '(.*)_R([12])_.*', group_count: 2 };
-    const others = times(15, () => ({ type: 'add_column_concatenate', target_column_0: 1, target_column_1: 2 }));
-    const rows = apply([...times(5, () => split), ...others], names);
+    const others = generateArray(15, () => ({
+      type: 'add_column_concatenate',
+      target_column_0: 1,
+      target_column_1: 2,
+    }));
+    const rows = apply([...generateArray(5, () => split), ...others], names);
     expect(rows.at(-1)?.cells.slice(1, 3)).toEqual(['project_2024_patient_9999_S1_L001', '2']);
   });
 });
@@ -228,14 +234,16 @@ describe('archives', () => {
 
   it('rejects exactly the members with .. in their path', () =>
     forAll(path, 200, async (name) => {
-      const store = await unlessRefused(() => read(tar([lists, { path: `datasets/${name}` }])));
+      const store = await unlessRefused(() => read(buildTarArchive([lists, { path: `datasets/${name}` }])));
       expect(store === undefined).toBe(escapes(name));
     }));
 
   it('never writes a path that escapes the archive, and preserves the content', () =>
     forAll(path, 150, async (name) => {
-      const written = Object.entries(await textsInZip(await buffer(streamZipArchive([member(name, 'text')]))));
-      for await (const entry of readTarEntries(Readable.from(streamTarArchive([member(name, 'text')])))) {
+      const written = Object.entries(
+        await readZipTexts(await buffer(streamZipArchive([createZipMember(name, 'text')]))),
+      );
+      for await (const entry of readTarEntries(Readable.from(streamTarArchive([createZipMember(name, 'text')])))) {
         written.push([entry.path, String(await buffer(entry.content))]);
       }
       const safe = written.filter(([at]) => !escapes(at) && !/^[/\\]/.test(at));
@@ -244,9 +252,9 @@ describe('archives', () => {
 
   it('reads or rejects a damaged archive without crashing', async () => {
     const forms = [
-      tar([lists]),
-      gzipSync(tar([lists])),
-      await buffer(streamZipArchive([member(lists.path, lists.text)])),
+      buildTarArchive([lists]),
+      gzipSync(buildTarArchive([lists])),
+      await buffer(streamZipArchive([createZipMember(lists.path, lists.text)])),
     ];
     await forAll(fc.tuple(fc.constantFrom(...forms), damage), 300, async ([bytes, changes]) => {
       const store = await unlessRefused(() => read(damaged(bytes, changes)));
@@ -255,14 +263,16 @@ describe('archives', () => {
   });
 
   it.each(['g', 'Z'])('does not unpack gigabytes in order to skip an entry of type %s', async (type) => {
-    await expect(read(tar([lists, { path: 'x', type, size: 2 ** 32 }]))).rejects.toThrow('archive.headerBytes');
+    await expect(read(buildTarArchive([lists, { path: 'x', type, size: 2 ** 32 }]))).rejects.toThrow(
+      'archive.headerBytes',
+    );
   });
 
   it('reads a history of 50,000 items', async () => {
     const text = JSON.stringify(
-      times(50_000, (n) => ({ hid: n + 1, name: `sample ${n}`, metadata: { dbkey: ['?'] } })),
+      generateArray(50_000, (n) => ({ hid: n + 1, name: `sample ${n}`, metadata: { dbkey: ['?'] } })),
     );
-    expect((await read(tar([{ ...lists, text }]))).datasets).toHaveLength(50_000);
+    expect((await read(buildTarArchive([{ ...lists, text }]))).datasets).toHaveLength(50_000);
   });
 });
 
@@ -272,7 +282,9 @@ describe('workbooks', () => {
   it('limits a shared string by its expanded size', () =>
     forAll(fc.tuple(between(1, 3000), between(1, 40_000)), 30, async ([rows, length]) => {
       const { characters, cellLength } = INPUT_LIMITS.workbook.max;
-      const sheet = await read(await xlsx('<row><c t="s"><v>0</v></c></row>'.repeat(rows), 'x'.repeat(length)));
+      const sheet = await read(
+        await buildXlsxFile('<row><c t="s"><v>0</v></c></row>'.repeat(rows), 'x'.repeat(length)),
+      );
       expect(sheet?.rows.length).toBe(length <= cellLength && rows * length <= characters ? rows : undefined);
     }));
 
@@ -284,7 +296,7 @@ describe('workbooks', () => {
       fc.tuple(fc.array(cell, { maxLength: 4 }), fc.option(damage, { freq: 2 })),
       300,
       async ([cells, changes]) => {
-        const rows = (await read(damaged(await xlsx(cells.join('')), changes ?? [])))?.rows ?? [];
+        const rows = (await read(damaged(await buildXlsxFile(cells.join('')), changes ?? [])))?.rows ?? [];
         expect(rows.length).toBeLessThanOrEqual(20_001);
         expect(rows.some((row) => row.length > 256)).toBe(false);
       },

@@ -5,25 +5,31 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import type { AuditReport } from '../../../node/commands/audit.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
-import { callControl } from '../../../protocol/runtime/control.js';
-import { makeClientFolder } from '../../fixtures/node/web/client-folder.js';
-import { activationLink } from '../../support/activation-link.js';
-import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../../support/openid-provider.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
+import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
+import { waitForActivationLink } from '../../support/activation-link.js';
+import { OPENID_TEST_CLIENT, type OpenIdProviderServer, startOpenIdProvider } from '../../support/openid-provider.js';
 import { killAllPrograms, runProgramToExit, scratchFolder } from '../../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../../support/smtp-server.js';
-import { eventually, newVisitor, passwordOf, type StandAlone, startStandAlone } from '../../support/stand-alone.js';
+import {
+  eventually,
+  getTestPassword,
+  type StandaloneTestNode,
+  signUpTestUser,
+  startStandaloneTestNode,
+} from '../../support/stand-alone.js';
 
 const scratch = scratchFolder();
 const folder = join(scratch.path, 'node');
-let node: StandAlone;
+let node: StandaloneTestNode;
 let smtp: SmtpServer;
 let provider: OpenIdProviderServer;
 let admin: SimulatedUser;
 
-const command = (name: string, args: Record<string, unknown>) => callControl(folder, name, args);
+const command = (name: string, args: Record<string, unknown>) => sendControlCommand(folder, name, args);
 const setOption = (name: keyof NodeOptions, value: unknown) => command('option', { name, value });
 const anonymous = () => new SimulatedUser(node.url);
-const signUp = async (name: string) => (await newVisitor(node.url, name)).visitor;
+const signUp = async (name: string) => (await signUpTestUser(node.url, name)).visitor;
 const idOf = async (user: SimulatedUser) => (await user.whoAmI()).id;
 const send = (user: SimulatedUser, method: string, path: string, json: object = {}) =>
   user.fetch(path, { method, json });
@@ -42,7 +48,7 @@ async function set(name: keyof NodeOptions, value: unknown): Promise<void> {
 }
 
 async function baseauthStatus(name: string): Promise<number> {
-  const headers = { authorization: `Basic ${btoa(`${name}:${passwordOf(name)}`)}` };
+  const headers = { authorization: `Basic ${btoa(`${name}:${getTestPassword(name)}`)}` };
   return (await anonymous().fetch('/api/authenticate/baseauth', { headers })).status;
 }
 
@@ -57,12 +63,14 @@ async function signInWithProvider(claims: OpenIdProviderServer['user']) {
 }
 
 beforeAll(async () => {
-  [smtp, provider] = await Promise.all([openSmtpServer(), openIdProvider()]);
-  const client = await makeClientFolder(join(scratch.path, 'client'));
-  node = await startStandAlone({ folder, listen: '127.0.0.1', more: ['--set', `client.folder=${client}`] });
+  [smtp, provider] = await Promise.all([openSmtpServer(), startOpenIdProvider()]);
+  const client = await createFakeWebClient(join(scratch.path, 'client'));
+  node = await startStandaloneTestNode({ folder, listen: '127.0.0.1', more: ['--set', `client.folder=${client}`] });
   const secretFile = join(scratch.path, 'secret');
-  writeFileSync(secretFile, CLIENT.secret);
-  await setOption('openid.providers', [{ id: 'uni', issuer: provider.issuer, clientId: CLIENT.id, secretFile }]);
+  writeFileSync(secretFile, OPENID_TEST_CLIENT.secret);
+  await setOption('openid.providers', [
+    { id: 'uni', issuer: provider.issuer, clientId: OPENID_TEST_CLIENT.id, secretFile },
+  ]);
   await setOption('mail.from', 'galaxy@example.org');
   await setOption('mail.security', 'none');
   admin = await signUp('root');
@@ -81,7 +89,7 @@ it('applies the domain list to the form, providers and address changes, but not 
   await expect(signUp('outsider')).rejects.toThrow('only e-mail addresses at uni.example');
   expect((await signInWithProvider({ sub: 'x', email: 'x@example.org', email_verified: true })).status).toBe(403);
   expect(await anonymous().api('/api/configuration')).toMatchObject({ require_login: true });
-  await anonymous().signUp('ines@uni.example', 'ines', passwordOf('ines'));
+  await anonymous().signUp('ines@uni.example', 'ines', getTestPassword('ines'));
   expect(await baseauthStatus('olga')).toBe(200);
   expect((await changeEmail(old, 'olga@example.org')).status).toBe(200);
   expect((await changeEmail(old, 'olga@other.example')).status).toBe(403);
@@ -94,8 +102,8 @@ it('blocks a new user until that same user opens the emailed link', async () => 
   const vera = anonymous();
   // Start as an anonymous user with a history.
   await vera.currentHistory();
-  await vera.signUp('vera@example.org', 'vera', passwordOf('vera'));
-  const link = await activationLink(smtp, 'vera@example.org');
+  await vera.signUp('vera@example.org', 'vera', getTestPassword('vera'));
+  const link = await waitForActivationLink(smtp, 'vera@example.org');
   expect((await anonymous().open(link)).url).toContain('/login/start');
   expect((await admin.open(link)).status).toBe(400);
   expect((await vera.open(link.slice(0, -4))).status).toBe(400);
@@ -107,7 +115,7 @@ it('blocks a new user until that same user opens the emailed link', async () => 
 
   await changeEmail(vera, 'vera@new.example');
   expect((await vera.whoAmI()).email).toBe('vera@example.org');
-  await vera.open(await activationLink(smtp, 'vera@new.example'));
+  await vera.open(await waitForActivationLink(smtp, 'vera@new.example'));
   expect((await vera.open(link)).status).toBe(400);
   expect((await vera.whoAmI()).email).toBe('vera@new.example');
 });
@@ -115,7 +123,8 @@ it('blocks a new user until that same user opens the emailed link', async () => 
 it('limits repeated links, and lets an administrator confirm an address or turn verification off', async () => {
   await set('mail.server', smtp.address);
   const users = { una: anonymous(), udo: anonymous(), uwe: anonymous() };
-  for (const [name, user] of Object.entries(users)) await user.signUp(`${name}@example.org`, name, passwordOf(name));
+  for (const [name, user] of Object.entries(users))
+    await user.signUp(`${name}@example.org`, name, getTestPassword(name));
   const statuses = new Set<number>();
   for (let n = 0; n < 11; n++) statuses.add((await send(users.una, 'POST', '/user/resend_verification')).status);
   expect([...statuses]).toEqual([200, 429]);
@@ -134,7 +143,7 @@ it('disconnects the identity that claimed an unverified address when the passwor
   await set('accounts.emailDomains', ['uni.example']);
   const claims = { sub: 'not-rita', email: 'rita@uni.example' };
   expect(await statusOf((await signInWithProvider(claims)).user)).toBe(403);
-  await command('user-passwd', { login: claims.email, password: passwordOf('rita') });
+  await command('user-passwd', { login: claims.email, password: getTestPassword('rita') });
   await command('user-verify', { login: claims.email });
   expect([await baseauthStatus('rita'), await statusOf((await signInWithProvider(claims)).user)]).toEqual([200, 403]);
 });
@@ -161,7 +170,7 @@ it('admits only by the provider, and connects an existing account by its verifie
   await expect(setOption('openid.providers', [])).rejects.toThrow('nobody could sign in');
   expect(await pia.api('/api/configuration')).toMatchObject({ disable_local_accounts: true });
   await expect(signUp('paul')).rejects.toThrow("institution's login");
-  await expect(anonymous().signIn('pia', passwordOf('pia'))).rejects.toThrow("institution's login");
+  await expect(anonymous().signIn('pia', getTestPassword('pia'))).rejects.toThrow("institution's login");
   expect([await baseauthStatus('pia'), await keyStatus(key)]).toEqual([403, 200]);
   expect((await changeEmail(pia, 'dean@example.org')).status).toBe(403);
   expect(await statusOf((await signInWithProvider({ sub: 'paul', email: 'paul@example.org' })).user)).toBe(200);
@@ -196,7 +205,7 @@ it('restricts a file source to its group, also for a dataset that was deferred e
   mkdirSync(runs);
   writeFileSync(join(runs, 'a.txt'), 'reads\n');
   await set('uploads.fileSources', [{ id: 'runs', label: 'Runs', folder: runs, groups: ['Sequencing'] }]);
-  const { visitor: sam, history } = await newVisitor(node.url, 'sam');
+  const { visitor: sam, history } = await signUpTestUser(node.url, 'sam');
   const created = await send(admin, 'POST', '/api/groups', { name: 'Sequencing', user_ids: [await idOf(sam)] });
   const file = { src: 'url', url: 'gxfiles://runs/a.txt', ext: 'txt' };
   const upload = (target: object) =>
@@ -250,10 +259,10 @@ it('adds keys for scripts, replaces them for the web client, and revokes everyth
 });
 
 it('records who signed up, signed in, administered and changed permissions', async () => {
-  const { visitor: lena, history } = await newVisitor(node.url, 'lena');
+  const { visitor: lena, history } = await signUpTestUser(node.url, 'lena');
   const [id, root] = [await idOf(lena), await idOf(admin)];
   await expect(anonymous().signIn('lena', 'wrong')).rejects.toThrow();
-  await anonymous().signIn('lena', passwordOf('lena'));
+  await anonymous().signIn('lena', getTestPassword('lena'));
   await lena.waitForDataset((await lena.paste(history, 'a', { name: 'Patients' })).id);
   await send(lena, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [root] });
   await send(anonymous(), 'PUT', `/api/histories/${history}/publish?run_as=${id}&key=${await newKey(admin)}`);

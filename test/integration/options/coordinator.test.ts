@@ -11,20 +11,20 @@ import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { Lifecycle } from '../../../protocol/runtime/lifecycle.js';
+import { ServiceLifecycleManager } from '../../../protocol/runtime/lifecycle.js';
 import { createLogger } from '../../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost } from '../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
-import { MemoryStore, Rows } from '../../support/memory-store.js';
+import { MemoryStore, MemoryStoreRows } from '../../support/memory-store.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const DAY_MS = 86_400_000;
 const scratch = scratchFolder();
 const lines: string[] = [];
 const log = createLogger({ level: 'warn', name: 'test', output: { write: (line) => lines.push(line) } });
-const lifecycle = new Lifecycle({ log });
+const lifecycle = new ServiceLifecycleManager({ log });
 const options = testOptions(scratch.path, { logLevel: 'warn' });
 const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options);
 const set = (name: keyof CoordinatorOptions, value: unknown) => live.set(name, value);
@@ -52,7 +52,7 @@ beforeAll(async () => {
       createHost: createDefaultLibp2pHost,
       openBlobs: openBlobStore,
     },
-    ...{ opened: new MemoryStore(new Rows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
+    ...{ opened: new MemoryStore(new MemoryStoreRows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
     fetch: () => Promise.reject(new Error('it was tried')),
   });
   adapters = createCoordinatorAdapters({

@@ -16,7 +16,7 @@ import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { startEtcd } from '../../support/etcd.js';
-import { itWith } from '../../support/programs.js';
+import { itWithPrograms } from '../../support/programs.js';
 
 /** Returns an etcd client without credentials, and a function that changes its options as `config set` does. */
 function liveClient(folder: string, url: string) {
@@ -26,7 +26,7 @@ function liveClient(folder: string, url: string) {
   return { client: new EtcdLeaderKey({ coordinator: 'test', clock: systemClock }, options), set };
 }
 
-itWith('etcd', 'openssl')(
+itWithPrograms('etcd', 'openssl')(
   'one machine holds the leader key, and the other gets it when the lease expires',
   async ({ signal }) => {
     const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
@@ -73,36 +73,39 @@ itWith('etcd', 'openssl')(
   },
 );
 
-itWith('etcd')('a user signs in with a password, and again when the token has become invalid', async ({ signal }) => {
-  const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const etcd = await startEtcd(folder);
-  onTestFinished(etcd.stop);
-  const administer = async (path: string, body: object, headers = {}) => {
-    const response = await fetch(`${etcd.url}/v3/auth/${path}`, {
-      method: 'POST',
-      headers,
-      body: JSON.stringify(body),
-    });
-    expect(response.status).toBe(200);
-    return (await response.json()) as { token: string };
-  };
-  const root = { name: 'root', password: 'the first password' };
-  await administer('user/add', { ...root, options: {} });
-  await administer('user/grant', { user: 'root', role: 'root' });
-  await administer('enable', {});
-  const file = join(folder, 'password');
-  writeFileSync(file, `${root.password}\n`);
-  const { client, set } = liveClient(folder, etcd.url);
-  await set('etcd.user', root.name);
-  await set('etcd.passwordFile', file);
-  expect(await client.hold('first', undefined, signal)).toBe(true);
+itWithPrograms('etcd')(
+  'a user signs in with a password, and again when the token has become invalid',
+  async ({ signal }) => {
+    const folder = mkdtempSync(join(tmpdir(), 'galaxy-etcd-'));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const etcd = await startEtcd(folder);
+    onTestFinished(etcd.stop);
+    const administer = async (path: string, body: object, headers = {}) => {
+      const response = await fetch(`${etcd.url}/v3/auth/${path}`, {
+        method: 'POST',
+        headers,
+        body: JSON.stringify(body),
+      });
+      expect(response.status).toBe(200);
+      return (await response.json()) as { token: string };
+    };
+    const root = { name: 'root', password: 'the first password' };
+    await administer('user/add', { ...root, options: {} });
+    await administer('user/grant', { user: 'root', role: 'root' });
+    await administer('enable', {});
+    const file = join(folder, 'password');
+    writeFileSync(file, `${root.password}\n`);
+    const { client, set } = liveClient(folder, etcd.url);
+    await set('etcd.user', root.name);
+    await set('etcd.passwordFile', file);
+    expect(await client.hold('first', undefined, signal)).toBe(true);
 
-  const { token } = await administer('authenticate', root);
-  await administer('user/changepw', { ...root, password: 'another' }, { authorization: token });
-  await expect(client.read(signal)).rejects.toThrow('authentication failed');
-  writeFileSync(file, 'another');
-  expect(await client.hold('second', await client.read(signal), signal)).toBe(true);
-  await set('etcd.user', 'nobody');
-  await expect(client.read(signal)).rejects.toThrow('authentication failed');
-});
+    const { token } = await administer('authenticate', root);
+    await administer('user/changepw', { ...root, password: 'another' }, { authorization: token });
+    await expect(client.read(signal)).rejects.toThrow('authentication failed');
+    writeFileSync(file, 'another');
+    expect(await client.hold('second', await client.read(signal), signal)).toBe(true);
+    await set('etcd.user', 'nobody');
+    await expect(client.read(signal)).rejects.toThrow('authentication failed');
+  },
+);

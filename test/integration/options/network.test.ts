@@ -4,22 +4,22 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
-import type { NodeReport } from '../../../node/status/node-status.js';
-import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
+import type { NodeStatusReport } from '../../../node/status/node-status.js';
+import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
-function createOptionControls({ world }: Scene) {
+function createOptionControls({ world }: SimScenarioDriver) {
   return {
     set: (name: keyof NodeOptions, value: unknown, node: NodeMachine) =>
       world.until(node.command('option', { name, value })),
     setCentrally: (name: keyof CoordinatorOptions, value: unknown) =>
       world.until(world.coordinator.running.live.set(name, value)),
-    statusOf: async (node: NodeMachine) => (await world.until(node.command('status'))) as NodeReport,
+    statusOf: async (node: NodeMachine) => (await world.until(node.command('status'))) as NodeStatusReport,
   };
 }
 
 it('replication follows changes to the copy count, hours, bandwidth limits, capacity and allowed holders', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { world } = scene;
@@ -75,7 +75,7 @@ it('replication follows changes to the copy count, hours, bandwidth limits, capa
       );
 
       await set('replication.maxBytesPerSecond', 100_000, home);
-      await world.until(anna.upload(historyOf(anna), 'a line of a large file\n'.repeat(40_000)));
+      await world.until(anna.upload(getFirstHistoryId(anna), 'a line of a large file\n'.repeat(40_000)));
       expect(await isSafeAfter(5000)).toBe(false);
       await set('replication.maxBytesPerSecond', null, home);
       expect(await isSafeAfter(3000)).toBe(true);
@@ -91,7 +91,7 @@ it('replication follows changes to the copy count, hours, bandwidth limits, capa
   }));
 
 it('a new home prefetches as many bytes as its option allows', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { set, statusOf } = createOptionControls(scene);
@@ -112,7 +112,7 @@ it('a new home prefetches as many bytes as its option allows', () =>
   }));
 
 it('job slots are lent only while both the lender and the borrower enable it', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { world } = scene;
@@ -123,7 +123,7 @@ it('job slots are lent only while both the lender and the borrower enable it', (
       await world.pass(10_000);
       await world.until(anna.look());
       home.runMs = other.runMs = 60_000;
-      for (let count = 0; count < 10; count++) await world.until(anna.runTool(historyOf(anna)));
+      for (let count = 0; count < 10; count++) await world.until(anna.runTool(getFirstHistoryId(anna)));
       const lentAfter = async (ms: number) => {
         await world.pass(ms);
         return other.parts.jobs.running().length;
@@ -134,7 +134,7 @@ it('job slots are lent only while both the lender and the borrower enable it', (
       await set('jobs.offload', true, home);
       expect(await lentAfter(30_000)).toBe(3);
       await set('jobs.offload', false, home);
-      for (let count = 0; count < 10; count++) await world.until(anna.runTool(historyOf(anna)));
+      for (let count = 0; count < 10; count++) await world.until(anna.runTool(getFirstHistoryId(anna)));
       expect(await lentAfter(70_000)).toBe(0);
       home.runMs = 100;
       await world.pass(60_000);
@@ -142,7 +142,7 @@ it('job slots are lent only while both the lender and the borrower enable it', (
   }));
 
 it('applies changes to the quota of hosted accounts and to the hosted institutions', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { set } = createOptionControls(scene);
@@ -158,7 +158,7 @@ it('applies changes to the quota of hosted accounts and to the hosted institutio
   }));
 
 it('applies changes to liveness timeouts, failback, planned absence and drain options', () =>
-  playScript({
+  runSimScenario({
     nodes: 3,
     async play(scene) {
       const { world } = scene;
@@ -207,7 +207,7 @@ it('applies changes to liveness timeouts, failback, planned absence and drain op
   }));
 
 it('replication.waitSeconds switches the wait for a second holder off and on', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const home = scene.node('Uppsala');

@@ -6,28 +6,28 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { createNodeHttpServer, type NodeHttpServerDeps } from '../../../node/app/http.js';
-import type { RunEvents, RunSpec } from '../../../node/jobs/run-spec.js';
+import type { JobRunCallbacks, RunSpec } from '../../../node/jobs/run-spec.js';
 import { createNode, type GalaxyNode } from '../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { systemClock, yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
+import { openEventLoopProbe } from '../../../protocol/runtime/event-loop.js';
 import { BackgroundTasks } from '../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
-import { makeClientFolder } from '../../fixtures/node/web/client-folder.js';
+import { createFakeWebClient } from '../../fixtures/node/web/client-folder.js';
 import { HANG_MS } from '../../support/deadlines.js';
-import { openIdProvider } from '../../support/openid-provider.js';
+import { startOpenIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
 import { openSmtpServer } from '../../support/smtp-server.js';
 import { eventually } from '../../support/stand-alone.js';
-import { ToolShed } from '../../support/tool-shed.js';
+import { FakeToolShed } from '../../support/tool-shed.js';
 
 const scratch = scratchFolder();
-const runs: { spec: RunSpec; events: RunEvents }[] = [];
+const runs: { spec: RunSpec; events: JobRunCallbacks }[] = [];
 const changes = new Listeners();
 let node: GalaxyNode;
 let serverDeps: NodeHttpServerDeps;
@@ -54,7 +54,7 @@ beforeAll(async () => {
   const dataFolder = join(scratch.path, 'node');
   const given = {
     ...{ dataFolder, listen: '127.0.0.1:0', requireLogin: true, 'storage.minFreeBytes': 0, 'jobs.slots': 1 },
-    ...{ 'tools.folders': [wrapper('idle')], 'client.folder': await makeClientFolder(join(scratch.path, 'client')) },
+    ...{ 'tools.folders': [wrapper('idle')], 'client.folder': await createFakeWebClient(join(scratch.path, 'client')) },
     'metrics.token': 'the-first-token-of-metrics',
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };
@@ -64,7 +64,7 @@ beforeAll(async () => {
     loadConfig(NODE_OPTIONS, sources),
     DataFolder.open(dataFolder, 'node'),
     {
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoop },
+      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoopProbe },
       ...{ bundledTools: false, visualizations: false },
       // A fake executor whose runs never finish.
       createExecutor: (_deps, options) => ({
@@ -176,7 +176,7 @@ it('applies changes to registration, authentication and anonymous access', async
   await set('sharing.visitors', false);
   expect((await anonymous().fetch(`/api/histories/${history}`)).status).toBe(403);
 
-  const provider = await openIdProvider();
+  const provider = await startOpenIdProvider();
   onTestFinished(() => provider.close());
   await set('openid.providers', [{ id: 'institute', issuer: provider.issuer, clientId: 'galaxy' }]);
   const begun = await ada.api('/authnz/institute/login', { method: 'POST', headers: { origin: ada.base } });
@@ -218,7 +218,7 @@ it('applies changes to the brand, registries, file sources, tours and tools', as
 
 it('applies changes to Tool Sheds, data tables and the metrics token', async () => {
   const { sheds, tables } = serverDeps.domain;
-  const shed = await ToolShed.start();
+  const shed = await FakeToolShed.start();
   onTestFinished(() => shed.stop());
   const newest = async () => sheds.newest({ shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab' });
   await expect(newest()).rejects.toMatchObject({ code: 'shed/not-listed' });
@@ -237,7 +237,7 @@ it('applies changes to Tool Sheds, data tables and the metrics token', async () 
 
 it('applies a new threshold for reporting a blocked event loop', async () => {
   const isCounted = async () => {
-    const loop = openEventLoop(() => {});
+    const loop = openEventLoopProbe(() => {});
     await yieldToEventLoop();
     new BackgroundTasks({ log: silentLogger }).run('computing', async () => {
       for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { findLibraryDowngradeBlockers } from '../../../protocol/log/library-obstacles.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
-import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
+import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
-import type { Web } from '../../sim/web.js';
+import type { SimHttpServers } from '../../sim/web.js';
 
 /** Time for a change to reach all nodes: longer than any node uses its copy of a log without refreshing it. */
 const PROPAGATION_MS = 11_000;
 
-async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = false) {
+async function person(scene: SimScenarioDriver, name: string, node: NodeMachine, isAdmin = false) {
   const { world } = scene;
   const user = await scene.user(name, node);
   const id = user.account as string;
@@ -18,7 +18,7 @@ async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = f
   if (isAdmin) await world.until(node.ask(({ accounts }) => accounts.grantAdmin(id)));
   const client = (at?: NodeMachine) => {
     const send = (method: string, path: string, body?: object) =>
-      world.until((scene.web as Web).call(method, path, { key, body, at }));
+      world.until((scene.web as SimHttpServers).call(method, path, { key, body, at }));
     return {
       status: async (...request: Parameters<typeof send>) => (await send(...request)).status,
       async ok<T = { id: string }>(...request: Parameters<typeof send>): Promise<T> {
@@ -33,7 +33,7 @@ async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = f
 type Person = Awaited<ReturnType<typeof person>>;
 
 /** Uppsala has an administrator, two users and a library for their role. Freiburg has an administrator too. */
-async function setUp(scene: Scene) {
+async function setUp(scene: SimScenarioDriver) {
   const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
   const admin = await person(scene, 'grace', uppsala, true);
   const [ada, ben] = [await person(scene, 'ada', uppsala), await person(scene, 'ben', uppsala)];
@@ -47,7 +47,7 @@ async function setUp(scene: Scene) {
   const upload = (who: Person, text: string) => {
     const elements = [{ src: 'pasted', paste_content: text, ext: 'txt' }];
     const targets = [{ destination: { type: 'library_folder', library_folder_id: root }, elements }];
-    return who.ok('POST', '/api/tools/fetch', { history_id: historyOf(who.user), targets });
+    return who.ok('POST', '/api/tools/fetch', { history_id: getFirstHistoryId(who.user), targets });
   };
   const textsFor = async (who: Person) => {
     await scene.world.pass(PROPAGATION_MS);
@@ -82,7 +82,7 @@ async function setUp(scene: Scene) {
 }
 
 function play(script: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
-  return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)) });
+  return runSimScenario({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)) });
 }
 
 describe('an administrator', () => {
@@ -128,7 +128,7 @@ describe('an administrator', () => {
       await command(uppsala, 'user-passwd', credentials);
       const visit = '0'.repeat(32);
       const cookies = new Map([['galaxyvisit', visit]]);
-      const browser = (scene.web as Web).browser(uppsala, cookies);
+      const browser = (scene.web as SimHttpServers).browser(uppsala, cookies);
       const send = (...request: Parameters<typeof browser>) => scene.world.until(browser(...request));
       const session_csrf_token = hash('sha256', `galaxy visit ${visit}`).slice(0, 32);
       const { text } = await send('POST', '/user/login', {

@@ -1,26 +1,31 @@
 import { describe, expect, it, vi } from 'vitest';
-import { waited } from '../../../protocol/runtime/waiting/deferred.js';
+import { createDeferred } from '../../../protocol/runtime/waiting/deferred.js';
 import { signToken } from '../../../protocol/trust/signed.js';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
+import {
+  getFirstHistoryId,
+  runSimScenario,
+  type SimScenario,
+  type SimScenarioDriver,
+} from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
-import type { Web } from '../../sim/web.js';
-import { localOnly, requestsOf, storeFile } from '../../support/placement-scene.js';
+import type { SimHttpServers } from '../../sim/web.js';
+import { createSimApiClient, runLocalOnlyCommand, storeFile } from '../../support/placement-scene.js';
 
-async function setUp(scene: Scene) {
+async function setUp(scene: SimScenarioDriver) {
   const { world } = scene;
   const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
   const anna = await scene.user('anna', uppsala);
-  const request = await requestsOf(scene, anna);
+  const request = await createSimApiClient(scene, anna);
   const approve = async (node: NodeMachine, isApproved = true) => {
     await world.until(world.coordinator.command((coordinator) => coordinator.setEntrance(node.name, isApproved)));
     await world.pass(1000);
   };
   const statusAt = async (node: NodeMachine) => (await request('GET', '/api/histories', node)).status;
-  return { scene, world, web: scene.web as Web, uppsala, freiburg, lyon, anna, request, approve, statusAt };
+  return { scene, world, web: scene.web as SimHttpServers, uppsala, freiburg, lyon, anna, request, approve, statusAt };
 }
 
-function play(script: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>, more: Partial<Script> = {}) {
-  return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)), ...more });
+function play(script: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>, more: Partial<SimScenario> = {}) {
+  return runSimScenario({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)), ...more });
 }
 
 function routesOf(node: NodeMachine) {
@@ -114,7 +119,7 @@ describe('an entrance', () => {
   it('forwards a write whose account moved after authentication', () =>
     play(async ({ scene, world, web, uppsala, lyon, anna, request }) => {
       const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
-      const move = waited();
+      const move = createDeferred();
       const paused = vi.spyOn(uppsala.parts.accounts, 'refreshRights').mockImplementationOnce(() => move.ended);
       const response = web.call('POST', '/api/histories', { key, at: uppsala, body: { name: 'Ångström' } });
       await scene.until('the request is authenticated', () => paused.mock.calls.length > 0);
@@ -156,8 +161,8 @@ describe('an entrance', () => {
         expect(await statusAt(lyon)).toBe(200);
 
         const { dataset } = await storeFile(scene, anna, 'reads\n');
-        await request('PUT', `/api/histories/${historyOf(anna)}/publish`);
-        const bob = await requestsOf(scene, await scene.user('bob', lyon));
+        await request('PUT', `/api/histories/${getFirstHistoryId(anna)}/publish`);
+        const bob = await createSimApiClient(scene, await scene.user('bob', lyon));
         await world.pass(5000);
         expect((await bob('GET', `/api/datasets/${dataset}`, lyon)).status).toBe(200);
         expect((await bob('GET', `/api/datasets/${dataset}`, freiburg)).status).toBe(403);
@@ -180,7 +185,7 @@ describe('an entrance', () => {
     play(
       async ({ scene, world, uppsala, freiburg, lyon: sibling, anna, request, approve, statusAt }) => {
         await approve(freiburg);
-        await localOnly(scene, uppsala, anna, true);
+        await runLocalOnlyCommand(scene, uppsala, anna, true);
         await world.pass(5000);
         expect(await request('GET', '/api/histories', freiburg)).toMatchObject({
           status: 403,
@@ -192,7 +197,7 @@ describe('an entrance', () => {
         expect(await statusAt(sibling)).toBe(503);
         reconnect();
         await world.pass(60_000);
-        await localOnly(scene, uppsala, anna, false);
+        await runLocalOnlyCommand(scene, uppsala, anna, false);
       },
       { setups: { Lyon: { institution: 'Uppsala' } } },
     ));

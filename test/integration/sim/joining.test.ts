@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mutations/scene.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
 
 it.each([
   ['before its response', 'join/unreachable', false],
   ['after its response', 'join/not-registered', true],
 ])('a join fails with a specific error if the coordinator loses power %s', (_when, code, isAnswered) =>
-  playScript({
+  runSimScenario({
     nodes: 1,
     async play(scene) {
       const { world } = scene;
@@ -22,7 +22,7 @@ it.each([
 );
 
 it('a node that crashes before storing its credential can join with the same invitation', () =>
-  playScript({
+  runSimScenario({
     nodes: 1,
     async play(scene) {
       const { world } = scene;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { playScript } from '../../sim/mutations/scene.js';
-import { holdersOfLog, localOnly } from '../../support/placement-scene.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { listAccountLogHolders, runLocalOnlyCommand } from '../../support/placement-scene.js';
 
 describe('entries stored in the repository', () => {
   it('reach a home that was down while their writer was drained, even after all machines restart', () =>
-    playScript({
+    runSimScenario({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
@@ -27,7 +27,7 @@ describe('entries stored in the repository', () => {
     }));
 
   it("reach the home when a copy of its folder wrote them under the home's own lease", () =>
-    playScript({
+    runSimScenario({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
@@ -50,7 +50,7 @@ describe('entries stored in the repository', () => {
     }));
 
   it('are merged by a home that crashes right after storing them', () =>
-    playScript({
+    runSimScenario({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
@@ -78,7 +78,7 @@ describe('entries stored in the repository', () => {
 
 describe('entries that only the log partners of a lost node have', () => {
   it.each(['dead', 'revoked'])('reach a home that took over while the partners were down: the writer is %s', (fate) =>
-    playScript({
+    runSimScenario({
       nodes: 4,
       async play(scene) {
         const { world } = scene;
@@ -103,14 +103,14 @@ describe('entries that only the log partners of a lost node have', () => {
   );
 
   it('reach the home of a local-only account, and no node outside its institution', () =>
-    playScript({
+    runSimScenario({
       nodes: 4,
       setups: { Freiburg: { institution: 'Uppsala' }, Delft: { institution: 'Uppsala' } },
       async play(scene) {
         const { world } = scene;
         const [former, home, partner] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Delft')];
         const anna = await scene.user('anna', former);
-        await localOnly(scene, former, anna, true);
+        await runLocalOnlyCommand(scene, former, anna, true);
         anna.isLocalOnly = true;
         await world.pass(30_000);
         home.kill();
@@ -123,13 +123,13 @@ describe('entries that only the log partners of a lost node have', () => {
         await scene.rehome(anna, home);
         await scene.restart(partner);
         await world.pass(30_000);
-        expect(await holdersOfLog(scene, anna)).toEqual(['Delft', 'Freiburg']);
+        expect(await listAccountLogHolders(scene, anna)).toEqual(['Delft', 'Freiburg']);
       },
     }));
 });
 
 it('a restored node sends the repository the post-backup entries that it recovered from log partners', () =>
-  playScript({
+  runSimScenario({
     nodes: 3,
     async play(scene) {
       const { world } = scene;
@@ -148,7 +148,7 @@ it('a restored node sends the repository the post-backup entries that it recover
   }));
 
 it('a former home shows an upload as at risk until the new home has it', () =>
-  playScript({
+  runSimScenario({
     nodes: 4,
     async play(scene) {
       const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];

@@ -1,25 +1,30 @@
 import { describe, expect, it } from 'vitest';
 import { findPlacementDowngradeBlockers as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
-import { findNodeRuleDowngradeBlockers } from '../../../node/network/placement/undo.js';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
+import { findNodePlacementDowngradeBlockers } from '../../../node/network/placement/undo.js';
 import {
-  holdersOfFile,
-  holdersOfLog,
-  localOnly,
-  REPOSITORY,
-  requestsOf,
+  getFirstHistoryId,
+  runSimScenario,
+  type SimScenario,
+  type SimScenarioDriver,
+} from '../../sim/mutations/scenario.js';
+import {
+  createSimApiClient,
+  listAccountLogHolders,
+  listFileHolders,
+  REPOSITORY_HOLDER_NAME,
+  runLocalOnlyCommand,
   storeFile,
 } from '../../support/placement-scene.js';
 
 /** The nodes of the institution Uppsala. */
 const INSIDE = ['Delft', 'Uppsala'];
-const play = (script: Script['play'], more: Partial<Script> = {}) =>
-  playScript({ nodes: 4, setups: { Delft: { institution: 'Uppsala' } }, play: script, ...more });
+const play = (script: SimScenario['play'], more: Partial<SimScenario> = {}) =>
+  runSimScenario({ nodes: 4, setups: { Delft: { institution: 'Uppsala' } }, play: script, ...more });
 
-async function localUser(scene: Scene) {
+async function localUser(scene: SimScenarioDriver) {
   const home = scene.node('Uppsala');
   const anna = await scene.user('anna', home);
-  await localOnly(scene, home, anna, true);
+  await runLocalOnlyCommand(scene, home, anna, true);
   const file = await storeFile(scene, anna, 'genome of a patient\n');
   await scene.world.pass(10_000);
   return { home, anna, file };
@@ -30,19 +35,19 @@ describe('a local-only account', () => {
     play(
       async (scene) => {
         const { home, anna, file } = await localUser(scene);
-        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+        expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
         expect(home.isAllSafe).toBe(true);
         const sibling = scene.node('Delft');
         expect(await scene.world.until(sibling.services.domain.judges.isNeeded(file.blob))).toBe(true);
-        const request = await requestsOf(scene, anna);
+        const request = await createSimApiClient(scene, anna);
         const { body } = await request('POST', '/api/histories', home, { name: 'last' });
         home.kill();
         await scene.world.pass(15_000);
         expect((await scene.result(anna, file.dataset)).text).toBe('genome of a patient\n');
         expect((await request('GET', `/api/histories/${(body as { id: string }).id}`, sibling)).status).toBe(200);
-        expect(await holdersOfLog(scene, anna)).toEqual(['Delft']);
+        expect(await listAccountLogHolders(scene, anna)).toEqual(['Delft']);
         await scene.restart(home);
-        await localOnly(scene, sibling, anna, false);
+        await runLocalOnlyCommand(scene, sibling, anna, false);
       },
       {
         hasWeb: true,
@@ -59,13 +64,15 @@ describe('a local-only account', () => {
       const file = await storeFile(scene, anna, 'stored at the host\n');
       const common = await storeFile(scene, anna, 'common\n');
       await storeFile(scene, bob, 'common\n');
-      await expect(localOnly(scene, host, anna, true)).rejects.toMatchObject({ code: 'placement/not-own-user' });
+      await expect(runLocalOnlyCommand(scene, host, anna, true)).rejects.toMatchObject({
+        code: 'placement/not-own-user',
+      });
       await world.until(world.coordinator.running.rehome({ login: 'anna' }, home.key.peerId));
       await scene.untilAt(anna, home);
       await world.until(absent.stop());
-      await localOnly(scene, home, anna, true);
+      await runLocalOnlyCommand(scene, home, anna, true);
       await world.pass(30_000);
-      expect((await localOnly(scene, home, anna)).outside).toMatchObject([
+      expect((await runLocalOnlyCommand(scene, home, anna)).outside).toMatchObject([
         { name: 'the main repository', state: 'erased', sharedFiles: 1 },
         { name: 'Freiburg', state: 'erased', sharedFiles: 1 },
         { name: 'Lyon', state: 'unreachable' },
@@ -73,16 +80,16 @@ describe('a local-only account', () => {
       await scene.restart(home);
       await scene.restart(absent);
       await world.pass(30_000);
-      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
-      expect(holdersOfFile(scene, common)).toContain(REPOSITORY);
-      expect(await world.until(findNodeRuleDowngradeBlockers(host.services.core.store))).toEqual([
+      expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
+      expect(listFileHolders(scene, common)).toContain(REPOSITORY_HOLDER_NAME);
+      expect(await world.until(findNodePlacementDowngradeBlockers(host.services.core.store))).toEqual([
         expect.stringContaining('its journal'),
       ]);
 
-      await localOnly(scene, home, anna, false);
+      await runLocalOnlyCommand(scene, home, anna, false);
       await world.pass(10_000);
       await scene.untilSafe(anna, home);
-      expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+      expect(listFileHolders(scene, file)).toContain(REPOSITORY_HOLDER_NAME);
       await scene.rehome(anna, host);
     }));
 
@@ -93,7 +100,7 @@ describe('a local-only account', () => {
         const [own, sibling, host] = [scene.node('Uppsala'), scene.node('Delft'), scene.node('Freiburg')];
         const [anna, admin] = [await scene.user('anna', own), await scene.user('bob', sibling)];
         await world.until(sibling.parts.accounts.grantAdmin(admin.account ?? ''));
-        const [asAnna, admins] = [await requestsOf(scene, anna), await requestsOf(scene, admin)];
+        const [asAnna, admins] = [await createSimApiClient(scene, anna), await createSimApiClient(scene, admin)];
         await scene.rehome(anna, host);
         const file = await storeFile(scene, anna, 'stored at the host\n');
         const stranger = scene.node('Lyon').parts.accounts.remote;
@@ -102,21 +109,21 @@ describe('a local-only account', () => {
         });
         world.coordinator.kill();
         await world.pass(5000);
-        await expect(localOnly(scene, own, anna, true)).rejects.toMatchObject({ code: 'directory/away' });
+        await expect(runLocalOnlyCommand(scene, own, anna, true)).rejects.toMatchObject({ code: 'directory/away' });
         await scene.restart(world.coordinator);
         await world.pass(30_000);
         const path = `/api/users/${anna.account}/placement`;
         expect((await admins('GET', path, sibling)).body).toMatchObject({ localOnly: false });
 
-        expect(await localOnly(scene, own, anna, true)).toMatchObject({ localOnly: true });
+        expect(await runLocalOnlyCommand(scene, own, anna, true)).toMatchObject({ localOnly: true });
         expect(scene.homeOf(anna)?.name).toBe('Uppsala');
         await world.pass(60_000);
-        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+        expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
 
         expect((await admins('PUT', path, sibling, { localOnly: false })).body).toMatchObject({ localOnly: false });
         expect(JSON.stringify((await asAnna('GET', '/api/notifications', own)).body)).toContain('no longer local-only');
         await world.pass(10_000);
-        expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+        expect(listFileHolders(scene, file)).toContain(REPOSITORY_HOLDER_NAME);
       },
       { hasWeb: true },
     ));
@@ -127,13 +134,13 @@ describe('a local-only account', () => {
         const { home, anna, file } = await localUser(scene);
         const admin = await scene.user('bob', home);
         await scene.world.until(home.parts.accounts.grantAdmin(admin.account ?? ''));
-        const request = await requestsOf(scene, admin);
-        const history = historyOf(anna);
+        const request = await createSimApiClient(scene, admin);
+        const history = getFirstHistoryId(anna);
         const copy = { source: 'hda', content: file.dataset };
         const attempts = async () =>
           [
             await request('POST', '/api/histories', home, { history_id: history }),
-            await request('POST', `/api/histories/${historyOf(admin)}/contents`, home, copy),
+            await request('POST', `/api/histories/${getFirstHistoryId(admin)}/contents`, home, copy),
             await request('GET', `/api/histories/${history}/contents`, home),
             await request('GET', `/api/datasets/${file.dataset}`, home),
           ].map(({ status }) => status);
@@ -141,11 +148,11 @@ describe('a local-only account', () => {
         const [job] = (await scene.world.until(home.parts.log.view(anna.account ?? ''))).list('job');
         expect((await request('GET', `/api/jobs/${job?.id}`, home)).status).toBe(200);
         expect((await request('GET', `/api/jobs/${job?.id}`)).status).toBe(403);
-        await localOnly(scene, home, admin, true);
+        await runLocalOnlyCommand(scene, home, admin, true);
         expect(await attempts()).toEqual([200, 200, 200, 200]);
         await scene.world.pass(10_000);
-        expect(holdersOfFile(scene, file)).toEqual(['Uppsala']);
-        for (const user of [anna, admin]) await localOnly(scene, home, user, false);
+        expect(listFileHolders(scene, file)).toEqual(['Uppsala']);
+        for (const user of [anna, admin]) await runLocalOnlyCommand(scene, home, user, false);
       },
       { nodes: 3, setups: {}, hasWeb: true },
     ));
@@ -158,24 +165,24 @@ describe('a local-only account', () => {
         const anna = await scene.user('anna', home);
         const files: { blob: string }[] = [];
         for (let number = 0; number < 12; number++) files.push(await storeFile(scene, anna, `file ${number}\n`));
-        const holders = () => [...new Set(files.flatMap((file) => holdersOfFile(scene, file)))];
-        const withLog = await holdersOfLog(scene, anna);
+        const holders = () => [...new Set(files.flatMap((file) => listFileHolders(scene, file)))];
+        const withLog = await listAccountLogHolders(scene, anna);
         const leaver = scene.node(holders().find((name) => !withLog.includes(name)) ?? 'a holder without the log');
         await world.until(leaver.stop());
-        await localOnly(scene, home, anna, true);
+        await runLocalOnlyCommand(scene, home, anna, true);
         await world.pass(30_000);
         expect(holders()).toEqual(['Uppsala']);
         await world.until(home.stop());
         await scene.restart(leaver);
         await world.pass(10_000);
         await scene.drain(leaver);
-        expect(holders()).toContain(REPOSITORY);
+        expect(holders()).toContain(REPOSITORY_HOLDER_NAME);
         await scene.restart(home);
         await world.pass(30_000);
         expect(holders()).toEqual(['Uppsala']);
-        const { outside } = await localOnly(scene, home, anna);
+        const { outside } = await runLocalOnlyCommand(scene, home, anna);
         expect(outside?.filter(({ state }) => state !== 'erased')).toMatchObject([{ state: 'left' }]);
-        await localOnly(scene, home, anna, false);
+        await runLocalOnlyCommand(scene, home, anna, false);
       },
       { setups: {} },
     ));
@@ -195,12 +202,12 @@ describe('a local-only account', () => {
         expect(world.coordinator.parts.registry.get(home.key.peerId)?.record.state).toBe('draining');
         await scene.restart(sibling);
       });
-      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file), holdersOfFile(scene, later)]).toEqual([
-        ['Delft'],
-        ['Delft'],
-        ['Delft'],
-      ]);
-      await localOnly(scene, sibling, anna, false);
+      expect([
+        await listAccountLogHolders(scene, anna),
+        listFileHolders(scene, file),
+        listFileHolders(scene, later),
+      ]).toEqual([['Delft'], ['Delft'], ['Delft']]);
+      await runLocalOnlyCommand(scene, sibling, anna, false);
     }));
 
   it('blocks the drain receipt of a node that has the only reachable copy', () =>
@@ -214,8 +221,11 @@ describe('a local-only account', () => {
         expect(world.coordinator.parts.registry.get(sibling.key.peerId)?.record.state).toBe('draining');
         await scene.restart(home);
       });
-      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([['Uppsala'], ['Uppsala']]);
-      await localOnly(scene, home, anna, false);
+      expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([
+        ['Uppsala'],
+        ['Uppsala'],
+      ]);
+      await runLocalOnlyCommand(scene, home, anna, false);
     }));
 
   it('has its shared items listed only for those who may open them', () =>
@@ -223,8 +233,8 @@ describe('a local-only account', () => {
       async (scene) => {
         const { home, anna } = await localUser(scene);
         const bob = await scene.user('bob', home);
-        const [asAnna, asBob] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
-        const id = historyOf(anna);
+        const [asAnna, asBob] = [await createSimApiClient(scene, anna), await createSimApiClient(scene, bob)];
+        const id = getFirstHistoryId(anna);
         await asAnna('PUT', `/api/histories/${id}/publish`, home, {});
         await asAnna('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
         const lists = async () => [
@@ -232,9 +242,9 @@ describe('a local-only account', () => {
           (await asBob('GET', '/api/histories/shared_with_me', home)).body,
         ];
         expect(await lists()).toEqual([[], []]);
-        await localOnly(scene, home, bob, true);
+        await runLocalOnlyCommand(scene, home, bob, true);
         expect(await lists()).toMatchObject([[{ id }], [{ id }]]);
-        for (const user of [anna, bob]) await localOnly(scene, home, user, false);
+        for (const user of [anna, bob]) await runLocalOnlyCommand(scene, home, user, false);
       },
       { nodes: 3, setups: {}, hasWeb: true },
     ));
@@ -256,8 +266,8 @@ describe('a local-only account', () => {
         const view = await scene.world.until(home.parts.log.view(anna.account ?? ''));
         const lenders = [...view.list('job')].flatMap(({ attempts }) => attempts[1]?.lender ?? []);
         expect(new Set(lenders)).toEqual(new Set(['Uppsala']));
-        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
-        await localOnly(scene, home, anna, false);
+        expect([await listAccountLogHolders(scene, anna), listFileHolders(scene, file)]).toEqual([INSIDE, INSIDE]);
+        await runLocalOnlyCommand(scene, home, anna, false);
       },
       { setups },
     );
@@ -269,7 +279,7 @@ describe('a local-only account', () => {
         const { world } = scene;
         const { home, anna, file } = await localUser(scene);
         const bob = await scene.user('bob', home);
-        const [asAnna, asBob] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
+        const [asAnna, asBob] = [await createSimApiClient(scene, anna), await createSimApiClient(scene, bob)];
         const explanation = /stay at Uppsala.*No other node has a copy/;
         expect((await asAnna('GET', '/api/node/placement', home)).body).toMatchObject({
           localOnly: true,
@@ -280,13 +290,13 @@ describe('a local-only account', () => {
           status: 403,
           body: { err_msg: expect.stringContaining('local-only') },
         });
-        await asAnna('PUT', `/api/histories/${historyOf(anna)}/publish`, home, {});
+        await asAnna('PUT', `/api/histories/${getFirstHistoryId(anna)}/publish`, home, {});
         expect((await asBob('GET', `/api/datasets/${file.dataset}`)).status).toBe(403);
-        expect((await asBob('POST', '/api/histories', home, { history_id: historyOf(anna) })).status).toBe(403);
+        expect((await asBob('POST', '/api/histories', home, { history_id: getFirstHistoryId(anna) })).status).toBe(403);
         const blockers = () =>
           world.until(
             Promise.all([
-              findNodeRuleDowngradeBlockers(home.services.core.store),
+              findNodePlacementDowngradeBlockers(home.services.core.store),
               coordinatorObstacles(world.coordinator.parts.store),
             ]),
           );
@@ -297,7 +307,7 @@ describe('a local-only account', () => {
 
         // Another user's file is replicated as usual, although the local-only account has the same content.
         await storeFile(scene, bob, 'genome of a patient\n');
-        expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+        expect(listFileHolders(scene, file)).toContain(REPOSITORY_HOLDER_NAME);
 
         const path = `/api/users/${anna.account}/placement`;
         expect((await asAnna('PUT', path, home, { localOnly: false })).status).toBe(403);

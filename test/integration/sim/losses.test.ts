@@ -1,21 +1,21 @@
 import { expect, it, vi } from 'vitest';
-import { Chance } from '../../sim/chance.js';
-import { Losses } from '../../sim/losses.js';
-import { playScript } from '../../sim/mutations/scene.js';
-import { Operator } from '../../sim/operator.js';
+import { DataLossInjector } from '../../sim/losses.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { SimOperator } from '../../sim/operator.js';
+import { SimRandom } from '../../sim/random.js';
 
 it.each([
   { when: 'before', stays: true },
   { when: 'after', stays: false },
 ])('a node that crashes $when recording its drain remains a member: $stays', ({ stays }) =>
-  playScript({
+  runSimScenario({
     nodes: 5,
     async play(scene) {
       const { world } = scene;
       const node = scene.node('Uppsala');
-      const chance = new Chance('losses');
-      const operator = new Operator(world, chance);
-      const losses = new Losses(world, operator, chance);
+      const chance = new SimRandom('losses');
+      const operator = new SimOperator(world, chance);
+      const losses = new DataLossInjector(world, operator, chance);
       await scene.user('anna', node);
       losses.drain(node);
       if (!stays) await scene.until('the drain is recorded', () => node.hasRow('drain', 'state'));
@@ -28,7 +28,7 @@ it.each([
 );
 
 it('an already aborted dial to a dead node causes no unhandled rejection', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { world } = scene;

@@ -3,15 +3,23 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { COMPLETE, DIFFERENT, delayHash, LENDS, MAPPER, OFFLOADS, play } from '../../sim/differing-nodes.js';
-import type { Scene } from '../../sim/mutations/scene.js';
+import {
+  COMPLETE_NODE_SETUP,
+  delayHash,
+  LENDING_NODE_OPTIONS,
+  MAPPER_TOOL,
+  MISMATCHED_NODE_SETUP,
+  OFFLOADING_NODE_OPTIONS,
+  runWithDifferingNodes,
+} from '../../sim/differing-nodes.js';
+import type { SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 const BARE = { tools: [] };
 const SCRIPTED_STEP = { step: { tool_id: 'scripted', in: { input1: 'pause' } } };
 
 /** Installs version 1.0 of the tool `scripted`, with `text` in its wrapper or in a script that the wrapper names. */
-async function installCode(scene: Scene, node: NodeMachine, text: string, part = 'script'): Promise<void> {
+async function installCode(scene: SimScenarioDriver, node: NodeMachine, text: string, part = 'script'): Promise<void> {
   const path = node.addTool({ id: 'scripted' });
   writeFileSync(path, `${readFileSync(path, 'utf8')}<!-- run.sh ${part === 'wrapper' ? text : ''} -->`);
   writeFileSync(join(dirname(path), 'run.sh'), part === 'script' ? text : '');
@@ -19,12 +27,12 @@ async function installCode(scene: Scene, node: NodeMachine, text: string, part =
 }
 
 /** Overrides the version that the coordinator has recorded for the node. */
-function setRelease(scene: Scene, node: NodeMachine, version: string): void {
+function setRelease(scene: SimScenarioDriver, node: NodeMachine, version: string): void {
   Object.assign(scene.world.coordinator.parts.registry.get(node.key.peerId)?.record ?? {}, { version });
 }
 
 it.each(['wrapper', 'script'])('a job and a step wait at a node whose %s differs under the same version', (part) =>
-  play(
+  runWithDifferingNodes(
     { Uppsala: BARE, Freiburg: BARE },
     async ({ scene, uppsala, freiburg, hold, run, move, api, invokePaused, statesOf }) => {
       await installCode(scene, uppsala, 'original', part);
@@ -51,8 +59,12 @@ it.each([
 ])(
   "a home with different tool code offloads a job only to a lender with the original code (lender's code: %s)",
   (code, lender) =>
-    play(
-      { Uppsala: BARE, Freiburg: { ...BARE, options: OFFLOADS }, Lyon: { ...BARE, options: LENDS } },
+    runWithDifferingNodes(
+      {
+        Uppsala: BARE,
+        Freiburg: { ...BARE, options: OFFLOADING_NODE_OPTIONS },
+        Lyon: { ...BARE, options: LENDING_NODE_OPTIONS },
+      },
       async ({ scene, uppsala, freiburg, hold, run, move, jobOf }) => {
         await installCode(scene, uppsala, 'original');
         await installCode(scene, freiburg, 'other');
@@ -67,7 +79,7 @@ it.each([
 );
 
 it.each(['stays', 'drains'])('queued work uses a tool repaired at the accepting node, which then %s', (how) =>
-  play(
+  runWithDifferingNodes(
     { Uppsala: BARE, Freiburg: BARE, Lyon: BARE },
     async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
       for (const node of scene.world.nodes) await installCode(scene, node, 'broken');
@@ -86,8 +98,8 @@ it.each(['stays', 'drains'])('queued work uses a tool repaired at the accepting 
 );
 
 it('queued work gets the digest of a genome that is hashed after its account has moved', () =>
-  play(
-    { Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE },
+  runWithDifferingNodes(
+    { Uppsala: { tools: [MAPPER_TOOL] }, Freiburg: COMPLETE_NODE_SETUP },
     async ({ scene, anna, uppsala, freiburg, hold, run, invokePaused, statesOf }) => {
       const finish = delayHash(uppsala.addGenome('hg38', 'ACGT'));
       // Fix the job duration: a random one could outlast the wait below.
@@ -111,8 +123,8 @@ it('queued work gets the digest of a genome that is hashed after its account has
 it.each(['is down', 'has only one of the tools'])(
   'a workflow whose tools are on two nodes finishes while the preferred node %s, despite a job that no node can run',
   (how) =>
-    play(
-      { Uppsala: COMPLETE, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
+    runWithDifferingNodes(
+      { Uppsala: COMPLETE_NODE_SETUP, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
       async ({ scene, anna, uppsala, hold, run, move, api, invokePaused, statesOf }) => {
         hold();
         const { job } = await run('mapper', 'hg38');
@@ -136,8 +148,8 @@ it.each(['is down', 'has only one of the tools'])(
 );
 
 it('an account whose unfinished work reads a genome is not moved to a 0.2.0 node', () =>
-  play(
-    { Uppsala: COMPLETE, Freiburg: DIFFERENT, Lyon: COMPLETE },
+  runWithDifferingNodes(
+    { Uppsala: COMPLETE_NODE_SETUP, Freiburg: MISMATCHED_NODE_SETUP, Lyon: COMPLETE_NODE_SETUP },
     async ({ scene, anna, uppsala, freiburg, hold, run, api, output }) => {
       const lyon = scene.node('Lyon');
       hold();
@@ -158,16 +170,19 @@ it('an account whose unfinished work reads a genome is not moved to a 0.2.0 node
   ));
 
 it('the rerun form names a missing tool or version, and the nodes that have it', () =>
-  play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, anna, freiburg, run, output, api }) => {
-    const [special, caller] = [await run('special'), await run('caller')];
-    for (const job of [special, caller]) await output(job);
-    await scene.rehome(anna, freiburg);
-    expect(await api('GET', `/api/jobs/${special.job}/build_for_rerun`, undefined, 404)).toMatchObject({
-      err_msg: expect.stringContaining(
-        '1.0 of the tool "special", which Freiburg does not have. It is installed at Uppsala.',
-      ),
-    });
-    expect(await api('GET', `/api/jobs/${caller.job}/build_for_rerun`)).toMatchObject({
-      message: expect.stringContaining('It is installed at Uppsala. The form is for version 2.0.'),
-    });
-  }));
+  runWithDifferingNodes(
+    { Uppsala: COMPLETE_NODE_SETUP, Freiburg: MISMATCHED_NODE_SETUP },
+    async ({ scene, anna, freiburg, run, output, api }) => {
+      const [special, caller] = [await run('special'), await run('caller')];
+      for (const job of [special, caller]) await output(job);
+      await scene.rehome(anna, freiburg);
+      expect(await api('GET', `/api/jobs/${special.job}/build_for_rerun`, undefined, 404)).toMatchObject({
+        err_msg: expect.stringContaining(
+          '1.0 of the tool "special", which Freiburg does not have. It is installed at Uppsala.',
+        ),
+      });
+      expect(await api('GET', `/api/jobs/${caller.job}/build_for_rerun`)).toMatchObject({
+        message: expect.stringContaining('It is installed at Uppsala. The form is for version 2.0.'),
+      });
+    },
+  ));

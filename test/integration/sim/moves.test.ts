@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { getPreferredHome } from '../../../coordinator/directory/directory.js';
-import { Chance } from '../../sim/chance.js';
-import { playScript } from '../../sim/mutations/scene.js';
-import { initialise } from '../../sim/node-machine.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { initSimDataFolder } from '../../sim/node-machine.js';
+import { SimRandom } from '../../sim/random.js';
 
 describe('an account that moves', () => {
   it('recovers a job outcome lost with its home from the executor, even after the new home has timed the job out', () =>
-    playScript({
+    runSimScenario({
       nodes: 3,
       async play(scene) {
         const { world } = scene;
@@ -30,7 +30,7 @@ describe('an account that moves', () => {
     }));
 
   it('keeps its unused uploads and accepts new ones when it returns to a former home', () =>
-    playScript({
+    runSimScenario({
       nodes: 2,
       async play(scene) {
         const [first, second] = [scene.node('Uppsala'), scene.node('Freiburg')];
@@ -44,7 +44,7 @@ describe('an account that moves', () => {
     }));
 
   it('is handed over promptly in a drain although replication is paused', () =>
-    playScript({
+    runSimScenario({
       nodes: 2,
       async play(scene) {
         const { world } = scene;
@@ -59,7 +59,7 @@ describe('an account that moves', () => {
     }));
 
   it('keeps the preferred node that an operator chose, even after the coordinator is rebuilt from its key', () =>
-    playScript({
+    runSimScenario({
       nodes: 2,
       async play(scene) {
         const { world } = scene;
@@ -75,7 +75,7 @@ describe('an account that moves', () => {
         await scene.restart(origin);
         await world.pass(10_000);
         coordinator.burn();
-        initialise(coordinator.folder, 'coordinator', coordinator.key, new Chance('anew'), { fromKey: true });
+        initSimDataFolder(coordinator.folder, 'coordinator', coordinator.key, new SimRandom('anew'), { fromKey: true });
         await scene.restart(coordinator);
         await world.pass(60_000);
         for (const { name } of [anna, bob]) {
@@ -87,7 +87,7 @@ describe('an account that moves', () => {
 });
 
 it('a drain completes although the node holds the lease of an interrupted sign-up that the coordinator has lost', () =>
-  playScript({
+  runSimScenario({
     nodes: 3,
     async play(scene) {
       const { world } = scene;

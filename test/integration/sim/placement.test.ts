@@ -1,26 +1,40 @@
 import { describe, expect, it } from 'vitest';
-import { historyOf, playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
-import { holdersOfFile, holdersOfLog, REPOSITORY, requestsOf, storeFile } from '../../support/placement-scene.js';
+import {
+  getFirstHistoryId,
+  runSimScenario,
+  type SimScenario,
+  type SimScenarioDriver,
+} from '../../sim/mutations/scenario.js';
+import {
+  createSimApiClient,
+  listAccountLogHolders,
+  listFileHolders,
+  REPOSITORY_HOLDER_NAME,
+  storeFile,
+} from '../../support/placement-scene.js';
 
 /** Porto and Tartu are allowed. Freiburg, Lyon and Delft are nearer to Porto, and would be chosen without the rule. */
 const RESTRICTED = { Uppsala: { options: { 'replication.maySendTo': ['Porto', 'Tartu'] } } };
 const FORBIDDEN = ['Freiburg', 'Lyon', 'Delft'];
 
-async function anna(scene: Scene) {
+async function anna(scene: SimScenarioDriver) {
   const user = await scene.user('anna', scene.node('Uppsala'));
   const files = [await storeFile(scene, user, 'reads of anna\n')];
   /** Reads Anna's first file and stores another. Returns the forbidden nodes that then hold any of her data. */
   const workAndFindLeaks = async () => {
     expect((await scene.result(user, files[0]?.dataset ?? '')).text).toBe('reads of anna\n');
     files.push(await storeFile(scene, user, `file ${files.length} of anna\n`));
-    const holders = [...(await holdersOfLog(scene, user)), ...files.flatMap((file) => holdersOfFile(scene, file))];
+    const holders = [
+      ...(await listAccountLogHolders(scene, user)),
+      ...files.flatMap((file) => listFileHolders(scene, file)),
+    ];
     return holders.filter((name) => FORBIDDEN.includes(name));
   };
   return { user, files, workAndFindLeaks };
 }
 
-const play = (script: Script['play'], more: Partial<Script> = {}) =>
-  playScript({ nodes: 5, setups: RESTRICTED, play: script, ...more });
+const play = (script: SimScenario['play'], more: Partial<SimScenario> = {}) =>
+  runSimScenario({ nodes: 5, setups: RESTRICTED, play: script, ...more });
 
 describe('replication.maySendTo', () => {
   it('restricts every later home after a drain and a crash, and the copies that those homes place', () =>
@@ -31,7 +45,7 @@ describe('replication.maySendTo', () => {
         expect(await workAndFindLeaks()).toEqual([]);
         const host = scene.node(scene.homeOf(user)?.name ?? '');
         await scene.untilSafe(user, host);
-        expect(await holdersOfLog(scene, user)).toEqual(['Porto', 'Tartu', REPOSITORY]);
+        expect(await listAccountLogHolders(scene, user)).toEqual(['Porto', 'Tartu', REPOSITORY_HOLDER_NAME]);
         // The host's own users are still copied to its log partners.
         const bob = await scene.user('bob', host);
         await storeFile(scene, bob, 'reads of bob\n');
@@ -54,9 +68,11 @@ describe('replication.maySendTo', () => {
         const bob = await scene.user('bob', host);
         const bobFile = await storeFile(scene, bob, 'reads of bob\n');
         await scene.world.pass(20_000);
-        expect(holdersOfFile(scene, annaFile)).toContain('Uppsala');
+        expect(listFileHolders(scene, annaFile)).toContain('Uppsala');
         expect(host.isAllSafe).toBe(true);
-        expect([...holdersOfFile(scene, bobFile), ...(await holdersOfLog(scene, bob))]).not.toContain('Uppsala');
+        expect([...listFileHolders(scene, bobFile), ...(await listAccountLogHolders(scene, bob))]).not.toContain(
+          'Uppsala',
+        );
       },
       {
         nodes: 3,
@@ -119,7 +135,7 @@ describe('replication.maySendTo', () => {
         const { world } = scene;
         const [uppsala, porto] = [scene.node('Uppsala'), scene.node('Porto')];
         const user = await scene.user('anna', uppsala);
-        const request = await requestsOf(scene, user);
+        const request = await createSimApiClient(scene, user);
         const backup = world.coordinator.backUp();
         uppsala.options['replication.maySendTo'] = ['Porto'];
         await scene.restart(uppsala);
@@ -150,12 +166,15 @@ describe('replication.maySendTo', () => {
       async (scene) => {
         const { user, files, workAndFindLeaks } = await anna(scene);
         const lyon = scene.node('Lyon');
-        const request = await requestsOf(scene, user);
+        const request = await createSimApiClient(scene, user);
         await expect(scene.rehome(user, lyon)).rejects.toMatchObject({ code: 'placement/forbidden' });
         expect((await request('PUT', '/api/node/preferred', undefined, { node: lyon.key.peerId })).status).toBe(403);
-        await request('PUT', `/api/histories/${historyOf(user)}/publish`, undefined, {});
+        await request('PUT', `/api/histories/${getFirstHistoryId(user)}/publish`, undefined, {});
         const readAt = async (name: string) => {
-          const read = await requestsOf(scene, await scene.user(`reader-${name.toLowerCase()}`, scene.node(name)));
+          const read = await createSimApiClient(
+            scene,
+            await scene.user(`reader-${name.toLowerCase()}`, scene.node(name)),
+          );
           return (await read('GET', `/api/datasets/${files[0]?.dataset}`)).status;
         };
         expect(await readAt('Porto')).toBe(200);
@@ -175,13 +194,13 @@ describe('replication.maySendTo', () => {
         const user = await scene.user('anna', scene.node('Uppsala'));
         const files = [];
         for (let number = 0; number < 16; number++) files.push(await storeFile(scene, user, `file ${number}\n`));
-        const withLog = await holdersOfLog(scene, user);
-        const leaver = files.flatMap((file) => holdersOfFile(scene, file)).find((name) => !withLog.includes(name));
+        const withLog = await listAccountLogHolders(scene, user);
+        const leaver = files.flatMap((file) => listFileHolders(scene, file)).find((name) => !withLog.includes(name));
         await scene.world.until(scene.node('Uppsala').stop());
         await scene.drain(scene.node(leaver ?? 'a holder without the log'));
-        expect(files.flatMap((file) => holdersOfFile(scene, file)).filter((name) => FORBIDDEN.includes(name))).toEqual(
-          [],
-        );
+        expect(
+          files.flatMap((file) => listFileHolders(scene, file)).filter((name) => FORBIDDEN.includes(name)),
+        ).toEqual([]);
         await scene.restart(scene.node('Uppsala'));
       },
       { nodes: 7, setups: { Uppsala: { options: { 'replication.maySendTo': ['Porto', 'Tartu', 'Ghent'] } } } },
@@ -217,10 +236,12 @@ describe('replication.mayHoldFrom', () => {
         const bob = await scene.user('bob', host);
         const bobFile = await storeFile(scene, bob, 'reads of bob\n');
         await scene.world.pass(90_000);
-        expect(holdersOfFile(scene, annaFile)).toContain(holder);
+        expect(listFileHolders(scene, annaFile)).toContain(holder);
         const copy = await scene.world.until(scene.node(holder).parts.log.view(user.account ?? ''));
         expect(copy.get('dataset', annaFile.dataset)).toBeDefined();
-        expect([...holdersOfFile(scene, bobFile), ...(await holdersOfLog(scene, bob))]).not.toContain(holder);
+        expect([...listFileHolders(scene, bobFile), ...(await listAccountLogHolders(scene, bob))]).not.toContain(
+          holder,
+        );
         await scene.restart(absent);
       },
       {
@@ -288,7 +309,7 @@ describe('a host', () => {
         const { world } = scene;
         const { user } = await anna(scene);
         const gone = [world.coordinator, scene.node('Uppsala'), scene.node('Lyon')];
-        expect(await holdersOfLog(scene, user)).toContain('Freiburg');
+        expect(await listAccountLogHolders(scene, user)).toContain('Freiburg');
         for (const machine of gone) machine.kill();
         await world.pass(60_000);
         const route = scene

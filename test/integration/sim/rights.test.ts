@@ -4,9 +4,9 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
 import type { MemberNetworkClient } from '../../../node/app/member.js';
 import { ReplicationTransport } from '../../../node/peers/lanes.js';
-import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
-import { playScript, type Scene, type Script } from '../../sim/mutations/scene.js';
+import { runSimScenario, type SimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 
 const MB = 2 ** 20;
@@ -14,10 +14,10 @@ const GB = 2 ** 30;
 const UPPSALA = institutionLogId('Uppsala');
 const SIBLINGS = { Lyon: { institution: 'Uppsala' } };
 
-const play = (script: Script['play'], setups: Script['setups'] = {}) =>
-  playScript({ nodes: 5, hasWeb: true, setups, play: script });
+const play = (script: SimScenario['play'], setups: SimScenario['setups'] = {}) =>
+  runSimScenario({ nodes: 5, hasWeb: true, setups, play: script });
 
-const at = <T>(scene: Scene, node: NodeMachine, work: (core: NodeCore) => Promise<T>) =>
+const at = <T>(scene: SimScenarioDriver, node: NodeMachine, work: (core: NodeCore) => Promise<T>) =>
   scene.world.until(node.ask(() => work(node.services.core)));
 
 const quota = (name: string, amount: number, more: object) => ({
@@ -32,12 +32,12 @@ const quota = (name: string, amount: number, more: object) => ({
 });
 const role = (name: string, users: string[]) => ({ name, description: '', type: 'admin', users });
 
-async function person(scene: Scene, name: string, node: NodeMachine) {
+async function person(scene: SimScenarioDriver, name: string, node: NodeMachine) {
   const user = await scene.user(name, node);
   const id = user.account as string;
   const key = await at(scene, node, ({ accounts }) => accounts.keys.create(id));
   const call = (method: string, path: string, more: { body?: object; at?: NodeMachine } = {}) =>
-    scene.world.until((scene.web as NonNullable<Scene['web']>).call(method, path, { key, ...more }));
+    scene.world.until((scene.web as NonNullable<SimScenarioDriver['web']>).call(method, path, { key, ...more }));
   return {
     user,
     id,
@@ -52,7 +52,7 @@ async function person(scene: Scene, name: string, node: NodeMachine) {
  * Creates a group at Uppsala with a role and a 1 GB quota, and a dataset that requires the role. The default quota is 1
  * MB.
  */
-async function lab(scene: Scene, colleagueAt = 'Uppsala') {
+async function lab(scene: SimScenarioDriver, colleagueAt = 'Uppsala') {
   const uppsala = scene.node('Uppsala');
   const ada = await person(scene, 'ada', uppsala);
   const ben = await person(scene, 'ben', scene.node(colleagueAt));
@@ -78,7 +78,11 @@ async function lab(scene: Scene, colleagueAt = 'Uppsala') {
 }
 
 /** Stores rows as 0.2.0 does, and restarts the node so that it imports them. */
-async function importRows(scene: Scene, node: NodeMachine, rows: [ns: string, fields: object][]): Promise<void> {
+async function importRows(
+  scene: SimScenarioDriver,
+  node: NodeMachine,
+  rows: [ns: string, fields: object][],
+): Promise<void> {
   await at(scene, node, ({ store, ids }) =>
     store.commit(
       rows.map(([ns, fields]) => {
@@ -91,7 +95,7 @@ async function importRows(scene: Scene, node: NodeMachine, rows: [ns: string, fi
   await scene.world.pass(20_000);
 }
 
-async function holdersOfLog(scene: Scene): Promise<NodeMachine[]> {
+async function holdersOfLog(scene: SimScenarioDriver): Promise<NodeMachine[]> {
   const holders = [];
   for (const node of scene.world.nodes) {
     if (Object.keys(await at(scene, node, ({ log }) => log.vector(UPPSALA))).length > 0) holders.push(node);
@@ -99,7 +103,7 @@ async function holdersOfLog(scene: Scene): Promise<NodeMachine[]> {
   return holders;
 }
 
-async function nodeWithoutLog(scene: Scene): Promise<NodeMachine> {
+async function nodeWithoutLog(scene: SimScenarioDriver): Promise<NodeMachine> {
   const holders = await holdersOfLog(scene);
   return scene.world.nodes.find((node) => !holders.includes(node)) as NodeMachine;
 }
@@ -327,7 +331,7 @@ it("users' entries reach log partners that reject the institution's log, as 0.2.
       sent,
       signal,
     ) {
-      if (sent.runs.some(({ key }) => key.account === UPPSALA)) throw directoryErrors('away');
+      if (sent.runs.some(({ key }) => key.account === UPPSALA)) throw accountDirectoryErrors('away');
       return push.call(this, peer, sent, signal);
     });
     onTestFinished(() => refusing.mockRestore());

@@ -1,17 +1,18 @@
 /** Tests that responses to writes wait until a second node holds the data. All times are simulated. */
 import { expect, it } from 'vitest';
-import { blobOf } from '../../sim/executor.js';
-import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
-import { PASSWORD } from '../../sim/user.js';
-import { apiOf } from '../../support/scene-api.js';
+import { computeTextBlobId } from '../../sim/executor.js';
+import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { SIM_USER_PASSWORD } from '../../sim/user.js';
+import { createTimedSimApiClient } from '../../support/scene-api.js';
 
-const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 4, hasWeb: true, play: script });
+const play = (script: (scene: SimScenarioDriver) => Promise<void>) =>
+  runSimScenario({ nodes: 4, hasWeb: true, play: script });
 
-async function setUp(scene: Scene) {
+async function setUp(scene: SimScenarioDriver) {
   const { world } = scene;
   const home = scene.node('Uppsala');
   const anna = await scene.user('anna', home);
-  const api = await apiOf(scene, anna);
+  const api = await createTimedSimApiClient(scene, anna);
   const holders = world.machines.filter((machine) => machine !== home);
   const write = () => api(home, 'POST', '/api/histories', { name: 'new' });
   const setDisks = (ms: number) => {
@@ -20,7 +21,7 @@ async function setUp(scene: Scene) {
   const upload = async (text: string, destination: object = { destination: { type: 'hdas' } }) => {
     const elements = [{ src: 'pasted', paste_content: text, ext: 'txt', name: 'reads' }];
     return api(home, 'POST', '/api/tools/fetch', {
-      history_id: historyOf(anna),
+      history_id: getFirstHistoryId(anna),
       targets: [{ ...destination, elements }],
     });
   };
@@ -54,7 +55,7 @@ it('an acknowledged small upload survives the immediate loss of its node', () =>
         name: 'list',
       });
       expect(tookMs).toBeLessThan(1500);
-      expect(world.machines.some((one) => one !== home && one.hasBlob(blobOf('element\n')))).toBe(true);
+      expect(world.machines.some((one) => one !== home && one.hasBlob(computeTextBlobId('element\n')))).toBe(true);
     }
     const { body } = await upload('ACGT\n');
     scene.cutOff(home);
@@ -73,7 +74,7 @@ it('uploads stop waiting for a second holder while replication is behind', () =>
     expect((await upload('behind\n')).tookMs).toBeLessThan(500);
     await world.pass(30_000);
     await upload('later\n');
-    expect(world.machines.some((one) => one !== home && one.hasBlob(blobOf('later\n')))).toBe(true);
+    expect(world.machines.some((one) => one !== home && one.hasBlob(computeTextBlobId('later\n')))).toBe(true);
   }));
 
 it('slow holders delay writes up to the time limit, and do not delay reads', () =>
@@ -134,7 +135,7 @@ it("an item that exists only on an unreachable node returns 503 with that node's
   play(async (scene) => {
     const { world, home, anna, api, write } = await setUp(scene);
     const other = scene.node('Lyon');
-    const bert = await apiOf(scene, await scene.user('bert', other));
+    const bert = await createTimedSimApiClient(scene, await scene.user('bert', other));
     const reconnect = scene.cutOff(home);
     const history = (await write()).body.id;
     const targets = [{ destination: { type: 'hdas' }, elements: [{ src: 'pasted', paste_content: 'a', ext: 'txt' }] }];
@@ -163,9 +164,9 @@ it('a hidden library of an unreachable node gets the same response as a nonexist
     const { world, home, anna, api } = await setUp(scene);
     const admin = await scene.user('admin', home);
     await world.until(
-      home.command('user-create', { email: admin.email, username: null, password: PASSWORD, admin: true }),
+      home.command('user-create', { email: admin.email, username: null, password: SIM_USER_PASSWORD, admin: true }),
     );
-    const adminApi = await apiOf(scene, admin);
+    const adminApi = await createTimedSimApiClient(scene, admin);
     const hidden = String((await adminApi(home, 'POST', '/api/libraries', { name: 'Cohort' })).body.id);
     const role = await adminApi(home, 'POST', '/api/roles', { name: 'cohort', description: 'cohort' });
     await adminApi(home, 'POST', `/api/libraries/${hidden}/permissions`, {

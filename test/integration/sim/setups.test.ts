@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mutations/scene.js';
-import { digestOf, parseOutput } from '../../sim/tools.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { hashToolInputs, parseSimToolOutput } from '../../sim/tools.js';
 
 it('each simulated node runs its own tool version on its own genome, and nodes can share an institution', () =>
-  playScript({
+  runSimScenario({
     nodes: 3,
     setups: {
       Uppsala: { tools: [{ id: 'mapper', readsGenome: true, varies: true }], genomes: { hg38: 'ACGT' } },
@@ -16,14 +16,18 @@ it('each simulated node runs its own tool version on its own genome, and nodes c
       const input = await scene.dataset(anna, 'reads\n');
       const map = async () => scene.result(anna, (await scene.run(anna, 'mapper', input, { ref: 'hg38' })).output);
       const first = await map();
-      expect(parseOutput(first.text)).toMatchObject({ version: '1.0', genome: 'ACGT', input: digestOf(['reads\n']) });
+      expect(parseSimToolOutput(first.text)).toMatchObject({
+        version: '1.0',
+        genome: 'ACGT',
+        input: hashToolInputs(['reads\n']),
+      });
       expect((await map()).text).not.toBe(first.text);
 
       uppsala.failingTools.add('mapper');
       expect((await map()).state).toBe('error');
 
       await scene.rehome(anna, scene.node('Freiburg'));
-      expect(parseOutput((await map()).text)).toMatchObject({ version: '2.0', genome: 'TTTT' });
+      expect(parseSimToolOutput((await map()).text)).toMatchObject({ version: '2.0', genome: 'TTTT' });
       const names = scene.world.coordinator.parts.registry.list().map(({ record }) => record.name);
       expect(names.sort()).toEqual(['Freiburg', 'Freiburg', 'Uppsala']);
     },

@@ -1,8 +1,8 @@
 /** Shared items at other nodes while the owner's home, its partners or the coordinator are down. */
 import { expect, it } from 'vitest';
-import { playScript, type Scene } from '../../sim/mutations/scene.js';
+import { runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
-import type { Web } from '../../sim/web.js';
+import type { SimHttpServers } from '../../sim/web.js';
 
 const KINDS = {
   histories: (name: string) => ({ name }),
@@ -22,12 +22,12 @@ interface Item {
   how: keyof typeof LISTS;
 }
 
-async function clientAt(scene: Scene, at: NodeMachine) {
+async function clientAt(scene: SimScenarioDriver, at: NodeMachine) {
   const { world } = scene;
   const user = await scene.user(at.name.toLowerCase(), at);
   const key = await world.until(user.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
   const call = (method: string, path: string, body?: object) =>
-    world.until((scene.web as Web).call(method, `/api/${path}`, { key, at, ...(body && { body }) }));
+    world.until((scene.web as SimHttpServers).call(method, `/api/${path}`, { key, at, ...(body && { body }) }));
   const ok = async (method: string, path: string, body?: object) => {
     const response = await call(method, path, body);
     expect(response.status, `${path} at ${at.name}: ${JSON.stringify(response.body)}`).toBe(200);
@@ -48,7 +48,7 @@ async function expectShown(reader: Client, items: readonly Item[], isShown: bool
  * Creates an owner at Uppsala, and at each other node a reader who has read all `old` items. Two nodes are not log
  * partners.
  */
-async function setUp(scene: Scene) {
+async function setUp(scene: SimScenarioDriver) {
   const clients: Client[] = [];
   for (const node of scene.world.nodes) clients.push(await clientAt(scene, node));
   const [owner, ...readers] = clients as [Client, ...Client[]];
@@ -86,7 +86,8 @@ async function setUp(scene: Scene) {
   return { home: owner.at, readers, old, make, withdraw, partners };
 }
 
-const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 5, hasWeb: true, play: script });
+const play = (script: (scene: SimScenarioDriver) => Promise<void>) =>
+  runSimScenario({ nodes: 5, hasWeb: true, play: script });
 
 it.each(['home', 'coordinator', 'home, coordinator', 'home, partners', 'home, coordinator, one partner'])(
   'every node shows the correct shared and published items while these are down: %s',

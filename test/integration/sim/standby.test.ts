@@ -7,30 +7,30 @@ import type { z } from 'zod';
 import { findStandbyDowngradeBlockers } from '../../../coordinator/directory/seat.js';
 import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
-import { findDepositDowngradeBlockers } from '../../../node/peers/deposits.js';
-import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
+import { findStandbyChangeDowngradeBlockers } from '../../../node/peers/deposits.js';
+import { checkBlobDeletionCall } from '../../../protocol/calls/deletion.js';
 import { handoverCalls } from '../../../protocol/calls/handover.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { allowAllPeersGate } from '../../../protocol/trust/gater.js';
-import type { CallDef } from '../../../protocol/wire/rpc.js';
+import type { RpcMethodDefinition } from '../../../protocol/wire/rpc.js';
 import { callPeer } from '../../../protocol/wire/rpc.js';
-import { Chance } from '../../sim/chance.js';
 import { CoordinatorMachine } from '../../sim/coordinator-machine.js';
-import { Process } from '../../sim/machine.js';
+import { SimProcess } from '../../sim/machine.js';
 import { SimHost } from '../../sim/network.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
+import { SimRandom } from '../../sim/random.js';
 import { checkStandbyCopy } from '../../sim/standby/acknowledgements.js';
 import type { SimulatedEtcd } from '../../sim/standby/etcd.js';
 import { simulateTakeovers } from '../../sim/standby/takeovers.js';
-import type { World } from '../../sim/world.js';
+import type { SimCluster } from '../../sim/world.js';
 import { MemoryStore } from '../../support/memory-store.js';
-import { localOnly, storeFile } from '../../support/placement-scene.js';
-import { type Stage, staged } from '../../support/standby-stage.js';
+import { runLocalOnlyCommand, storeFile } from '../../support/placement-scene.js';
+import { type StandbyFixture, withStandbyFixture } from '../../support/standby-fixture.js';
 
 /** Returns a function that calls the coordinator with a node's identity. */
-async function callerAs(world: World, { name, key }: NodeMachine, coordinator: CoordinatorMachine) {
-  const { clock, signal } = new Process(world.time, { offsetMs: 0 });
+async function callerAs(world: SimCluster, { name, key }: NodeMachine, coordinator: CoordinatorMachine) {
+  const { clock, signal } = new SimProcess(world.time, { offsetMs: 0 });
   const createHost = world.network.hosts(name, signal, () => true);
   const host = await createHost(
     { key, clock, gate: allowAllPeersGate, log: silentLogger },
@@ -39,7 +39,7 @@ async function callerAs(world: World, { name, key }: NodeMachine, coordinator: C
   const { peerId } = coordinator.key;
   await host.start();
   await world.until(host.connect(peerId, coordinator.running.addresses().network, signal));
-  return <Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>, request: z.input<Req>) =>
+  return <Req extends z.ZodType, Res extends z.ZodType>(def: RpcMethodDefinition<Req, Res>, request: z.input<Req>) =>
     world.until(callPeer(host, peerId, def, request));
 }
 
@@ -47,8 +47,8 @@ const statusOf = (machine: CoordinatorMachine) => machine.running.status().stand
 const serving = (machine: CoordinatorMachine) => machine.running.status().serving;
 
 describe('a coordinator at a new address', () => {
-  async function startCopy({ world, first }: Stage): Promise<CoordinatorMachine> {
-    const copy = new CoordinatorMachine('moved', '10.0.9.1', first.key, world, new Chance('moved'));
+  async function startCopy({ world, first }: StandbyFixture): Promise<CoordinatorMachine> {
+    const copy = new CoordinatorMachine('moved', '10.0.9.1', first.key, world, new SimRandom('moved'));
     copy.restore(first.backUp());
     await world.until(copy.start());
     return copy;
@@ -56,7 +56,7 @@ describe('a coordinator at a new address', () => {
 
   it(
     'is found by the members that it dials, which pass its address to a member that it cannot dial',
-    staged(async (stage) => {
+    withStandbyFixture(async (stage) => {
       const {
         world,
         scene,
@@ -84,7 +84,7 @@ describe('a coordinator at a new address', () => {
 
   it(
     'attracts no members if it is a copy and the original is still running',
-    staged(async (stage) => {
+    withStandbyFixture(async (stage) => {
       const copy = await startCopy(stage);
       await stage.world.pass(40_000);
       expect([serving(stage.first), serving(copy)]).toEqual([3, 0]);
@@ -97,7 +97,7 @@ describe('a coordinator at a new address', () => {
 describe('a standby', () => {
   it(
     'takes over with a 150 ms round trip, and then handles sign-ups, joins and drains',
-    staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg] }) => {
+    withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg] }) => {
       vi.spyOn(world.network, 'delay').mockReturnValue(75);
       const ada = await scene.user('ada', uppsala);
       await storeFile(scene, ada, 'before the standby\n');
@@ -122,7 +122,7 @@ describe('a standby', () => {
 
   it(
     'knows the approved and withdrawn entrances after a takeover',
-    staged(async ({ world, pair, first }) => {
+    withStandbyFixture(async ({ world, pair, first }) => {
       const set = (name: string, isApproved: boolean) =>
         world.until(first.command((coordinator) => coordinator.setEntrance(name, isApproved)));
       await set('Uppsala', true);
@@ -138,7 +138,7 @@ describe('a standby', () => {
 
   it(
     'recovers the changes acknowledged while it was down, even if the home is lost too',
-    staged(
+    withStandbyFixture(
       async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
         const second = await pair.enrol();
         const ada = await world.until(done.signUp('ada', uppsala));
@@ -151,7 +151,9 @@ describe('a standby', () => {
         const deposits = Object.values(uppsala.rowsOf(NODE_NAMESPACE.deposits));
         expect(deposits).toHaveLength(6);
         expect(deposits.map((text) => Buffer.from(text, 'base64url')).join()).not.toContain('example.org');
-        expect(await world.until(findDepositDowngradeBlockers(new MemoryStore(uppsala.backUp().rows)))).toHaveLength(1);
+        expect(
+          await world.until(findStandbyChangeDowngradeBlockers(new MemoryStore(uppsala.backUp().rows))),
+        ).toHaveLength(1);
         pair.lose(first);
         scene.lose(uppsala);
         await scene.restart(second);
@@ -165,7 +167,7 @@ describe('a standby', () => {
 
   it(
     'recovers the data that only the former coordinator had when that machine returns',
-    staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+    withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
       const ada = await scene.user('ada', uppsala);
       const second = await pair.enrol();
       second.kill();
@@ -194,7 +196,7 @@ describe('a standby', () => {
 
   it(
     'has no authority if promoted on the minority side of a partition, and merges afterwards',
-    staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+    withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
       const second = await pair.enrol();
       const ada = await world.until(done.signUp('ada', lyon));
       const heals = [second, lyon].map((one) => scene.cutOff(one, [first, uppsala, freiburg]));
@@ -211,9 +213,9 @@ describe('a standby', () => {
       await expect(call(handoverCalls.receipt, { root: '0'.repeat(64) })).rejects.toMatchObject({
         code: 'standby/no-authority',
       });
-      expect((await call(mayDeleteCall, { graceMs: 0, blobs: [{ blob: 'unused', keptAt: 0 }] })).late).toContain(
-        'the coordinator',
-      );
+      expect(
+        (await call(checkBlobDeletionCall, { graceMs: 0, blobs: [{ blob: 'unused', keptAt: 0 }] })).late,
+      ).toContain('the coordinator');
       await world.until(done.changePassword(ada));
       await world.until(done.signUp('ben', uppsala));
       for (const heal of heals) heal();
@@ -226,7 +228,7 @@ describe('a standby', () => {
 
   it(
     'keeps its higher term against the former coordinator, even after all members restart',
-    staged(async ({ world, scene, pair, first }) => {
+    withStandbyFixture(async ({ world, scene, pair, first }) => {
       const second = await pair.enrol();
       first.kill();
       await world.until(pair.promote());
@@ -244,7 +246,7 @@ describe('a standby', () => {
 
   it(
     'applies placement rules, local-only accounts and erasures, including those that it missed',
-    staged(
+    withStandbyFixture(
       async ({ world, scene, pair, first, nodes: [uppsala, freiburg, lyon] }) => {
         const second = await pair.enrol('Basel');
         const [ada, ben, eva] = [
@@ -270,7 +272,7 @@ describe('a standby', () => {
           JSON.stringify(await world.until(node.command('overview'))).includes('a machine at Basel');
         expect([await isWarned(uppsala), await isWarned(freiburg)]).toEqual([true, false]);
         second.kill();
-        await localOnly(scene, freiburg, ben, true);
+        await runLocalOnlyCommand(scene, freiburg, ben, true);
         scene.forget(ben);
         scene.forget(eva);
         const erase = async () =>
@@ -278,13 +280,13 @@ describe('a standby', () => {
         await erase();
         await world.pass(60_000);
         expect(await erase()).toContain('"the standby at Basel","state":"pending"');
-        expect(JSON.stringify(await localOnly(scene, freiburg, ben))).toContain('standby has not erased');
+        expect(JSON.stringify(await runLocalOnlyCommand(scene, freiburg, ben))).toContain('standby has not erased');
         await scene.restart(second);
         await world.pass(120_000);
         expect(held().flat()).not.toContain(true);
         expect(Object.keys(second.rowsOf(COORDINATOR_STORE_NAMESPACES.emails))).toEqual([ada.email, ben.email]);
         expect(await erase()).toContain('"the standby at Basel","state":"erased"');
-        expect(JSON.stringify(await localOnly(scene, freiburg, ben))).not.toContain('pending');
+        expect(JSON.stringify(await runLocalOnlyCommand(scene, freiburg, ben))).not.toContain('pending');
       },
       { setups: { Uppsala: { options: { 'replication.maySendTo': ['Freiburg'] } } } },
     ),
@@ -292,7 +294,7 @@ describe('a standby', () => {
 
   it(
     'cannot be promoted without a copy, with an outdated member, from a used enrolment file or after its removal',
-    staged(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
+    withStandbyFixture(async ({ world, scene, pair, first, nodes: [uppsala] }) => {
       const { roster } = await world.until(first.running.addStandby('Basel'));
       await expect(world.until(first.running.addStandby('Graz'))).rejects.toMatchObject({ code: 'standby/exists' });
       const [second, twin] = [pair.machineFor(roster), pair.machineFor(roster)];
@@ -324,7 +326,7 @@ describe('a standby', () => {
 
   it(
     'and its coordinator can both be replaced from the key',
-    staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+    withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
       const second = await pair.enrol();
       await world.until(pair.promote());
       await pair.untilFollowing();
@@ -343,7 +345,7 @@ describe('a standby', () => {
 describe('with etcd', () => {
   it(
     'an outage of etcd causes no takeover and stops no sign-up, and the lease replaces a majority',
-    staged(
+    withStandbyFixture(
       async ({ world, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
         await pair.enrol();
         const etcd = pair.etcd as SimulatedEtcd;
@@ -367,7 +369,7 @@ describe('with etcd', () => {
 
   it(
     'a sign-up succeeds 20 s after the active machine stops responding, with a 150 ms round trip',
-    staged(
+    withStandbyFixture(
       async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
         vi.spyOn(world.network, 'delay').mockReturnValue(75);
         await pair.enrol();
@@ -385,7 +387,7 @@ describe('with etcd', () => {
 
   it(
     'the lease alone does not allow a sign-up, because the other machine may have the majority',
-    staged(
+    withStandbyFixture(
       async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
         const second = await pair.enrol();
         const heals = [first, uppsala].map((one) => scene.cutOff(one, [second, freiburg, lyon]));

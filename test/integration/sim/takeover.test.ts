@@ -4,10 +4,10 @@ import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { StandbyChangeStore } from '../../../node/peers/deposits.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
-import { Acknowledgements } from '../../sim/standby/acknowledgements.js';
-import { type Stage, staged } from '../../support/standby-stage.js';
+import { AcknowledgedDirectoryChanges } from '../../sim/standby/acknowledgements.js';
+import { type StandbyFixture, withStandbyFixture } from '../../support/standby-fixture.js';
 
-async function loseAndPromote({ world, scene, pair, first }: Stage): Promise<void> {
+async function loseAndPromote({ world, scene, pair, first }: StandbyFixture): Promise<void> {
   pair.lose(first);
   await scene.restart(pair.standby);
   await world.until(pair.promote());
@@ -15,7 +15,7 @@ async function loseAndPromote({ world, scene, pair, first }: Stage): Promise<voi
 
 describe('a request that needs the directory', () => {
   it.each(['dies', 'falls silent'])('waits for the takeover when the coordinator %s', (fault) =>
-    staged(
+    withStandbyFixture(
       async ({ world, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
         vi.spyOn(world.network, 'delay').mockReturnValue(75);
         await pair.enrol();
@@ -40,7 +40,7 @@ describe('a request that needs the directory', () => {
 
   it(
     'is rejected if no takeover happens, and later ones fail fast',
-    staged(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
+    withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala] }) => {
       await pair.enrol();
       first.kill();
       for (const limitMs of [30_000, 1000]) {
@@ -56,7 +56,7 @@ describe('a request that needs the directory', () => {
 describe('a standby that was down before its promotion', () => {
   it(
     'has a revocation that was acknowledged only at the second attempt',
-    staged(async (stage) => {
+    withStandbyFixture(async (stage) => {
       const {
         world,
         scene,
@@ -81,7 +81,7 @@ describe('a standby that was down before its promotion', () => {
 
   it(
     'has the account that reused the name of an erased one',
-    staged(async (stage) => {
+    withStandbyFixture(async (stage) => {
       const {
         world,
         pair,
@@ -89,7 +89,7 @@ describe('a standby that was down before its promotion', () => {
         nodes: [uppsala],
       } = stage;
       const second = await pair.enrol();
-      await world.until(new Acknowledgements(world).signUp('ada', uppsala));
+      await world.until(new AcknowledgedDirectoryChanges(world).signUp('ada', uppsala));
       second.kill();
       await world.until(uppsala.command('user-erase', { login: 'ada', yes: true }));
       await world.pass(20_000);
@@ -100,7 +100,7 @@ describe('a standby that was down before its promotion', () => {
 
   it(
     'counts the members that joined meanwhile, so only one side of a partition has a majority',
-    staged(async ({ world, scene, pair, first, nodes: [uppsala, freiburg] }) => {
+    withStandbyFixture(async ({ world, scene, pair, first, nodes: [uppsala, freiburg] }) => {
       const second = await pair.enrol();
       second.kill();
       for (let count = 0; count < 2; count++) await world.until(world.join(world.addNode()));
@@ -118,7 +118,7 @@ describe('a standby that was down before its promotion', () => {
 
   it(
     'does not revive an operator session that was signed out',
-    staged(async (stage) => {
+    withStandbyFixture(async (stage) => {
       const { world, pair, first } = stage;
       const session = { ns: COORDINATOR_STORE_NAMESPACES.operators, key: 'session' };
       await world.until(first.parts.store.commit([{ ...session, value: String(Number.MAX_SAFE_INTEGER) }]));
@@ -133,7 +133,7 @@ describe('a standby that was down before its promotion', () => {
 
 it(
   'an acknowledged sign-up keeps its name against one that a partition interrupted',
-  staged(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
+  withStandbyFixture(async ({ world, scene, pair, done, first, nodes: [uppsala, freiburg, lyon] }) => {
     const second = await pair.enrol();
     const heals = [first, uppsala].map((one) => scene.cutOff(one, [second, freiburg, lyon]));
     await expect(world.until(done.signUp('ada', uppsala))).rejects.toMatchObject({ code: 'directory/away' });
@@ -150,7 +150,7 @@ it(
 
 it(
   'a network that has lost its coordinator and most members gets the lease and a new standby',
-  staged(
+  withStandbyFixture(
     async ({ world, scene, pair, done, first, nodes: [uppsala, ...lost] }) => {
       const second = await pair.enrol();
       pair.lose(first);

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mutations/scene.js';
-import { apiOf } from '../../support/scene-api.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
+import { createTimedSimApiClient } from '../../support/scene-api.js';
 
 it("the home page and a dataset's details count the copies that exist now", () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     hasWeb: true,
     async play(scene) {
       const { world } = scene;
       const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
       const anna = await scene.user('anna', home);
-      const api = await apiOf(scene, anna);
+      const api = await createTimedSimApiClient(scene, anna);
       const pause = (value: boolean) => world.until(home.command('option', { name: 'replication.paused', value }));
       await pause(true);
       await scene.upload(anna);

@@ -1,18 +1,18 @@
 import { afterEach, expect, it } from 'vitest';
-import { Chance } from '../../sim/chance.js';
-import { nothingIsLost, viewsAreEqual } from '../../sim/checks.js';
+import { checkAccountViewsEqual, checkNoDataLost } from '../../sim/checks.js';
+import { SimRandom } from '../../sim/random.js';
 import { simulate } from '../../sim/simulation.js';
-import { User } from '../../sim/user.js';
-import { World } from '../../sim/world.js';
+import { SimUser } from '../../sim/user.js';
+import { SimCluster } from '../../sim/world.js';
 
-let world: World | undefined;
+let world: SimCluster | undefined;
 
 afterEach(async () => {
   await world?.end();
   world = undefined;
 });
 
-async function uploads(world: World, user: User, count: number): Promise<void> {
+async function uploads(world: SimCluster, user: SimUser, count: number): Promise<void> {
   while (user.memory.uploads.size < count) {
     await world.until(user.act());
     await world.pass(2000);
@@ -20,20 +20,20 @@ async function uploads(world: World, user: User, count: number): Promise<void> {
 }
 
 it("three nodes join and replicate, and acknowledged data survives a home's crash and restart", async () => {
-  world = await World.create({ seed: 'a first network', nodes: 3 });
+  world = await SimCluster.create({ seed: 'a first network', nodes: 3 });
   await world.found();
-  const anna = new User('anna', world, new Chance('anna'));
+  const anna = new SimUser('anna', world, new SimRandom('anna'));
   await uploads(world, anna, 3);
   await world.pass(20_000);
   const first = world.nodes.find(({ parts }) => parts.homes.status(anna.account as string).at === 'here');
   first?.kill();
   await uploads(world, anna, 6);
   await world.pass(60_000);
-  await world.until(nothingIsLost(world, anna));
+  await world.until(checkNoDataLost(world, anna));
   await world.until(first?.start() ?? Promise.reject(new Error('the user had no home node')));
   await world.pass(60_000);
-  await world.until(nothingIsLost(world, anna));
-  await world.until(viewsAreEqual(world, anna));
+  await world.until(checkNoDataLost(world, anna));
+  await world.until(checkAccountViewsEqual(world, anna));
 });
 
 it('the same seed reproduces a simulation, and another seed gives a different one', async () => {

@@ -1,17 +1,18 @@
 /** Tests a node whose clock is briefly off by a year and is then corrected. */
 import { expect, it } from 'vitest';
-import { historyOf, playScript, type Scene } from '../../sim/mutations/scene.js';
-import { apiOf } from '../../support/scene-api.js';
+import { getFirstHistoryId, runSimScenario, type SimScenarioDriver } from '../../sim/mutations/scenario.js';
+import { createTimedSimApiClient } from '../../support/scene-api.js';
 
 const YEAR_MS = 365 * 86_400_000;
-const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 3, hasWeb: true, play: script });
+const play = (script: (scene: SimScenarioDriver) => Promise<void>) =>
+  runSimScenario({ nodes: 3, hasWeb: true, play: script });
 const msOf = (time: unknown) => Date.parse(`${time}Z`);
 
-async function setUp(scene: Scene) {
+async function setUp(scene: SimScenarioDriver) {
   const { world } = scene;
   const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
   const anna = await scene.user('anna', home);
-  const api = await apiOf(scene, anna);
+  const api = await createTimedSimApiClient(scene, anna);
   const began = other.parts.clock.now();
   const expectRecent = (time: unknown) => {
     expect(msOf(time)).toBeGreaterThan(began - 60_000);
@@ -41,7 +42,9 @@ it.each(['runs', 'is stopped'])('no timestamp stays in the future if the clock i
     const polled = await poll(created.update_time);
     expectRecent(polled.update_time);
     expect(await poll(polled.update_time)).toBeNull();
-    expectRecent((await api(home, 'PUT', `/api/histories/${historyOf(anna)}`, { annotation: 'a' })).body.update_time);
+    expectRecent(
+      (await api(home, 'PUT', `/api/histories/${getFirstHistoryId(anna)}`, { annotation: 'a' })).body.update_time,
+    );
     await scene.restart(home);
     await world.pass(10_000);
     expect((await api(home, 'GET', path)).body.update_time).toBe(shown.update_time);
@@ -58,7 +61,7 @@ it('a slow clock does not move changes into the past', () =>
   play(async (scene) => {
     const { world, home, anna, api, expectRecent } = await setUp(scene);
     const untouched = (await api(home, 'POST', '/api/histories', {})).body;
-    const path = `/api/histories/${historyOf(anna)}`;
+    const path = `/api/histories/${getFirstHistoryId(anna)}`;
     home.calendar.offsetMs = -YEAR_MS;
     await api(home, 'PUT', path, { annotation: 'a' });
     await api(home, 'GET', '/api/histories');

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { playScript } from '../../sim/mutations/scene.js';
+import { runSimScenario } from '../../sim/mutations/scenario.js';
 
 const DAY_MS = 86_400_000;
 
 it('members that stay registered for a year have their credentials renewed and keep working', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play(scene) {
       const { world } = scene;
@@ -22,7 +22,7 @@ it('members that stay registered for a year have their credentials renewed and k
   }));
 
 it('a coordinator whose date is briefly wrong issues no future-dated credential', () =>
-  playScript({
+  runSimScenario({
     nodes: 2,
     async play({ world }) {
       const getInfo = () => world.nodes.map((node) => node.parts.neighbours.now.facts());

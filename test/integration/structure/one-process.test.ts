@@ -15,14 +15,14 @@ import { createDefaultLibp2pHost } from '../../../protocol/runtime/p2p/create-ho
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { startCoordinator, temporaryFolder } from '../../fixtures/coordinator/support.js';
-import { MemoryStore, Rows } from '../../support/memory-store.js';
+import { MemoryStore, MemoryStoreRows } from '../../support/memory-store.js';
 import { eventually } from '../../support/stand-alone.js';
 
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/0'];
 
 /** Returns injectable dependencies that record in `used` which of them the program created. */
 function createRecordingDeps(used: Set<string>) {
-  const rows = new Rows();
+  const rows = new MemoryStoreRows();
   return {
     stores: { refuseDamaged: () => {}, open: async () => new MemoryStore(rows) },
     createHost: (...given: Parameters<typeof createDefaultLibp2pHost>) => {

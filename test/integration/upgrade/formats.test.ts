@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
 import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
-import { DataFolder, FOLDER_FORMAT } from '../../../protocol/runtime/data-folder.js';
+import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { type Migration, selectPendingMigrations } from '../../../protocol/runtime/store/migrations/migration.js';
 import { listRollbackCopies } from '../../../protocol/runtime/store/migrations/rollback-copy.js';
@@ -24,9 +24,9 @@ import {
 } from '../../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueTemporaryHomeLease } from '../../../protocol/trust/temporary-home-lease.js';
-import { folderHash } from '../../support/folder-hash.js';
+import { hashFilesInFolder } from '../../support/folder-hash.js';
 import { scratchFolder } from '../../support/processes.js';
-import { rowsOf, unpackFolder } from '../../support/upgrade/stored-folder.js';
+import { readAllStoreRows, unpackFolderFixture } from '../../support/upgrade/stored-folder.js';
 
 const scratch = scratchFolder('galaxy-formats-');
 const OLD = join(scratch.path, 'old');
@@ -63,7 +63,7 @@ async function write(path: string, ...ops: StoreOp[]): Promise<void> {
 
 /** Returns the store's rows, without the data that only records when, how often or in which order they were written. */
 async function contentsOf(path: string, only = /^/): Promise<Record<string, string>> {
-  const rows = Object.entries(await rowsOf(path))
+  const rows = Object.entries(await readAllStoreRows(path))
     .filter(([key]) => only.test(key) && !/^(store\.batch|ledger\.own|log\.outline|log\.changed)\0/.test(key))
     .map(([key, value]) => [key, Buffer.from(value, 'base64').toString('latin1')] as const);
   return Object.fromEntries(rows.map(([key, text]) => [key, text.replace(/"applied":\d+/, '')]));
@@ -77,7 +77,7 @@ async function collectCrashStates(from: string, work: (deps: UpgradeDeps) => Pro
   const path = copyOf(from);
   const states = new Map<string, string>();
   const snapshot = () => {
-    const state = JSON.stringify(folderHash(path));
+    const state = JSON.stringify(hashFilesInFolder(path));
     if (!states.has(state)) states.set(state, copyOf(path));
   };
   for (const name of ['renameSync', 'linkSync', 'rmSync'] as const) {
@@ -109,7 +109,7 @@ let after: Record<string, string>;
 const CONFIRMED = { storeId: 'a'.repeat(32), at: 7 };
 
 beforeAll(async () => {
-  const { rows } = await unpackFolder(OLD);
+  const { rows } = await unpackFolderFixture(OLD);
   // Add ledger rows like those of a member node.
   const blob = Object.keys(rows)
     .find((key) => key.startsWith('blob\0'))
@@ -136,7 +136,7 @@ const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
 describe('the list of migrations', () => {
   it('of each program leads from format 1 to that of the program without a gap', () => {
     for (const list of [NODE_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
-      expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(FOLDER_FORMAT);
+      expect(selectPendingMigrations(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(DATA_FOLDER_FORMAT_VERSION);
     }
   });
 
@@ -166,9 +166,9 @@ describe('an upgrade', () => {
       expect(Object.keys(after).some((key) => key.startsWith(`${ns}\0`))).toBe(true);
     }
     expect(await contentsOf(join(path, 'upgrade/format-1'))).toEqual(before);
-    const untouched = folderHash(path);
+    const untouched = hashFilesInFolder(path);
     expect(await upgradeFolder(deps)).toEqual({ from: 2, to: 2 });
-    expect(folderHash(path)).toEqual(untouched);
+    expect(hashFilesInFolder(path)).toEqual(untouched);
   });
 
   it('killed at any point leaves the old store or a folder that the old version rejects, and can be completed', async () => {
@@ -238,9 +238,9 @@ describe('an upgrade', () => {
   ])('rejects a store whose FORMAT file contains %j, and changes nothing', async (format, message) => {
     const path = copyOf(NEW);
     writeFileSync(join(path, 'store/FORMAT'), format);
-    const untouched = folderHash(path);
+    const untouched = hashFilesInFolder(path);
     await expect(upgradeFolder(depsOf(path))).rejects.toThrow(message);
-    expect(folderHash(path)).toEqual(untouched);
+    expect(hashFilesInFolder(path)).toEqual(untouched);
   });
 });
 

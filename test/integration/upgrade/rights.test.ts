@@ -5,7 +5,7 @@ import { Quotas } from '../../../node/accounts/quotas.js';
 import { Roles } from '../../../node/accounts/roles.js';
 import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
-import { writeNetworkRecord } from '../../../node/network/network-record.js';
+import { writeJoinedNetworkRecord } from '../../../node/network/network-record.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
@@ -22,7 +22,7 @@ import { NodeKey } from '../../../protocol/trust/identity.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
-import { hex } from '../../fixtures/protocol/log/fixture.js';
+import { toHexEntityId } from '../../fixtures/protocol/log/fixture.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const scratch = scratchFolder('galaxy-rights-');
@@ -31,7 +31,7 @@ afterAll(() => scratch.remove());
 const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
 const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
 const UPPSALA = institutionLogId('Uppsala');
-const [ADA, BEN] = [hex(1), hex(2)];
+const [ADA, BEN] = [toHexEntityId(1), toHexEntityId(2)];
 const trust = createSegmentAuthenticator({ signer: outsider, coordinator: () => coordinator.peerId });
 
 /** Returns a credential that was issued in 1970 and has therefore expired. */
@@ -39,7 +39,8 @@ const credentialOf = (peerId: string, name: string, signer = coordinator) =>
   issueCredential(signer, { network: 'lab', peerId, name, nodeNumber: 1, location: null }, 0).token;
 const leaseOf = (node: NodeKey, credential?: string) =>
   issueLease(node, { account: UPPSALA, epoch: 0, node: node.peerId, credential }, 0);
-const check = (lease: string, epoch = 0) => trust.checkLease(lease, { account: UPPSALA, epoch, writer: hex(9) });
+const check = (lease: string, epoch = 0) =>
+  trust.checkLease(lease, { account: UPPSALA, epoch, writer: toHexEntityId(9) });
 const role = (name: string, users: string[]) => ({ name, description: '', type: 'admin', users });
 
 async function newNode(name: string) {
@@ -61,7 +62,7 @@ async function newNode(name: string) {
 }
 
 const joinUppsala = ({ store, key }: NodeCore) =>
-  writeNetworkRecord(store, {
+  writeJoinedNetworkRecord(store, {
     network: 'lab',
     coordinator: coordinator.peerId,
     addresses: [],
@@ -93,7 +94,7 @@ it.each(['standalone', 'just joined', 'member'])(
   async (state) => {
     const node = await newNode(state);
     // Use more role members than fit in one log entry.
-    const users = Array.from({ length: 5000 }, (_, index) => hex(5000 - index));
+    const users = Array.from({ length: 5000 }, (_, index) => toHexEntityId(5000 - index));
     const { kept, purged } = await node.run(async (core) => {
       const { roles, quotas } = core.accounts;
       await quotas.create({
@@ -111,7 +112,7 @@ it.each(['standalone', 'just joined', 'member'])(
     if (state === 'member') await node.run(async () => {});
 
     await node.afterUndo(async (store) => {
-      const deps = { store, ids: { next: () => hex(77) } };
+      const deps = { store, ids: { next: () => toHexEntityId(77) } };
       const roles = new Roles(deps);
       const quotas = new Quotas({ ...deps, roles });
       await Promise.all([roles.start(), quotas.start()]);

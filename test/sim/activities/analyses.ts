@@ -1,19 +1,30 @@
-/** Users run chains of jobs and workflows with the tools and genomes of the node that serves them, and read the results. */
-import type { Chance } from '../chance.js';
-import { Broken, homeOf } from '../checks.js';
-import { Gone } from '../machine.js';
+/**
+ * Users run chains of jobs and workflows with the tools and genomes of the node that serves them, and read the results.
+ */
+
+import { InvariantViolation, requireSingleHomeNode } from '../checks.js';
+import { SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
+import type { SimRandom } from '../random.js';
 import { submitTool } from '../requests.js';
-import type { Researcher } from '../researcher.js';
-import { bodyOf } from '../web.js';
-import type { World } from '../world.js';
-import type { Activity } from './activity.js';
-import { blobOfResult, canRun, checkResult, epochAt, RESULT_PROMISES, type Result, type Step } from './results.js';
+import type { SimResearcher } from '../researcher.js';
+import { requireSuccessBody } from '../web.js';
+import type { SimCluster } from '../world.js';
+import type { SimUserActivity } from './activity.js';
+import {
+  type AcceptedToolStep,
+  canNodeRunStep,
+  checkJobResult,
+  type ExpectedJobResult,
+  getHomeLeaseEpoch,
+  getResultBlobId,
+  JOB_RESULT_INVARIANTS,
+} from './results.js';
 
 interface Invocation {
   id: string;
   history: string;
-  steps: Step[];
+  steps: AcceptedToolStep[];
   isPaused: boolean;
 }
 
@@ -26,7 +37,7 @@ interface ShownInvocation {
 
 interface Work {
   /** Expected results, by output dataset id. */
-  results: Map<string, Result>;
+  results: Map<string, ExpectedJobResult>;
   invocations: Invocation[];
 }
 
@@ -35,15 +46,15 @@ const PAUSE = 1;
 /** Number of jobs in a batch. It exceeds a node's slots, so that some jobs are offloaded. */
 const BATCH_JOBS = 8;
 
-export class Analyses implements Activity {
-  private readonly work = new Map<Researcher, Work>();
+export class AnalysisActivity implements SimUserActivity {
+  private readonly work = new Map<SimResearcher, Work>();
 
   constructor(
-    private readonly world: World,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly chance: SimRandom,
   ) {}
 
-  async act(user: Researcher): Promise<void> {
+  async act(user: SimResearcher): Promise<void> {
     const draw = this.chance.float();
     const paused = this.workOf(user).invocations.find(({ isPaused }) => isPaused);
     if (draw < 0.06) await this.runJobs(user, BATCH_JOBS, 'parallel');
@@ -53,27 +64,27 @@ export class Analyses implements Activity {
   }
 
   /** Lets all paused workflows of the user continue. */
-  async resumeAll(user: Researcher): Promise<void> {
+  async resumeAll(user: SimResearcher): Promise<void> {
     for (const invocation of this.workOf(user).invocations)
       if (invocation.isPaused) await this.resume(user, invocation);
   }
 
-  async check(user: Researcher): Promise<void> {
+  async check(user: SimResearcher): Promise<void> {
     const { world } = this;
     const { results, invocations } = this.workOf(user);
     for (const invocation of invocations) await world.watch.checking(this.checkInvocation(user, invocation));
-    for (const [dataset, result] of results) await world.watch.checking(checkResult(world, user, dataset, result));
+    for (const [dataset, result] of results) await world.watch.checking(checkJobResult(world, user, dataset, result));
     await this.readResults(user);
   }
 
   /** Records the blob of each successful output that the user can see, at the home node or at the node `at`. */
-  readResults(user: Researcher, at?: NodeMachine): Promise<void> {
+  readResults(user: SimResearcher, at?: NodeMachine): Promise<void> {
     return user.ask(
       'reads the results',
       async ({ log }, account, node) => {
         const view = await log.view(account);
         for (const [dataset, { step, seen }] of this.workOf(user).results) {
-          const blob = blobOfResult(view, dataset);
+          const blob = getResultBlobId(view, dataset);
           if (blob === undefined || seen.has(blob) || !node.hasBlob(blob)) continue;
           seen.add(blob);
           user.ownBlobs.add(blob);
@@ -85,11 +96,11 @@ export class Analyses implements Activity {
   }
 
   /** Submits a chain of jobs, each reading the still unfinished output of the previous one. */
-  runChain(user: Researcher): Promise<void> {
+  runChain(user: SimResearcher): Promise<void> {
     return this.runJobs(user, this.chance.int(1, 4), 'chained');
   }
 
-  private async runJobs(user: Researcher, count: number, order: 'chained' | 'parallel'): Promise<void> {
+  private async runJobs(user: SimResearcher, count: number, order: 'chained' | 'parallel'): Promise<void> {
     const start = user.pickInput();
     if (start === undefined) return;
     const { history } = start;
@@ -99,7 +110,7 @@ export class Analyses implements Activity {
         const step = this.drawStep(node);
         return {
           step,
-          epoch: epochAt(node, account),
+          epoch: getHomeLeaseEpoch(node, account),
           ...(await submitTool(node, account, { ...step, history, input })),
         };
       });
@@ -109,60 +120,65 @@ export class Analyses implements Activity {
     }
   }
 
-  private async invoke(user: Researcher): Promise<void> {
+  private async invoke(user: SimResearcher): Promise<void> {
     const start = user.pickInput();
     if (start === undefined) return;
     const { history, dataset } = start;
     const invocation = await user.ask('invokes a workflow', async (_parts, _account, node) => {
       const steps = [this.drawStep(node), this.drawStep(node)];
       // A workflow may name a version that no node has. It is then accepted with the node's newest.
-      const isNewest = ({ tool, version }: Step) =>
+      const isNewest = ({ tool, version }: AcceptedToolStep) =>
         node.setup.tools?.findLast(({ id }) => id === tool)?.version === version;
       const named = steps.map((step) => (isNewest(step) && this.chance.is(0.3) ? { ...step, version: '0.9' } : step));
-      const workflow = bodyOf(await user.callAt(node, 'POST', '/api/workflows', { workflow: buildWorkflow(named) }));
+      const workflow = requireSuccessBody(
+        await user.callAt(node, 'POST', '/api/workflows', { workflow: buildWorkflow(named) }),
+      );
       const request = { history_id: history, inputs: { 0: { src: 'hda', id: dataset } }, inputs_by: 'step_index' };
-      const { id } = bodyOf(await user.callAt(node, 'POST', `/api/workflows/${workflow.id}/invocations`, request));
+      const { id } = requireSuccessBody(
+        await user.callAt(node, 'POST', `/api/workflows/${workflow.id}/invocations`, request),
+      );
       return { id, history, steps, isPaused: true };
     });
     this.world.trace.step(`invocation ${invocation.id} has the steps ${JSON.stringify(invocation.steps)}`);
     this.workOf(user).invocations.push(invocation);
   }
 
-  private async resume(user: Researcher, invocation: Invocation): Promise<void> {
+  private async resume(user: SimResearcher, invocation: Invocation): Promise<void> {
     const path = `/api/invocations/${invocation.id}`;
-    const { state, steps } = bodyOf<ShownInvocation>(await user.call('GET', path));
+    const { state, steps } = requireSuccessBody<ShownInvocation>(await user.call('GET', path));
     const pause = steps.find(({ order_index }) => order_index === PAUSE);
     if (pause === undefined || state === 'failed') return;
-    if (!pause.action) bodyOf(await user.call('PUT', `${path}/steps/${pause.id}`, { action: true }));
+    if (!pause.action) requireSuccessBody(await user.call('PUT', `${path}/steps/${pause.id}`, { action: true }));
     invocation.isPaused = false;
   }
 
   /** Checks a workflow invocation, and adds its outputs to the results that are checked for the user. */
-  private async checkInvocation(user: Researcher, { id, history, steps, isPaused }: Invocation): Promise<void> {
-    const home = await homeOf(this.world, user);
+  private async checkInvocation(user: SimResearcher, { id, history, steps, isPaused }: Invocation): Promise<void> {
+    const home = await requireSingleHomeNode(this.world, user);
     const broken = (promise: string, what: string) =>
-      new Broken(promise, `invocation ${id} of ${user.name} ${what}`, [home.name]);
+      new InvariantViolation(promise, `invocation ${id} of ${user.name} ${what}`, [home.name]);
     const response = await user.callAt(home, 'GET', `/api/invocations/${id}`);
-    if (response.status !== 200) throw broken(RESULT_PROMISES.kept, `gets status ${response.status}`);
-    const { state, messages, outputs } = bodyOf<ShownInvocation>(response);
-    if (state === 'failed') throw broken(RESULT_PROMISES.lack, `has failed: ${JSON.stringify(messages)}`);
+    if (response.status !== 200) throw broken(JOB_RESULT_INVARIANTS.kept, `gets status ${response.status}`);
+    const { state, messages, outputs } = requireSuccessBody<ShownInvocation>(response);
+    if (state === 'failed') throw broken(JOB_RESULT_INVARIANTS.lack, `has failed: ${JSON.stringify(messages)}`);
     const { results } = this.workOf(user);
     for (const [index, step] of steps.entries()) {
       const output = outputs[`result ${index}`]?.id;
       if (output === undefined) {
-        if (!isPaused && steps.every((one) => canRun(home, one))) throw broken(RESULT_PROMISES.runs, `is ${state}`);
+        if (!isPaused && steps.every((one) => canNodeRunStep(home, one)))
+          throw broken(JOB_RESULT_INVARIANTS.runs, `is ${state}`);
       } else if (!results.has(output)) results.set(output, { history, step, seen: new Set() });
     }
   }
 
-  private drawStep({ name, setup: { tools = [], genomes = {} } }: NodeMachine): Step {
+  private drawStep({ name, setup: { tools = [], genomes = {} } }: NodeMachine): AcceptedToolStep {
     const [ref, genome] = this.chance.pick(Object.entries(genomes)) ?? [];
     const tool = this.chance.pick(tools.filter(({ readsGenome }) => !readsGenome || ref !== undefined));
-    if (tool === undefined) throw new Gone(`${name} has no tool to run`);
+    if (tool === undefined) throw new SimUnavailableError(`${name} has no tool to run`);
     return { tool: tool.id, version: tool.version ?? '1.0', ...(tool.readsGenome && { ref, genome }) };
   }
 
-  private workOf(user: Researcher): Work {
+  private workOf(user: SimResearcher): Work {
     const work = this.work.get(user) ?? { results: new Map(), invocations: [] };
     this.work.set(user, work);
     return work;
@@ -170,7 +186,7 @@ export class Analyses implements Activity {
 }
 
 /** Builds a linear workflow: an input, a pause, and then the given steps. */
-function buildWorkflow(steps: readonly Step[]): object {
+function buildWorkflow(steps: readonly AcceptedToolStep[]): object {
   const all = [
     { type: 'data_input', label: 'reads', tool_state: '{}', input_connections: {} },
     { type: 'pause', tool_state: '{}', input_connections: { input: { id: 0, output_name: 'output' } } },

@@ -1,22 +1,22 @@
 /** Searches the disks for logs and files that the placement rules forbid there. */
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import type { Chance } from '../chance.js';
-import { Broken } from '../checks.js';
-import type { Institutions } from '../institutions.js';
-import type { Machine } from '../machine.js';
+import { InvariantViolation } from '../checks.js';
+import type { RandomInstitutions } from '../institutions.js';
+import type { SimMachine } from '../machine.js';
 import { NodeMachine } from '../node-machine.js';
-import type { Researcher } from '../researcher.js';
-import type { World } from '../world.js';
+import type { SimRandom } from '../random.js';
+import type { SimResearcher } from '../researcher.js';
+import type { SimCluster } from '../world.js';
 
-export class Placement {
+export class PlacementRuleChecker {
   constructor(
-    private readonly world: World,
-    private readonly users: readonly Researcher[],
-    private readonly institutions: Institutions,
+    private readonly world: SimCluster,
+    private readonly users: readonly SimResearcher[],
+    private readonly institutions: RandomInstitutions,
   ) {}
 
   /** Makes some accounts local-only. Their institutions have three nodes, or their data could never be safe. */
-  async restrictSome(chance: Chance): Promise<void> {
+  async restrictSome(chance: SimRandom): Promise<void> {
     if (!this.institutions.hasRules) return;
     // Skip administrators: a local-only administrator's library would be inaccessible to ordinary users.
     for (const user of this.users.filter(({ isAdmin }) => !isAdmin)) {
@@ -30,7 +30,7 @@ export class Placement {
   }
 
   /** Whether placement rules allow the user's data on the machine. Undefined if the user's institution is unknown. */
-  allows({ institution, isLocalOnly }: Researcher, machine: Machine): boolean | undefined {
+  allows({ institution, isLocalOnly }: SimResearcher, machine: SimMachine): boolean | undefined {
     if (!(machine instanceof NodeMachine)) return !isLocalOnly;
     if (institution === undefined) return undefined;
     return isLocalOnly
@@ -47,7 +47,9 @@ export class Placement {
         if (found === undefined) continue;
         const owner = `${user.name} of ${user.institution}${user.isLocalOnly ? ', who is local-only' : ''}`;
         watch.report(
-          new Broken('no data is at a forbidden place', `${machine.name} has ${found} of ${owner}`, [machine.name]),
+          new InvariantViolation('no data is at a forbidden place', `${machine.name} has ${found} of ${owner}`, [
+            machine.name,
+          ]),
         );
       }
     }

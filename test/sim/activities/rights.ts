@@ -2,22 +2,23 @@
  * Checks that permissions depend on a user's institution and group, never on the home node. Each institution has an
  * administrator, a default quota, and a group with a role, a larger quota and a library, all under the same names.
  */
-import type { Chance } from '../chance.js';
-import { Broken, homeOf } from '../checks.js';
-import type { NodeMachine } from '../node-machine.js';
-import type { Researcher } from '../researcher.js';
-import { PASSWORD } from '../user.js';
-import { bodyOf, type Response } from '../web.js';
-import type { World } from '../world.js';
-import type { Activity } from './activity.js';
 
-export const MASTER_KEY = 'the-master-key-of-a-simulated-node';
+import { InvariantViolation, requireSingleHomeNode } from '../checks.js';
+import type { NodeMachine } from '../node-machine.js';
+import type { SimRandom } from '../random.js';
+import type { SimResearcher } from '../researcher.js';
+import { SIM_USER_PASSWORD } from '../user.js';
+import { requireSuccessBody, type SimApiResponse } from '../web.js';
+import type { SimCluster } from '../world.js';
+import type { SimUserActivity } from './activity.js';
+
+export const SIM_MASTER_API_KEY = 'the-master-key-of-a-simulated-node';
 const RIGHTS = 'a move changes no rights';
 const QUOTA = 'a move changes no quota';
 const ADMIN = 'admin rights apply only at the granting node';
 
 interface Lab {
-  admin: Researcher;
+  admin: SimResearcher;
   /** The node that granted the administrator's rights. */
   node: NodeMachine;
   group: string;
@@ -37,29 +38,29 @@ interface Membership {
   isChanging: boolean;
 }
 
-export class Rights implements Activity {
+export class PermissionsActivity implements SimUserActivity {
   private readonly labs: Lab[] = [];
-  private readonly memberships = new Map<Researcher, Membership>();
+  private readonly memberships = new Map<SimResearcher, Membership>();
 
   constructor(
-    private readonly world: World,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly chance: SimRandom,
   ) {}
 
   /** Sets up the institution of these users. The first one becomes its administrator. */
-  async found([admin, ...others]: readonly Researcher[]): Promise<void> {
+  async found([admin, ...others]: readonly SimResearcher[]): Promise<void> {
     if (admin === undefined) return;
     const { chance, world } = this;
-    const node = await homeOf(world, admin);
+    const node = await requireSingleHomeNode(world, admin);
     await node.command('user-create', {
       email: admin.email,
       username: null,
-      password: PASSWORD,
+      password: SIM_USER_PASSWORD,
       admin: true,
     });
     admin.isAdmin = true;
     const post = async <T = { id: string }>(path: string, body: object) =>
-      bodyOf<T>(await admin.callAt(node, 'POST', path, body));
+      requireSuccessBody<T>(await admin.callAt(node, 'POST', path, body));
     const members = [admin, ...others.filter(() => chance.is(0.7))];
     const [{ id: group }] = await post<[{ id: string }]>('/api/groups', {
       name: 'lab',
@@ -83,7 +84,7 @@ export class Rights implements Activity {
       this.memberships.set(user, { lab, isInGroup: members.includes(user), isChanging: false });
   }
 
-  async act(user: Researcher): Promise<void> {
+  async act(user: SimResearcher): Promise<void> {
     const membership = this.memberships.get(user);
     if (membership === undefined || membership.isChanging) return;
     const draw = this.chance.float();
@@ -92,7 +93,7 @@ export class Rights implements Activity {
     else await this.useRights(user, membership, [503]);
   }
 
-  async check(user: Researcher): Promise<void> {
+  async check(user: SimResearcher): Promise<void> {
     const membership = this.memberships.get(user);
     if (membership === undefined) return;
     const { lab } = membership;
@@ -104,45 +105,50 @@ export class Rights implements Activity {
       this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/datasets/${id}`), [200]);
   }
 
-  private async changeGroup(user: Researcher, membership: Membership): Promise<void> {
+  private async changeGroup(user: SimResearcher, membership: Membership): Promise<void> {
     const { lab, isInGroup } = membership;
     const node = this.chance.pick(this.world.nodes.filter(({ institution }) => institution === user.institution));
     if (!node?.isServing) return;
     membership.isChanging = true;
     membership.isInGroup = undefined;
-    bodyOf(
+    requireSuccessBody(
       await user.callAt(
         node,
         isInGroup ? 'DELETE' : 'PUT',
         `/api/groups/${lab.group}/users/${user.account}`,
         undefined,
-        MASTER_KEY,
+        SIM_MASTER_API_KEY,
       ),
     );
     membership.isInGroup = !isInGroup;
   }
 
-  private async addToLibrary(user: Researcher, lab: Lab): Promise<void> {
+  private async addToLibrary(user: SimResearcher, lab: Lab): Promise<void> {
     const input = user.pickInput();
     if (input === undefined) return;
     lab.added.push(
-      bodyOf(await user.call('POST', `/api/folders/${lab.folder}/contents`, { from_hda_id: input.dataset })).id,
+      requireSuccessBody(await user.call('POST', `/api/folders/${lab.folder}/contents`, { from_hda_id: input.dataset }))
+        .id,
     );
   }
 
   /**
    * Checks the user's quota, library access and admin rights. `excused` lists the HTTP statuses that a fault may cause.
    */
-  private async useRights(user: Researcher, { lab, isInGroup }: Membership, excused: readonly number[]): Promise<void> {
+  private async useRights(
+    user: SimResearcher,
+    { lab, isInGroup }: Membership,
+    excused: readonly number[],
+  ): Promise<void> {
     const denied = [403, 404, ...excused];
     const granted = [200, ...excused];
     const current = await user.call('GET', '/api/users/current');
-    const quota = bodyOf<{ quota_bytes: number | null }>(current).quota_bytes;
+    const quota = requireSuccessBody<{ quota_bytes: number | null }>(current).quota_bytes;
     const expected = isInGroup ? lab.groupBytes : lab.defaultBytes;
     if (quota !== expected) {
       const { name } = current.node;
       this.world.watch.report(
-        new Broken(QUOTA, `${user.name} has ${quota} bytes at ${name} instead of ${expected}`, [name]),
+        new InvariantViolation(QUOTA, `${user.name} has ${quota} bytes at ${name} instead of ${expected}`, [name]),
       );
     }
     const own = await user.call('GET', `/api/libraries/${lab.library}`);
@@ -162,12 +168,12 @@ export class Rights implements Activity {
 
   private expect(
     promise: string,
-    user: Researcher,
-    { request, status, body, node }: Response,
+    user: SimResearcher,
+    { request, status, body, node }: SimApiResponse,
     statuses: readonly number[],
   ): void {
     if (statuses.includes(status)) return;
     const what = `${user.name} of ${user.institution} gets ${status} for ${request} at ${node.name}: ${JSON.stringify(body).slice(0, 300)}`;
-    this.world.watch.report(new Broken(promise, what, [node.name]));
+    this.world.watch.report(new InvariantViolation(promise, what, [node.name]));
   }
 }

@@ -3,46 +3,46 @@
  * node must apply it or return 503. Before that, the change may exist only on an unreachable node.
  */
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import type { Chance } from '../chance.js';
-import { Broken } from '../checks.js';
-import { Gone } from '../machine.js';
+import { InvariantViolation } from '../checks.js';
+import { SimUnavailableError } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
-import type { Researcher } from '../researcher.js';
-import { bodyOf } from '../web.js';
-import type { World } from '../world.js';
-import type { Activity } from './activity.js';
-import type { Placement } from './placement.js';
+import type { SimRandom } from '../random.js';
+import type { SimResearcher } from '../researcher.js';
+import { requireSuccessBody } from '../web.js';
+import type { SimCluster } from '../world.js';
+import type { SimUserActivity } from './activity.js';
+import type { PlacementRuleChecker } from './placement.js';
 
 const FRESH_MS = 10_000;
 const POLL_MS = 1000;
 const READS_MAX = 3;
 
 interface Share {
-  owner: Researcher;
-  reader: Researcher;
+  owner: SimResearcher;
+  reader: SimResearcher;
   history: string;
   /** The last sharing change. Undefined while its request has no response. */
   change?: { isShared: boolean; replicatedAt?: number };
 }
 
-export class Sharing implements Activity {
+export class SharingActivity implements SimUserActivity {
   private readonly shares: Share[] = [];
 
   constructor(
-    private readonly world: World,
-    private readonly users: readonly Researcher[],
-    private readonly placement: Pick<Placement, 'allows'>,
-    private readonly chance: Chance,
+    private readonly world: SimCluster,
+    private readonly users: readonly SimResearcher[],
+    private readonly placement: Pick<PlacementRuleChecker, 'allows'>,
+    private readonly chance: SimRandom,
   ) {}
 
-  async act(user: Researcher): Promise<void> {
+  async act(user: SimResearcher): Promise<void> {
     const { chance, shares } = this;
     for (const share of shares.filter(({ reader }) => reader === user).slice(-READS_MAX)) await this.read(share, false);
     if (chance.is(0.5)) await this.changeOne(user);
   }
 
   /** Shares or unshares one history. The returned function waits for propagation, then checks the reader's access. */
-  async changeOne(user: Researcher): Promise<(() => Promise<void>) | undefined> {
+  async changeOne(user: SimResearcher): Promise<(() => Promise<void>) | undefined> {
     const open = this.shares.find(
       ({ owner, change }) => owner === user && change?.isShared && change.replicatedAt !== undefined,
     );
@@ -55,15 +55,15 @@ export class Sharing implements Activity {
     };
   }
 
-  async check(user: Researcher): Promise<void> {
+  async check(user: SimResearcher): Promise<void> {
     for (const share of this.shares) if (share.reader === user) await this.read(share, true);
   }
 
-  private async prepare(owner: Researcher): Promise<Share | undefined> {
+  private async prepare(owner: SimResearcher): Promise<Share | undefined> {
     // Exclude administrators, who can also read unshared histories.
     const reader = this.chance.pick(this.users.filter((other) => other !== owner && other.isReady && !other.isAdmin));
     if (reader === undefined) return undefined;
-    const { id } = bodyOf(await owner.call('POST', '/api/histories', { name: `for ${reader.name}` }));
+    const { id } = requireSuccessBody(await owner.call('POST', '/api/histories', { name: `for ${reader.name}` }));
     await owner.upload(id);
     const share = { owner, reader, history: id };
     this.shares.push(share);
@@ -78,8 +78,8 @@ export class Sharing implements Activity {
       user_ids: isShared ? [reader.email] : [],
     });
     // Galaxy reports a reader that it cannot find with status 200.
-    const [error] = bodyOf<{ errors?: string[] }>(response).errors ?? [];
-    if (error !== undefined) throw new Gone(error);
+    const [error] = requireSuccessBody<{ errors?: string[] }>(response).errors ?? [];
+    if (error !== undefined) throw new SimUnavailableError(error);
     const row = (await owner.lastRowAt(response.node)) ?? '';
     const change: Share['change'] = { isShared };
     share.change = change;
@@ -92,7 +92,7 @@ export class Sharing implements Activity {
   }
 
   /** Whether the writer has no change at risk, and every node that serves the owner has the entry. */
-  private isReplicated({ account = '' }: Researcher, writer: NodeMachine, row: string): boolean {
+  private isReplicated({ account = '' }: SimResearcher, writer: NodeMachine, row: string): boolean {
     if (!writer.isServing || writer.parts.replication.status().logAtRisk > 0) return false;
     const homes = this.world.nodes.filter((node) => node.isServing && node.parts.homes.status(account).at === 'here');
     return homes.length > 0 && homes.every((node) => node.hasRow(LOG_NAMESPACE.entry, row));
@@ -111,6 +111,6 @@ export class Sharing implements Activity {
     if (change.isShared ? status === 200 || (isDenied && !mayRead) : isDenied) return;
     const what = `history ${history} of ${owner.name} is ${change.isShared ? '' : 'no longer '}shared with ${reader.name}`;
     const response = `${node.name} responds ${status} ${status === 200 ? '' : JSON.stringify(body)}`;
-    watch.report(new Broken('sharing is right at every node', `${what}, and ${response}`, [node.name]));
+    watch.report(new InvariantViolation('sharing is right at every node', `${what}, and ${response}`, [node.name]));
   }
 }

@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs';
 import { register } from 'node:module';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import type { Mend } from './mutations.js';
+import type { BugMutation } from './mutations.js';
 
 /** Returns the patched TypeScript source of each file, by path. Throws if a patch no longer matches. */
-export function sourcesWithout({ name, edits }: Mend): Map<string, string> {
+export function getMutatedSources({ name, edits }: BugMutation): Map<string, string> {
   const sources = new Map<string, string>();
   for (const [file, fixed, faulty] of edits) {
     const around = (sources.get(file) ?? readFileSync(join(packageRoot(), file), 'utf8')).split(fixed);
@@ -23,11 +23,11 @@ export function sourcesWithout({ name, edits }: Mend): Map<string, string> {
 }
 
 /** Registers a module hook that loads the mutated sources. Must be called before the product is imported. */
-export async function takeOut(mutation: Mend): Promise<void> {
+export async function installMutation(mutation: BugMutation): Promise<void> {
   const { default: ts } = await import('typescript');
   const compilerOptions = { target: ts.ScriptTarget.ES2023, module: ts.ModuleKind.ESNext };
   const modules = new Map<string, string>();
-  for (const [file, source] of sourcesWithout(mutation)) {
+  for (const [file, source] of getMutatedSources(mutation)) {
     const built = new URL(`../../../${file.replace(/\.ts$/, '.js')}`, import.meta.url);
     modules.set(built.href, ts.transpileModule(source, { compilerOptions }).outputText);
   }

@@ -2,39 +2,39 @@
  * Mutation tests: past bugs, each with the patches that reintroduce it and the check that must detect it. Patches are
  * applied at load time (apply-mutation.ts), so the product contains no switches for them.
  */
-import type { SCRIPTS } from './scripts.js';
+import type { MUTATION_SCENARIOS } from './scripts.js';
 
 /**
  * A text replacement that reintroduces a bug. `fixed` must occur exactly once in `file`, a path from the project root.
  */
-export type Edit = readonly [file: string, fixed: string, faulty: string];
+export type SourcePatch = readonly [file: string, fixed: string, faulty: string];
 
 /** A mutation detected in the simulator: the scenario `name` must violate the invariant `breaks`. */
 interface SimulatedMutation {
-  name: keyof typeof SCRIPTS;
+  name: keyof typeof MUTATION_SCENARIOS;
   breaks: string;
 }
 
 /** A mutation in a component that the simulator replaces with a test double, so a unit test must detect it. */
-export interface BelowDoubles {
+export interface UnitTestedMutation {
   name: string;
   test: { file: string; title: string };
 }
 
-export type Mend = (SimulatedMutation | BelowDoubles) & { edits: readonly Edit[] };
+export type BugMutation = (SimulatedMutation | UnitTestedMutation) & { edits: readonly SourcePatch[] };
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
 
-export const MENDS: readonly Mend[] = [
+export const BUG_MUTATIONS: readonly BugMutation[] = [
   {
     name: 'upload-two-crashes',
     breaks: LOST,
     edits: [
       ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
-      ['protocol/account/outcome-rank.ts', 'wasUnableToRun(outcome) ? UNABLE_RANK : ', ''],
+      ['protocol/account/outcome-rank.ts', 'wasJobUnableToRun(outcome) ? UNABLE_RANK : ', ''],
       ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
-      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
     ],
   },
   {
@@ -122,7 +122,7 @@ export const MENDS: readonly Mend[] = [
     breaks: 'a good result stays',
     edits: [
       ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
-      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: computeJobResultDigest(outcome)', 'result: undefined'],
     ],
   },
   {

@@ -1,20 +1,22 @@
 /** Minimal scenarios that reproduce past bugs. They contain no assertions; the invariant checks detect the bugs. */
 import { SMALL_BLOB_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { NodeMachine } from '../node-machine.js';
-import { historyOf, type Scene, type Script } from './scene.js';
+import { getFirstHistoryId, type SimScenario, type SimScenarioDriver } from './scenario.js';
 
 /** Builds a scenario with three nodes and the user Anna, whose home is the first. */
-function withAnna(play: (scene: Scene, fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<void>): Script {
+function withAnna(
+  play: (scene: SimScenarioDriver, fixture: Awaited<ReturnType<typeof createFixture>>) => Promise<void>,
+): SimScenario {
   return { nodes: 3, play: async (scene) => play(scene, await createFixture(scene)) };
 }
 
-async function createFixture(scene: Scene) {
+async function createFixture(scene: SimScenarioDriver) {
   const [home, second, third] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
   return { world: scene.world, anna: await scene.user('anna', home), home, second, third };
 }
 
 /** Starts the node up to three times, as a service manager would. Returns false if it keeps exiting. */
-async function supervise(scene: Scene, node: NodeMachine): Promise<boolean> {
+async function supervise(scene: SimScenarioDriver, node: NodeMachine): Promise<boolean> {
   node.onEnd = () => node.kill();
   for (let starts = 0; starts < 3; starts++) {
     await scene.restart(node);
@@ -24,7 +26,7 @@ async function supervise(scene: Scene, node: NodeMachine): Promise<boolean> {
   return false;
 }
 
-export const SCRIPTS = {
+export const MUTATION_SCENARIOS = {
   'upload-two-crashes': withAnna(async (scene, { world, anna, home, second }) => {
     home.runMs = 5000;
     await scene.upload(anna);
@@ -59,7 +61,7 @@ export const SCRIPTS = {
     reconnect();
     await scene.until('the merge begins', () => isMerging);
     const uploads = Array.from({ length: 40 }, (_, index) =>
-      world.time.sleep(index * 25).then(() => anna.upload(historyOf(anna))),
+      world.time.sleep(index * 25).then(() => anna.upload(getFirstHistoryId(anna))),
     );
     await world.until(Promise.all(uploads));
     second.runMs = 100;
@@ -104,7 +106,7 @@ export const SCRIPTS = {
     home.runMs = 100;
     const run = async () => {
       await world.pass(5000);
-      await world.until(anna.runTool(historyOf(anna)));
+      await world.until(anna.runTool(getFirstHistoryId(anna)));
       await world.pass(5000);
     };
     await scene.upload(anna);
@@ -112,7 +114,7 @@ export const SCRIPTS = {
     // The second job's output blob is already replicated, but its log entries are not.
     const reconnect = scene.cutOff(home);
     anna.staysAt = home;
-    await world.until(anna.runTool(historyOf(anna)));
+    await world.until(anna.runTool(getFirstHistoryId(anna)));
     world.time.after(2000, () => home.isRunning && reconnect());
     await scene.untilSafe(anna, home);
     scene.lose(home);
@@ -227,7 +229,7 @@ export const SCRIPTS = {
     await scene.upload(anna);
     await world.pass(2000);
     home.runMs = 30_000;
-    await world.until(anna.runTool(historyOf(anna)));
+    await world.until(anna.runTool(getFirstHistoryId(anna)));
     await world.pass(1000);
     await scene.drain(home, async () => {
       // A move decided before the drain takes effect late: after the accounts were handed over, while the drain waits
@@ -237,4 +239,4 @@ export const SCRIPTS = {
       await world.until(directory.find('bob').then((bob) => bob && homes.move(bob, home.key.peerId, 'it was nearest')));
     });
   }),
-} satisfies Record<string, Script>;
+} satisfies Record<string, SimScenario>;

@@ -4,11 +4,11 @@ import { COORDINATOR_STORE_NAMESPACES } from '../../../coordinator/namespaces.js
 import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import { Broken } from '../checks.js';
+import { InvariantViolation } from '../checks.js';
 import type { CoordinatorMachine } from '../coordinator-machine.js';
 import type { NodeMachine } from '../node-machine.js';
-import { PASSWORD } from '../user.js';
-import type { World } from '../world.js';
+import { SIM_USER_PASSWORD } from '../user.js';
+import type { SimCluster } from '../world.js';
 
 interface TrackedAccount {
   name: string;
@@ -19,14 +19,14 @@ interface TrackedAccount {
   isBusy?: boolean;
 }
 
-export class Acknowledgements {
+export class AcknowledgedDirectoryChanges {
   readonly accounts: TrackedAccount[] = [];
   private readonly revoked: Pick<NodeMachine, 'name' | 'key'>[] = [];
 
-  constructor(private readonly world: World) {}
+  constructor(private readonly world: SimCluster) {}
 
   async signUp(name: string, node: NodeMachine): Promise<TrackedAccount> {
-    const request = { email: `${name}@example.org`, username: name, password: PASSWORD };
+    const request = { email: `${name}@example.org`, username: name, password: SIM_USER_PASSWORD };
     const { account } = await node.ask(({ accounts }) => accounts.signUp(request));
     const tracked = { name, account, node, formerHashes: [], revokedKeys: [] };
     this.accounts.push(tracked);
@@ -38,7 +38,7 @@ export class Acknowledgements {
   async changePassword({ name, account, node, formerHashes }: TrackedAccount): Promise<void> {
     const former = await node.ask(async ({ accounts, log }) => {
       const hash = (await log.view(account)).get('account', account)?.passwordHash;
-      await accounts.changePassword(account, { password: PASSWORD });
+      await accounts.changePassword(account, { password: SIM_USER_PASSWORD });
       return hash;
     });
     if (former !== undefined) formerHashes.push(former);
@@ -61,12 +61,12 @@ export class Acknowledgements {
   async check(): Promise<void> {
     const { coordinator } = this.world;
     const { directory, registry } = coordinator.parts;
-    const lost = (what: string) => new Broken('nothing acknowledged is lost', what, [coordinator.name]);
+    const lost = (what: string) => new InvariantViolation('nothing acknowledged is lost', what, [coordinator.name]);
     for (const { name, account, formerHashes, revokedKeys } of this.accounts) {
       const known = await directory.byId(account);
       if (known === undefined) throw lost(`the account of ${name}`);
       if ((await directory.find(name))?.account !== account)
-        throw new Broken('a name has one owner', name, [coordinator.name]);
+        throw new InvariantViolation('a name has one owner', name, [coordinator.name]);
       if (formerHashes.includes(known.passwordHash)) throw lost(`the new password of ${name}`);
       for (const hash of revokedKeys) if (!(await directory.isKeyRevoked(hash))) throw lost(`a revocation of ${name}`);
     }
@@ -79,9 +79,10 @@ export class Acknowledgements {
 /**
  * Checks that the standby's disk matches the coordinator's, and that no member still stores changes for the standby.
  */
-export function checkStandbyCopy({ coordinator, nodes }: World, standby: CoordinatorMachine): void {
+export function checkStandbyCopy({ coordinator, nodes }: SimCluster, standby: CoordinatorMachine): void {
   const { accounts, emails, usernames, homes, keys, members, receipts } = COORDINATOR_STORE_NAMESPACES;
-  const broken = (what: string) => new Broken('the standby has everything', what, [coordinator.name, standby.name]);
+  const broken = (what: string) =>
+    new InvariantViolation('the standby has everything', what, [coordinator.name, standby.name]);
   for (const ns of [accounts, emails, usernames, homes, keys, members, receipts, LOG_NAMESPACE.entry]) {
     const [theirs, ours] = [coordinator.rowsOf(ns), standby.rowsOf(ns)];
     const key = Object.keys({ ...theirs, ...ours }).find((one) => theirs[one] !== ours[one]);

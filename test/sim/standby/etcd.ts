@@ -1,19 +1,19 @@
 /** Simulates etcd with one leased key. The machine `etcd` can be partitioned like any other. */
-import type { LeaderKey, LeaderRecord } from '../../../coordinator/standby/election.js';
+import type { LeaderElectionKey, LeaderElectionRecord } from '../../../coordinator/standby/election.js';
 import { standbyErrors } from '../../../protocol/calls/standby.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import type { Surroundings } from '../machine.js';
+import type { SimEnvironment } from '../machine.js';
 
 export class SimulatedEtcd {
   readonly name = 'etcd';
   isUp = true;
-  private record: (LeaderRecord & { expiresAt: number }) | undefined;
+  private record: (LeaderElectionRecord & { expiresAt: number }) | undefined;
   private revision = 0;
 
-  constructor(private readonly world: Pick<Surroundings, 'time' | 'network'>) {}
+  constructor(private readonly world: Pick<SimEnvironment, 'time' | 'network'>) {}
 
-  clientOf(machine: string, clock: Clock, leaseMs: number): LeaderKey {
+  clientOf(machine: string, clock: Clock, leaseMs: number): LeaderElectionKey {
     const { network, time } = this.world;
     const travel = async (from: string, to: string, signal: AbortSignal) => {
       const arrives = this.isUp && network.passes(from, to);

@@ -8,11 +8,11 @@ import type { StandbyPromotionResult } from '../../../coordinator/standby/roles.
 import type { StandbyStatus } from '../../../coordinator/standby/status.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
 import { verifyCoordinatorList } from '../../../protocol/trust/coordinator-list.js';
-import { Chance } from '../chance.js';
-import { Broken } from '../checks.js';
+import { InvariantViolation } from '../checks.js';
 import { CoordinatorMachine } from '../coordinator-machine.js';
 import type { NodeMachine } from '../node-machine.js';
-import type { World } from '../world.js';
+import { SimRandom } from '../random.js';
+import type { SimCluster } from '../world.js';
 import { SimulatedEtcd } from './etcd.js';
 
 type Counts = Record<'term' | 'epoch' | 'nodeNumber' | 'receipt', number>;
@@ -26,7 +26,7 @@ export class CoordinatorPair {
 
   /** With etcd, the pair must be constructed before the coordinator starts. */
   constructor(
-    private readonly world: World,
+    private readonly world: SimCluster,
     hasEtcd = false,
   ) {
     this.etcd = hasEtcd ? new SimulatedEtcd(world) : undefined;
@@ -55,7 +55,7 @@ export class CoordinatorPair {
     const { world } = this;
     const name = `standby-${++this.createdCount}`;
     const { seed, coordinatorOptions } = world.options;
-    const chance = new Chance(`${seed} ${name}`);
+    const chance = new SimRandom(`${seed} ${name}`);
     const machine = new CoordinatorMachine(
       name,
       `10.0.2.${this.createdCount}`,
@@ -93,7 +93,7 @@ export class CoordinatorPair {
       if (isCurrent && status?.hasAuthority && this.active.size === 1) return;
     }
     const names = world.coordinators.map(({ name }) => name);
-    throw new Broken('one coordinator is active and the other follows', JSON.stringify(status), names);
+    throw new InvariantViolation('one coordinator is active and the other follows', JSON.stringify(status), names);
   }
 
   private watchCoordinator(machine: CoordinatorMachine): void {
@@ -129,7 +129,7 @@ export class CoordinatorPair {
     this.issuers.set(number, first);
     if (first !== owner)
       this.world.watch.report(
-        new Broken('no number is issued twice', `${number} belongs to both ${first} and ${owner}`),
+        new InvariantViolation('no number is issued twice', `${number} belongs to both ${first} and ${owner}`),
       );
   }
 
@@ -142,7 +142,7 @@ export class CoordinatorPair {
         if (op.ns !== NODE_NAMESPACE.roster || !('value' in op)) continue;
         if (termIn(String(op.value)) >= termIn(node.rowsOf(op.ns)[op.key])) continue;
         this.world.watch.report(
-          new Broken('a member keeps the highest term', `${node.name} stored a lower term`, [node.name]),
+          new InvariantViolation('a member keeps the highest term', `${node.name} stored a lower term`, [node.name]),
         );
       }
     };

@@ -1,6 +1,7 @@
 /**
- * `npm run sim -- --standby`: two coordinators under partitions, crashes and mistaken promotions, while users work, compete for
- * names and change their credentials. Even seeds have etcd. A round may end with the permanent loss of the active machine.
+ * `npm run sim -- --standby`: two coordinators under partitions, crashes and mistaken promotions, while users work,
+ * compete for names and change their credentials. Even seeds have etcd. A round may end with the permanent loss of the
+ * active machine.
  */
 
 import { joinNetwork } from '../../../node/peers/join.js';
@@ -8,28 +9,28 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemoryStore } from '../../support/memory-store.js';
-import { Chance } from '../chance.js';
-import { Broken } from '../checks.js';
+import { InvariantViolation } from '../checks.js';
 import type { CoordinatorMachine } from '../coordinator-machine.js';
-import { Gone, type Machine, Process } from '../machine.js';
-import { Scene } from '../mutations/scene.js';
-import { Operator } from '../operator.js';
-import type { Report, SimulationOptions } from '../simulation.js';
-import type { User } from '../user.js';
-import { World } from '../world.js';
-import { Acknowledgements, checkStandbyCopy } from './acknowledgements.js';
+import { type SimMachine, SimProcess, SimUnavailableError } from '../machine.js';
+import { SimScenarioDriver } from '../mutations/scenario.js';
+import { SimOperator } from '../operator.js';
+import { SimRandom } from '../random.js';
+import type { SimulationOptions, SimulationReport } from '../simulation.js';
+import type { SimUser } from '../user.js';
+import { SimCluster } from '../world.js';
+import { AcknowledgedDirectoryChanges, checkStandbyCopy } from './acknowledgements.js';
 import { CoordinatorPair } from './pair.js';
 
 const ROUND_MS = 150_000;
 const FAULT_EVERY_MS = 15_000;
 
-export async function simulateTakeovers(options: SimulationOptions): Promise<Report> {
+export async function simulateTakeovers(options: SimulationOptions): Promise<SimulationReport> {
   const { seed, minutes } = options;
-  const chance = new Chance(`${seed} takeovers`);
+  const chance = new SimRandom(`${seed} takeovers`);
   const nodes = options.nodes ?? chance.int(3, 6);
-  const world = await World.create({ ...options, nodes, seed: String(seed) });
+  const world = await SimCluster.create({ ...options, nodes, seed: String(seed) });
   const { time, trace } = world;
-  const report = (): Report => ({
+  const report = (): SimulationReport => ({
     seed,
     nodes,
     digest: trace.digest(),
@@ -43,7 +44,7 @@ export async function simulateTakeovers(options: SimulationOptions): Promise<Rep
     while (time.now < minutes * 60_000) await run.round();
     return report();
   } catch (error) {
-    if (!(error instanceof Broken)) throw error;
+    if (!(error instanceof InvariantViolation)) throw error;
     const lastWords = Object.fromEntries(error.machines.map((name) => [name, trace.lastWords(name)]));
     return { ...report(), broken: { promise: error.promise, what: error.what, at: trace.steps, lastWords } };
   } finally {
@@ -52,20 +53,20 @@ export async function simulateTakeovers(options: SimulationOptions): Promise<Rep
 }
 
 class TakeoverRun {
-  private readonly scene: Scene;
-  private readonly operator: Operator;
-  private readonly acknowledged: Acknowledgements;
-  private readonly users: User[] = [];
+  private readonly scene: SimScenarioDriver;
+  private readonly operator: SimOperator;
+  private readonly acknowledged: AcknowledgedDirectoryChanges;
+  private readonly users: SimUser[] = [];
   private names = 0;
 
   constructor(
-    private readonly world: World,
+    private readonly world: SimCluster,
     private readonly pair: CoordinatorPair,
-    private readonly chance: Chance,
+    private readonly chance: SimRandom,
   ) {
-    this.scene = new Scene(world, undefined);
-    this.operator = new Operator(world, chance);
-    this.acknowledged = new Acknowledgements(world);
+    this.scene = new SimScenarioDriver(world, undefined);
+    this.operator = new SimOperator(world, chance);
+    this.acknowledged = new AcknowledgedDirectoryChanges(world);
   }
 
   async found(): Promise<void> {
@@ -100,7 +101,7 @@ class TakeoverRun {
     checkStandbyCopy(world, pair.standby);
     const { notice } = world.coordinator.running.status();
     if (notice?.includes('restored'))
-      throw new Broken('only a promotion begins a term', notice, [world.coordinator.name]);
+      throw new InvariantViolation('only a promotion begins a term', notice, [world.coordinator.name]);
     world.trace.step('all invariants were checked');
   }
 
@@ -121,7 +122,7 @@ class TakeoverRun {
     else if (kind < 0.65) this.attempt(pair.promote(this.pick(world.coordinators)));
     else if (kind < 0.75 && pair.etcd !== undefined) this.cut([pair.etcd], world.coordinators);
     else {
-      const machine = this.pick<Machine>(chance.is(0.7) ? world.coordinators : world.nodes);
+      const machine = this.pick<SimMachine>(chance.is(0.7) ? world.coordinators : world.nodes);
       if (!machine.isRunning) return;
       if (chance.is(0.5)) machine.kill();
       else machine.cutPower();
@@ -168,13 +169,15 @@ class TakeoverRun {
     this.attempt(change.finally(() => Object.assign(account, { isBusy: false })));
   }
 
-  /** Each coordinator is asked to admit a node and to revoke it again. The node never registers, so no majority changes. */
+  /**
+   * Each coordinator is asked to admit a node and to revoke it again. The node never registers, so no majority changes.
+   */
   private joinAndRevoke(): void {
     const { world, chance } = this;
     const join = async (machine: CoordinatorMachine) => {
       const { line } = await machine.command((coordinator) => coordinator.invite({ name: 'Visitors' }));
       const key = await NodeKey.fromSeed(chance.bytes(32));
-      const { clock, signal } = new Process(world.time, { offsetMs: 0 });
+      const { clock, signal } = new SimProcess(world.time, { offsetMs: 0 });
       const createHost = world.network.hosts('visitor', signal, () => true);
       const deps = { key, store: new MemoryStore(), clock, log: silentLogger, createHost };
       const { nodeNumber } = await joinNetwork(deps, line, { listen: [], announce: [], publicUrl: null }, () => {});
@@ -187,7 +190,7 @@ class TakeoverRun {
   private attempt(work: Promise<unknown>): void {
     this.operator.watch(
       work.catch((error: unknown) => {
-        if (!(error instanceof Gone) && !isDomainError(error)) throw error;
+        if (!(error instanceof SimUnavailableError) && !isDomainError(error)) throw error;
       }),
     );
   }

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 
-export interface Locked {
+export interface LockedPackage {
   version: string;
   resolved?: string;
   dev?: boolean;
@@ -17,24 +17,26 @@ export interface Locked {
 export const readJson = <T>(file: string): T => JSON.parse(readFileSync(file, 'utf8')) as T;
 
 /** The lock file's packages, by path. The root package has the empty path. */
-export const LOCK = readJson<{ packages: Record<string, Locked> }>(join(packageRoot(), 'package-lock.json')).packages;
+export const LOCKED_PACKAGES = readJson<{ packages: Record<string, LockedPackage> }>(
+  join(packageRoot(), 'package-lock.json'),
+).packages;
 
 /** The locked packages, excluding development dependencies. */
-export const RUNTIME = Object.entries(LOCK).filter(([path, { dev }]) => path !== '' && !dev);
+export const LOCKED_RUNTIME_PACKAGES = Object.entries(LOCKED_PACKAGES).filter(([path, { dev }]) => path !== '' && !dev);
 
-export const nameOf = (path: string) => path.replace(/^.*node_modules\//, '');
+export const getPackageNameFromPath = (path: string) => path.replace(/^.*node_modules\//, '');
 
-export function differencesFromLock(installed: string): string[] {
+export function findLockFileDifferences(installed: string): string[] {
   const found = new Map<string, string>();
   for (const file of readdirSync(join(installed, 'node_modules'), { recursive: true, encoding: 'utf8' })) {
     const path = `node_modules/${file}`;
     if (!/node_modules\/(@[^/]+\/)?[^/]+\/package\.json$/.test(path)) continue;
-    found.set(path.replace(/\/package\.json$/, ''), readJson<Locked>(join(installed, path)).version);
+    found.set(path.replace(/\/package\.json$/, ''), readJson<LockedPackage>(join(installed, path)).version);
   }
-  const wanted = new Map(RUNTIME);
+  const wanted = new Map(LOCKED_RUNTIME_PACKAGES);
   return [
     ...[...found].filter(([path, version]) => wanted.get(path)?.version !== version).map((one) => one.join(' is ')),
-    ...RUNTIME.filter(([path, { optional }]) => !optional && !existsSync(join(installed, path))).map(
+    ...LOCKED_RUNTIME_PACKAGES.filter(([path, { optional }]) => !optional && !existsSync(join(installed, path))).map(
       ([path]) => `${path} is missing`,
     ),
   ];

@@ -1,6 +1,6 @@
 /**
- * A disposable copy of this machine, on which root can install services. It has its own /etc, /var/lib and processes, and a network with
- * only loopback, so Caddy can reach neither a public certificate authority nor the real trust store.
+ * A disposable copy of this machine, on which root can install services. It has its own /etc, /var/lib and processes,
+ * and a network with only loopback, so Caddy can reach neither a public certificate authority nor the real trust store.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { scratchFolder } from '../processes.js';
 
 const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 
-export function canMakeMachines(): boolean {
+export function canCreateTestMachines(): boolean {
   return process.getuid?.() === 0 && spawnSync('unshare', ['--net', ...NAMESPACES, 'true']).status === 0;
 }
 

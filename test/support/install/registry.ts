@@ -7,20 +7,20 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { readJson } from './lock.js';
 
-export interface Published {
+export interface NpmRegistryPackage {
   manifest: { name: string; version: string };
   archive: Buffer;
 }
 
 /** Repacks an installed package as an uncompressed tar archive, which npm also accepts. */
-export function fromFolder(folder: string): Published {
+export function packInstalledPackage(folder: string): NpmRegistryPackage {
   const archive = execFileSync('tar', ['-c', '-C', folder, '--transform', 's,^\\.,package,', '.'], {
     maxBuffer: 2 ** 29,
   });
   return { manifest: readJson(join(folder, 'package.json')), archive };
 }
 
-export async function startRegistry(packages: readonly Published[]): Promise<{ url: string; close(): void }> {
+export async function startRegistry(packages: readonly NpmRegistryPackage[]): Promise<{ url: string; close(): void }> {
   const responses = new Map<string, Buffer | string>();
   const server = createServer((request, response) => {
     const body = responses.get(decodeURIComponent(request.url ?? ''));

@@ -9,7 +9,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { scratchFolder } from '../processes.js';
-import { differencesFromLock, LOCK } from './lock.js';
+import { findLockFileDifferences, LOCKED_PACKAGES } from './lock.js';
 
 const STEP_MS = 20 * 60_000;
 const scratch = scratchFolder('galaxy-install-');
@@ -29,10 +29,10 @@ function installFromGit(...flags: string[]): void {
   const { stderr } = run(['npm', 'install', '-g', '--prefix', at('prefix'), ...flags, `git+file://${at('clone')}`]);
   assert.doesNotMatch(stderr, /EBADENGINE/);
   const installed = at('prefix/lib/node_modules/distributed-galaxy');
-  assert.deepEqual(differencesFromLock(installed), []);
+  assert.deepEqual(findLockFileDifferences(installed), []);
   const builtIn = readFileSync(join(installed, 'dist/bundled/program/LICENSES.txt'), 'utf8');
   for (const name of ['libp2p', 'fastify', 'p-retry']) {
-    const [, locked] = Object.entries(LOCK).find(([path]) => path.endsWith(`node_modules/${name}`)) ?? [];
+    const [, locked] = Object.entries(LOCKED_PACKAGES).find(([path]) => path.endsWith(`node_modules/${name}`)) ?? [];
     assert.ok(builtIn.includes(`\n${name} ${locked?.version} (`), `${name} is bundled at its locked version`);
   }
   run([at('prefix/bin/galaxy-coordinator'), '--version']);

@@ -11,14 +11,14 @@ import type { Duplex } from 'node:stream';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { HANG_MS } from '../deadlines.js';
 import { programPath } from '../programs.js';
-import { NOT_ALLOWED } from '../stages/stage-count.js';
+import { MISSING_PRIVILEGE_PHRASE } from '../stages/stage-count.js';
 
 const PROGRAMS = ['ip', 'nft', 'nsenter'];
 const NET = '10.77.0';
 /** Prefix of the subnet behind the NAT router. */
 const INNER = '10.78.0';
 
-export class Machines {
+export class NamespaceNetwork {
   private readonly namespaces: string[] = [];
   private readonly addresses = new Map<string, string>();
   private readonly relays: ChildProcess[] = [];
@@ -42,7 +42,7 @@ export class Machines {
       run('nsenter', `--net=/run/netns/${name}`, 'sh', '-c', 'echo 1 >/proc/sys/net/ipv4/ip_forward');
       return undefined;
     } catch {
-      return `${NOT_ALLOWED} network namespaces`;
+      return `${MISSING_PRIVILEGE_PHRASE} network namespaces`;
     } finally {
       try {
         run('ip', 'netns', 'del', name);

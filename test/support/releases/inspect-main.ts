@@ -1,9 +1,12 @@
-/** `node inspect-main.js ASPECT PACKAGE`: imports from the package's `dist/`, and prints a `Listing` as JSON. */
+/**
+ * `node inspect-main.js ASPECT PACKAGE`: imports from the package's `dist/`, and prints a `PublicInterfaceListing` as
+ * JSON.
+ */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
-import type { Listing } from './interface.js';
+import type { PublicInterfaceListing } from './interface.js';
 
 type Rows = [subject: string, names: string[]][];
 
@@ -64,4 +67,4 @@ async function listOptions(): Promise<Rows> {
 
 const list = { modules: listModules, commands: listCommands, options: listOptions }[String(aspect)];
 if (list === undefined) throw new Error(`unknown aspect: ${aspect}`);
-process.stdout.write(JSON.stringify(Object.fromEntries(await list()) satisfies Listing));
+process.stdout.write(JSON.stringify(Object.fromEntries(await list()) satisfies PublicInterfaceListing));

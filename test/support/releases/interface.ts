@@ -1,6 +1,7 @@
 /**
- * Describes what a built package offers to other programs, in the format of test/data/releases (see test/data/README.md).
- * Everything is read from `dist/` by separate Node.js processes, because the test runner's module loader is more lenient.
+ * Describes what a built package offers to other programs, in the format of test/data/releases (see
+ * test/data/README.md). Everything is read from `dist/` by separate Node.js processes, because the test runner's module
+ * loader is more lenient.
  */
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -11,23 +12,23 @@ import { PROCESS_HANG_MS } from '../deadlines.js';
 import { runProgram, scratchFolder } from '../processes.js';
 
 /** The public names (exports, flags or methods) of each subject, such as `node/node.js` or `galaxy-node start`. */
-export type Listing = Record<string, string[]>;
+export type PublicInterfaceListing = Record<string, string[]>;
 
-export const RECORDS = join(packageRoot(), 'test/data/releases');
-export const RELEASES = readdirSync(RECORDS).sort();
+export const RELEASE_RECORDS_FOLDER = join(packageRoot(), 'test/data/releases');
+export const RECORDED_RELEASES = readdirSync(RELEASE_RECORDS_FOLDER).sort();
 
 const SEPARATOR = '\t';
 
-export const DESCRIBERS = {
+export const PUBLIC_INTERFACE_READERS = {
   modules: (folder: string) => inspect('modules', folder),
   commands: (folder: string) => inspect('commands', folder),
   options: (folder: string) => inspect('options', folder),
   routes: describeRoutes,
 };
-export type Aspect = keyof typeof DESCRIBERS;
+export type PublicInterfaceKind = keyof typeof PUBLIC_INTERFACE_READERS;
 
 /** The recorded subjects and names that `current` lacks. */
-export function missingFrom(current: Listing, recorded: Listing): string[] {
+export function findRemovedInterfaceNames(current: PublicInterfaceListing, recorded: PublicInterfaceListing): string[] {
   return Object.entries(recorded).flatMap(([subject, names]) => {
     const offered = current[subject];
     if (offered === undefined) return [subject];
@@ -35,34 +36,34 @@ export function missingFrom(current: Listing, recorded: Listing): string[] {
   });
 }
 
-export function readRecord(release: string, aspect: Aspect): Listing {
-  const lines = readFileSync(join(RECORDS, release, `${aspect}.tsv`), 'utf8')
+export function readReleaseRecord(release: string, aspect: PublicInterfaceKind): PublicInterfaceListing {
+  const lines = readFileSync(join(RELEASE_RECORDS_FOLDER, release, `${aspect}.tsv`), 'utf8')
     .trimEnd()
     .split('\n');
   return Object.fromEntries(lines.map((line) => line.split(SEPARATOR)).map(([subject, ...names]) => [subject, names]));
 }
 
-export function formatRecord(listing: Listing): string {
+export function formatReleaseRecord(listing: PublicInterfaceListing): string {
   const lines = Object.entries(listing).map(([subject, names]) =>
     [subject, ...new Set(names.toSorted())].join(SEPARATOR),
   );
   return `${lines.sort().join('\n')}\n`;
 }
 
-async function inspect(aspect: string, packageFolder: string): Promise<Listing> {
+async function inspect(aspect: string, packageFolder: string): Promise<PublicInterfaceListing> {
   const args = [join(packageRoot(), 'dist/test/support/releases/inspect-main.js'), aspect, packageFolder];
   const { stdout } = await promisify(execFile)(process.execPath, args, {
     timeout: PROCESS_HANG_MS,
     maxBuffer: 2 ** 26,
   });
-  return JSON.parse(stdout) as Listing;
+  return JSON.parse(stdout) as PublicInterfaceListing;
 }
 
 /** Starts both programs, and collects the routes that they register. */
-export async function describeRoutes(packageFolder: string): Promise<Listing> {
+export async function describeRoutes(packageFolder: string): Promise<PublicInterfaceListing> {
   const nodeFlags = ['--import', join(packageRoot(), 'dist/test/support/releases/print-routes.js')];
   const onLoopback = (option: string) => ['--set', `${option}=["/ip4/127.0.0.1/tcp/0"]`];
-  const routes: Listing = {};
+  const routes: PublicInterfaceListing = {};
   for (const [name, more] of [
     ['galaxy-node', []],
     ['galaxy-coordinator', ['--network', 'test', ...onLoopback('lobby.listen')]],

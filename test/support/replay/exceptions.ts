@@ -1,13 +1,13 @@
 /** Intended API changes since earlier releases. An exception that matches no change fails the replay. */
 
-export interface Change {
+export interface ApiBehaviourChange {
   caller: string;
   /** The method and the path as they are recorded, for example `GET /api/jobs/$job`. */
   request: string;
   change: string;
 }
 
-export interface Exception {
+export interface AllowedApiChange {
   releases: string[];
   callers: string[];
   request: RegExp;
@@ -15,12 +15,15 @@ export interface Exception {
   reason: string;
 }
 
-export function covers(exception: Exception, { caller, request, change }: Change): boolean {
+export function matchesAllowedChange(
+  exception: AllowedApiChange,
+  { caller, request, change }: ApiBehaviourChange,
+): boolean {
   return exception.callers.includes(caller) && exception.request.test(request) && exception.change.test(change);
 }
 
 /** Intended API changes in 0.2.0. No response suits clients of both releases, so the later behaviour applies. */
-const SINCE_0_2_0: Omit<Exception, 'releases'>[] = [
+const SINCE_0_2_0: Omit<AllowedApiChange, 'releases'>[] = [
   {
     callers: ['owner', 'other', 'admin'],
     request: /^GET \/api\/(histories|.*\/\$\w+)\?keys=/,
@@ -90,7 +93,7 @@ const SINCE_0_2_0: Omit<Exception, 'releases'>[] = [
   },
 ];
 
-export const EXCEPTIONS: Exception[] = [
+export const ALLOWED_API_CHANGES: AllowedApiChange[] = [
   ...SINCE_0_2_0.map((exception) => ({ ...exception, releases: ['0.1.0'] })),
   {
     releases: ['0.2.0'],

@@ -1,11 +1,11 @@
 /** Reduces a response to what a program relies on, and finds the changes that would break such a program. */
 
 /** Field paths, such as `.tags[]`, with the types that were seen there. The path of the whole body is empty. */
-export type Shape = Map<string, Set<string>>;
+export type ResponseShape = Map<string, Set<string>>;
 
-export interface Outcome {
+export interface ResponseSummary {
   status: number;
-  shape: Shape;
+  shape: ResponseShape;
   /** Whether the response has text that the owner never shared. A list denies access by omission, not by its status. */
   showsPrivateText: boolean;
 }
@@ -15,7 +15,7 @@ const PRIVATE_TEXT = 'confidential';
 const DENIED = [401, 403, 404];
 const GENERATED_KEY = /[0-9a-f]{12}/;
 
-export function outcomeOf(status: number, contentType: string | undefined, text: string): Outcome {
+export function summarizeResponse(status: number, contentType: string | undefined, text: string): ResponseSummary {
   const isJson = text !== '' && contentType?.includes('json');
   const mediaType = contentType?.split(';')[0] ?? 'null';
   return {
@@ -25,7 +25,7 @@ export function outcomeOf(status: number, contentType: string | undefined, text:
   };
 }
 
-function shapeOf(value: unknown, path = '', shape: Shape = new Map()): Shape {
+function shapeOf(value: unknown, path = '', shape: ResponseShape = new Map()): ResponseShape {
   const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
   shape.set(path, (shape.get(path) ?? new Set<string>()).add(type));
   if (Array.isArray(value)) {
@@ -55,7 +55,11 @@ function kindAt(list: Element[], index: number): string {
  * Lists the breaking differences between two responses. New fields, values replacing null, and newly valid requests are
  * not breaking.
  */
-export function breakingChanges(recorded: Outcome, current: Outcome, mayReadPrivateText: boolean): string[] {
+export function findBreakingChanges(
+  recorded: ResponseSummary,
+  current: ResponseSummary,
+  mayReadPrivateText: boolean,
+): string[] {
   const statuses = `${recorded.status} became ${current.status}`;
   if (DENIED.includes(recorded.status) && current.status < 400) return [`denied access is allowed: ${statuses}`];
   if (current.showsPrivateText && !recorded.showsPrivateText && !mayReadPrivateText) return ['private text is shown'];
@@ -64,7 +68,7 @@ export function breakingChanges(recorded: Outcome, current: Outcome, mayReadPriv
   return isImprovement ? [] : [`status ${statuses}`];
 }
 
-function shapeChanges(recorded: Shape, current: Shape): string[] {
+function shapeChanges(recorded: ResponseShape, current: ResponseShape): string[] {
   const changes = new Map<string, string>();
   for (const [path, before] of recorded) {
     // Skip the fields of a parent that has already been reported as changed.
@@ -79,7 +83,7 @@ function shapeChanges(recorded: Shape, current: Shape): string[] {
 }
 
 /** Returns a path's types across all element kinds, because elements that had no kind in a release may have one now. */
-function ofAnyKind(shape: Shape, path: string): Set<string> | undefined {
+function ofAnyKind(shape: ResponseShape, path: string): Set<string> | undefined {
   const matching = [...shape].filter(([other]) => other.replaceAll(/\[\w+\]/g, '[]') === path);
   return matching.length === 0 ? undefined : new Set(matching.flatMap(([, types]) => [...types]));
 }

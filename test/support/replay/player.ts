@@ -7,17 +7,17 @@ import { join } from 'node:path';
 import { DEMO_INSTITUTIONS, DemoNetwork } from '../../../bin/demo/network.js';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
 import { ApiClient, type ApiClientResponse } from '../../../bin/node-commands/api-client.js';
-import { callControl } from '../../../protocol/runtime/control.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgram, runProgramToExit } from '../processes.js';
-import { readRecord } from '../releases/interface.js';
-import { eventually, passwordOf, startArguments } from '../stand-alone.js';
-import { type Outcome, outcomeOf } from './outcomes.js';
-import type { Step } from './steps.js';
+import { readReleaseRecord } from '../releases/interface.js';
+import { buildNodeStartArguments, eventually, getTestPassword } from '../stand-alone.js';
+import { type ResponseSummary, summarizeResponse } from './outcomes.js';
+import type { ReplayStep } from './steps.js';
 
 export const COORDINATOR_CALLERS = ['public', 'operator'];
 const VARIABLE = /\$(\w+)/g;
 
-export interface PlayerOptions {
+export interface RequestReplayerOptions {
   folder: string;
   /** The release whose requests are sent. Only options and commands that it has are used. */
   release: string;
@@ -25,11 +25,11 @@ export interface PlayerOptions {
   packageFolder?: string;
 }
 
-export class Player {
+export class RequestReplayer {
   private readonly clients = new Map<string, () => ApiClient>();
   private readonly variables = new Map<string, string>();
 
-  constructor(private readonly options: PlayerOptions) {}
+  constructor(private readonly options: RequestReplayerOptions) {}
 
   /** Starts the standalone node and the network. Their processes run until `killAllPrograms`. */
   async start(): Promise<void> {
@@ -37,17 +37,20 @@ export class Player {
   }
 
   /** The variables of a step that no earlier response has set. */
-  missingVariables({ path, body, headers }: Step): string[] {
+  missingVariables({ path, body, headers }: ReplayStep): string[] {
     const used = Array.from(`${path} ${body} ${headers}`.matchAll(VARIABLE), ([, name = '']) => name);
     return used.filter((name) => !this.variables.has(name));
   }
 
   /** Sends a step's request as each of its callers, and returns the response summaries by caller. */
-  async play(step: Step): Promise<Map<string, Outcome>> {
-    const outcomes = new Map<string, Outcome>();
+  async play(step: ReplayStep): Promise<Map<string, ResponseSummary>> {
+    const outcomes = new Map<string, ResponseSummary>();
     for (const caller of step.callers) {
       const response = await (step.until.length > 0 ? this.poll(caller, step) : this.send(caller, step));
-      outcomes.set(caller, outcomeOf(response.status, response.headers['content-type'], response.body.toString()));
+      outcomes.set(
+        caller,
+        summarizeResponse(response.status, response.headers['content-type'], response.body.toString()),
+      );
       if (caller !== step.callers.at(-1)) continue;
       for (const [variable, field] of step.saves) {
         const value = fieldOf(response, field);
@@ -57,7 +60,7 @@ export class Player {
     return outcomes;
   }
 
-  private poll(caller: string, step: Step): Promise<ApiClientResponse> {
+  private poll(caller: string, step: ReplayStep): Promise<ApiClientResponse> {
     return eventually(step.text, async () => {
       const response = await this.send(caller, step);
       if (step.until.every(([field, value]) => fieldOf(response, field) === value)) return response;
@@ -65,7 +68,7 @@ export class Player {
     });
   }
 
-  private send(caller: string, { method, path, body, headers }: Step): Promise<ApiClientResponse> {
+  private send(caller: string, { method, path, body, headers }: ReplayStep): Promise<ApiClientResponse> {
     const client = this.clients.get(caller)?.();
     if (client === undefined) throw new Error(`There is no caller "${caller}".`);
     const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => this.variables.get(name) ?? '');
@@ -85,13 +88,13 @@ export class Player {
   private async startNode(): Promise<void> {
     const { packageFolder } = this.options;
     const folder = join(this.options.folder, 'node');
-    const args = startArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
+    const args = buildNodeStartArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
     const { url } = await runProgram('galaxy-node', args, { packageFolder }).ready;
     // Use a new client for each request, so that no anonymous session cookie persists.
     this.clients.set('anonymous', () => new ApiClient(url));
     for (const name of ['owner', 'other', 'admin']) {
       const browser = new SimulatedUser(url);
-      await browser.signUp(`${name}@example.org`, name, passwordOf(name));
+      await browser.signUp(`${name}@example.org`, name, getTestPassword(name));
       const { id } = await browser.whoAmI();
       const script = new ApiClient(url);
       script.apiKey = await browser.api<string>(`/api/users/${id}/api_key`, {
@@ -105,7 +108,7 @@ export class Player {
     const promote = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin', '--data', folder];
     const { code, stderr } = await runProgramToExit('galaxy-node', promote, {
       packageFolder,
-      input: `${passwordOf('admin')}\n`,
+      input: `${getTestPassword('admin')}\n`,
     });
     if (code !== 0) throw new Error(stderr);
   }
@@ -118,7 +121,7 @@ export class Player {
       'tools.userTools': 'everyone',
       'uploads.fileSources': JSON.stringify([{ id: 'files', label: 'Files', folder: files }]),
     };
-    const known = readRecord(this.options.release, 'options');
+    const known = readReleaseRecord(this.options.release, 'options');
     return Object.entries(settings)
       .filter(([option]) => `galaxy-node ${option}` in known)
       .flatMap(([option, value]) => ['--set', `${option}=${value}`]);
@@ -132,8 +135,8 @@ export class Player {
     const operator = new ApiClient(network.networkUrl);
     this.clients.set('operator', () => operator);
     this.clients.set('public', () => new ApiClient(network.networkUrl));
-    if (!('galaxy-coordinator dashboard' in readRecord(release, 'commands'))) return;
-    const link = (await callControl(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
+    if (!('galaxy-coordinator dashboard' in readReleaseRecord(release, 'commands'))) return;
+    const link = (await sendControlCommand(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
     this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
   }
 }

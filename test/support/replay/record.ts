@@ -6,27 +6,27 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { killAllPrograms, scratchFolder } from '../processes.js';
-import { Player } from './player.js';
-import { type Exchange, writeExchanges } from './records.js';
-import { coverageOf, routeOf, routesOf } from './routes.js';
-import { parseScenario, type Step } from './steps.js';
+import { RequestReplayer } from './player.js';
+import { type RecordedHttpExchange, writeRecordedExchanges } from './records.js';
+import { computeRouteCoverage, findRouteForStep, readReleaseRoutes } from './routes.js';
+import { parseScenario, type ReplayStep } from './steps.js';
 
 const packageFolder = resolve(process.argv[2] ?? packageRoot());
 const { version: release } = JSON.parse(readFileSync(join(packageFolder, 'package.json'), 'utf8')) as {
   version: string;
 };
 const scenario = parseScenario(readFileSync(join(packageRoot(), 'test/data/request-scenario.txt'), 'utf8'));
-const routes = routesOf(release);
+const routes = readReleaseRoutes(release);
 const scratch = scratchFolder();
-const exchanges: Exchange[] = [];
+const exchanges: RecordedHttpExchange[] = [];
 
-function isServed(step: Step): boolean {
-  if (step.since === undefined) return routeOf(routes, step) !== undefined;
+function isServed(step: ReplayStep): boolean {
+  if (step.since === undefined) return findRouteForStep(routes, step) !== undefined;
   return release.localeCompare(step.since, 'en', { numeric: true }) >= 0;
 }
 
 try {
-  const player = new Player({ folder: scratch.path, release, packageFolder });
+  const player = new RequestReplayer({ folder: scratch.path, release, packageFolder });
   await player.start();
   for (const step of scenario.filter(isServed)) {
     const missing = player.missingVariables(step);
@@ -46,8 +46,8 @@ try {
   scratch.remove();
 }
 
-writeExchanges(release, exchanges);
-const { served, onlyRefused, notRequested } = coverageOf(release, exchanges);
+writeRecordedExchanges(release, exchanges);
+const { served, onlyRefused, notRequested } = computeRouteCoverage(release, exchanges);
 for (const route of onlyRefused) console.log(`always rejected: ${route}`);
 for (const route of notRequested) console.log(`not requested: ${route}`);
 const requested = routes.length - notRequested.length;

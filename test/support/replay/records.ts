@@ -1,17 +1,17 @@
 /** Reads and writes `requests.tsv` and `shapes.tsv` of a release. Responses with the same shape share one line. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { RECORDS } from '../releases/interface.js';
-import type { Outcome, Shape } from './outcomes.js';
-import { parseStep, type Step } from './steps.js';
+import { RELEASE_RECORDS_FOLDER } from '../releases/interface.js';
+import type { ResponseShape, ResponseSummary } from './outcomes.js';
+import { parseReplayStep, type ReplayStep } from './steps.js';
 
-export interface Exchange {
-  step: Step;
+export interface RecordedHttpExchange {
+  step: ReplayStep;
   /** Response summaries, by caller. */
-  outcomes: Map<string, Outcome>;
+  outcomes: Map<string, ResponseSummary>;
 }
 
-export function writeExchanges(release: string, exchanges: readonly Exchange[]): void {
+export function writeRecordedExchanges(release: string, exchanges: readonly RecordedHttpExchange[]): void {
   const labels = new Map<string, string>();
   const requests = exchanges.map(({ step, outcomes }) => {
     const cells = Array.from(outcomes, ([caller, { status, shape, showsPrivateText }]) => {
@@ -26,25 +26,25 @@ export function writeExchanges(release: string, exchanges: readonly Exchange[]):
   writeTable(release, 'shapes.tsv', shapes);
 }
 
-export function readExchanges(release: string): Exchange[] {
+export function readRecordedExchanges(release: string): RecordedHttpExchange[] {
   const shapes = new Map(readTable(release, 'shapes.tsv').map(([label, ...fields]) => [label, parseShape(fields)]));
   return readTable(release, 'requests.tsv').map(([text = '', ...cells]) => {
-    const outcomes = cells.map((cell): [string, Outcome] => {
+    const outcomes = cells.map((cell): [string, ResponseSummary] => {
       const [caller = '', status, label, flag] = cell.split(' ');
       const shape = shapes.get(label);
       if (shape === undefined) throw new Error(`shapes.tsv of ${release} has no line ${label}`);
       return [caller, { status: Number(status), shape, showsPrivateText: flag === 'private' }];
     });
-    return { step: parseStep(text), outcomes: new Map(outcomes) };
+    return { step: parseReplayStep(text), outcomes: new Map(outcomes) };
   });
 }
 
-function formatShape(shape: Shape): string {
+function formatShape(shape: ResponseShape): string {
   const fields = [...shape].sort(([a], [b]) => (a < b ? -1 : 1));
   return fields.map(([path, types]) => `${path}:${[...types].sort().join('|')}`).join('\t');
 }
 
-function parseShape(fields: string[]): Shape {
+function parseShape(fields: string[]): ResponseShape {
   return new Map(
     fields.map((field) => {
       const colon = field.lastIndexOf(':');
@@ -55,11 +55,13 @@ function parseShape(fields: string[]): Shape {
 
 function writeTable(release: string, file: string, rows: string[][]): void {
   // A release's record is its compatibility contract, so an existing file is never replaced.
-  writeFileSync(join(RECORDS, release, file), rows.map((row) => `${row.join('\t')}\n`).join(''), { flag: 'wx' });
+  writeFileSync(join(RELEASE_RECORDS_FOLDER, release, file), rows.map((row) => `${row.join('\t')}\n`).join(''), {
+    flag: 'wx',
+  });
 }
 
 function readTable(release: string, file: string): string[][] {
-  const text = readFileSync(join(RECORDS, release, file), 'utf8');
+  const text = readFileSync(join(RELEASE_RECORDS_FOLDER, release, file), 'utf8');
   return text
     .trimEnd()
     .split('\n')

@@ -1,22 +1,22 @@
 /** Matches replay steps to the route table of a release. */
-import { readRecord } from '../releases/interface.js';
+import { readReleaseRecord } from '../releases/interface.js';
 import { COORDINATOR_CALLERS } from './player.js';
-import type { Exchange } from './records.js';
-import type { Step } from './steps.js';
+import type { RecordedHttpExchange } from './records.js';
+import type { ReplayStep } from './steps.js';
 
 /** The HTTP methods to cover. The framework adds the others automatically. */
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
 
-export interface Route {
+export interface ReleaseRoute {
   /** Method, program and path, such as `GET galaxy-node /api/jobs/:id`. */
   name: string;
   pattern: RegExp;
 }
 
 /** Returns a release's routes in the router's matching order: fixed segments, then parameters, then wildcards. */
-export function routesOf(release: string): Route[] {
+export function readReleaseRoutes(release: string): ReleaseRoute[] {
   const rank = (name: string) => name.replaceAll(':id', '}').replaceAll('*', '~');
-  return Object.entries(readRecord(release, 'routes'))
+  return Object.entries(readReleaseRecord(release, 'routes'))
     .flatMap(([subject, methods]) => methods.filter((one) => METHODS.includes(one)).map((one) => `${one} ${subject}`))
     .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
     .map((name) => {
@@ -25,16 +25,20 @@ export function routesOf(release: string): Route[] {
     });
 }
 
-export function routeOf(routes: readonly Route[], { callers, method, path }: Step): string | undefined {
+export function findRouteForStep(
+  routes: readonly ReleaseRoute[],
+  { callers, method, path }: ReplayStep,
+): string | undefined {
   const program = callers.some((caller) => COORDINATOR_CALLERS.includes(caller)) ? 'galaxy-coordinator' : 'galaxy-node';
   const request = `${method} ${program} ${path.split('?')[0]}`;
   return routes.find(({ pattern }) => pattern.test(request))?.name;
 }
 
 /** Groups a release's routes by whether recorded requests succeeded, were all rejected, or never reached them. */
-export function coverageOf(release: string, exchanges: readonly Exchange[]) {
-  const routes = routesOf(release);
-  const reachedBy = (some: readonly Exchange[]) => new Set(some.map(({ step }) => routeOf(routes, step)));
+export function computeRouteCoverage(release: string, exchanges: readonly RecordedHttpExchange[]) {
+  const routes = readReleaseRoutes(release);
+  const reachedBy = (some: readonly RecordedHttpExchange[]) =>
+    new Set(some.map(({ step }) => findRouteForStep(routes, step)));
   const requested = reachedBy(exchanges);
   const served = reachedBy(
     exchanges.filter(({ outcomes }) => [...outcomes.values()].some(({ status }) => status < 400)),

@@ -1,6 +1,6 @@
 /** The line format of the request scenario and of a release's recorded requests. test/data/README.md describes it. */
 
-export interface Step {
+export interface ReplayStep {
   /** The line that the step was parsed from. */
   text: string;
   callers: string[];
@@ -28,7 +28,7 @@ const GROUPS: Record<string, string[]> = {
   operators: ['public', 'operator'],
 };
 
-export function parseStep(text: string): Step {
+export function parseReplayStep(text: string): ReplayStep {
   const [request = '', ...clauses] = text.split(' | ');
   const [callers, method, path, ...body] = request.split(' ');
   const isKnown = (clause: string) => /^((save|header|until) [^=]+=|(only|since) )/.test(clause);
@@ -55,12 +55,12 @@ export function parseStep(text: string): Step {
  * Parses a request scenario, which may have comments, indented continuation lines, and alternatives such as
  * `<GET|PUT>`.
  */
-export function parseScenario(text: string): Step[] {
+export function parseScenario(text: string): ReplayStep[] {
   const lines = text.replaceAll(/\n +/g, ' ').split('\n');
   return lines
     .filter((line) => line !== '' && !line.startsWith('#'))
     .flatMap(expandAlternatives)
-    .map(parseStep);
+    .map(parseReplayStep);
 }
 
 function expandAlternatives(line: string): string[] {

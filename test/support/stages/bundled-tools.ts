@@ -7,7 +7,7 @@
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { z } from 'zod';
-import type { StageCount } from './stage-count.js';
+import type { TestStageCounts } from './stage-count.js';
 
 /** Command timeout. Shorter than the stage's deadline, so that this script can report a hang. */
 const RUN_MS = 450_000;
@@ -32,7 +32,7 @@ function main(): number {
   const countFile = process.argv.find((argument) => argument.startsWith('--count='))?.slice('--count='.length);
   const needs = new Map(runToolCommand(['list'], toolList).tools.map(({ id, missing }) => [id, missing]));
   const { tests } = runToolCommand(['test', TOOLS], results);
-  const total: StageCount = { passed: 0, failed: 0, skipped: [] };
+  const total: TestStageCounts = { passed: 0, failed: 0, skipped: [] };
   for (const { data } of tests) {
     const name = `bundled tool ${data.tool_id}, test ${data.test_index + 1}`;
     const missing = needs.get(data.tool_id) ?? [];

@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { countOf, type StageCount } from './stage-count.js';
+import { readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 const FETCH_MS = 300_000;
 const RUN_MS = 600_000;
@@ -38,7 +38,7 @@ function main(): number {
   if (moved.length > 0) throw new Error(`no tests at ${moved.join(', ')}`);
   const major = Number(process.argv[2]);
   const countFile = process.argv.find((argument) => argument.startsWith('--count='))?.slice('--count='.length);
-  const total: StageCount = { passed: 0, failed: 0, skipped: [] };
+  const total: TestStageCounts = { passed: 0, failed: 0, skipped: [] };
   const scratch = mkdtempSync(join(tmpdir(), 'galaxy-majors-'));
   try {
     const program = fetchNode(major);
@@ -63,7 +63,7 @@ function main(): number {
             killSignal: 'SIGTERM',
           },
         );
-        const count = countOf(report, result.status ?? 1);
+        const count = readVitestCounts(report, result.status ?? 1);
         total.passed += count.passed;
         total.failed += count.failed;
         // Skipped tests are not counted, because the title filter excludes them deliberately.

@@ -1,2 +1,2 @@
 /** The supported major versions of Node (see `engines` in package.json, and the README). */
-export const MAJORS = [20, 22, 24];
+export const SUPPORTED_NODE_MAJORS = [20, 22, 24];

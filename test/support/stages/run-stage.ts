@@ -7,16 +7,16 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import type { Stage } from './stages.js';
+import type { TestStage } from './stages.js';
 
-export const LEFTOVERS = 'leftover processes were killed.';
+export const LEFTOVER_PROCESSES_MESSAGE = 'leftover processes were killed.';
 const MARK = 'GALAXY_TEST_RUN';
 const LOWEST_PRIORITY = 19;
 /** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 8000;
 
 /** Runs a test stage and resolves with its exit code, which is never 0 after `abort`. */
-export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: string) => void): Promise<number> {
+export function runStage(stage: TestStage, abort: AbortSignal, onOutput: (text: string) => void): Promise<number> {
   const mark = randomUUID();
   const child = spawn(process.execPath, stage.args, {
     cwd: packageRoot(),
@@ -42,7 +42,7 @@ export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: stri
       clearTimeout(killTimer);
       abort.removeEventListener('abort', terminate);
       const killed = killLeftovers(mark);
-      if (killed > 0) onOutput(`${killed} ${LEFTOVERS}\n`);
+      if (killed > 0) onOutput(`${killed} ${LEFTOVER_PROCESSES_MESSAGE}\n`);
       if (abort.aborted) onOutput(`The stage was stopped: ${abort.reason}.\n`);
       resolve(abort.aborted ? 1 : (code ?? 1));
     });

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs';
 /**
  * Phrase in a skipped test's title that marks a missing privilege. Unlike a missing program, this does not fail in CI.
  */
-export const NOT_ALLOWED = 'this machine does not allow';
+export const MISSING_PRIVILEGE_PHRASE = 'this machine does not allow';
 
-export interface StageCount {
+export interface TestStageCounts {
   passed: number;
   failed: number;
   /** Names of the skipped tests. */
@@ -20,7 +20,7 @@ interface VitestReport {
 }
 
 /** Reads the counts from vitest's JSON report. A missing report, as after a timeout, counts as one failure. */
-export function countOf(report: string, exitCode: number): StageCount {
+export function readVitestCounts(report: string, exitCode: number): TestStageCounts {
   if (!existsSync(report)) return { passed: 0, failed: 1, skipped: [] };
   const result = JSON.parse(readFileSync(report, 'utf8')) as VitestReport;
   const skipped = result.testResults.flatMap((file) =>
@@ -36,8 +36,8 @@ export function countOf(report: string, exitCode: number): StageCount {
 }
 
 /** Reads the counts from a file that the stage wrote. A missing file counts as one failure. */
-export function countIn(file: string): StageCount {
+export function readStageCountFile(file: string): TestStageCounts {
   return existsSync(file)
-    ? (JSON.parse(readFileSync(file, 'utf8')) as StageCount)
+    ? (JSON.parse(readFileSync(file, 'utf8')) as TestStageCounts)
     : { passed: 0, failed: 1, skipped: [] };
 }

@@ -1,21 +1,21 @@
 /** Every check of the project, in the order in which test/run.ts runs them. */
 import { join } from 'node:path';
-import type { Tier } from '../tiers.js';
-import { MAJORS } from './node-majors.js';
-import { countIn, countOf, type StageCount } from './stage-count.js';
+import type { TestTier } from '../tiers.js';
+import { SUPPORTED_NODE_MAJORS } from './node-majors.js';
+import { readStageCountFile, readVitestCounts, type TestStageCounts } from './stage-count.js';
 
 /** The groups of stages, each with the command that runs it. */
-export const GROUPS = {
+export const TEST_GROUP_COMMANDS = {
   fast: 'npm test',
   integration: 'npm run test:integration',
   e2e: 'npm run test:e2e',
   long: 'npm run test:all',
 };
-export type Group = keyof typeof GROUPS;
+export type TestStageGroup = keyof typeof TEST_GROUP_COMMANDS;
 
-export interface Stage {
+export interface TestStage {
   name: string;
-  group: Group;
+  group: TestStageGroup;
   /** Arguments of `node`. */
   args: string[];
   /**
@@ -29,31 +29,35 @@ export interface Stage {
    */
   inBackground?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
-  count?: (exitCode: number) => StageCount;
+  count?: (exitCode: number) => TestStageCounts;
 }
 
 /** Returns all test stages in run order. `scratch` is the folder for their reports. */
-export function listStages(scratch: string): Stage[] {
-  const vitest = (tier: Tier) => {
+export function listStages(scratch: string): TestStage[] {
+  const vitest = (tier: TestTier) => {
     const report = join(scratch, `${tier}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
     return {
       name: `${tier} tests`,
       args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters],
-      count: (exitCode: number) => countOf(report, exitCode),
+      count: (exitCode: number) => readVitestCounts(report, exitCode),
     };
   };
   const counting = (name: string, ...args: string[]) => {
     const report = join(scratch, `${name}.json`);
-    return { name, args: [...args, `--count=${report}`], count: () => countIn(report) };
+    return { name, args: [...args, `--count=${report}`], count: () => readStageCountFile(report) };
   };
   const check = (name: string, line: string) => ({ name, args: line.split(' ') });
-  const stage = (group: Group, deadlineMinutes: number, work: Pick<Stage, 'name' | 'args' | 'count'>): Stage => ({
+  const stage = (
+    group: TestStageGroup,
+    deadlineMinutes: number,
+    work: Pick<TestStage, 'name' | 'args' | 'count'>,
+  ): TestStage => ({
     ...work,
     group,
     deadlineMinutes,
   });
-  const otherMajors = MAJORS.filter((major) => !process.version.startsWith(`v${major}.`));
+  const otherMajors = SUPPORTED_NODE_MAJORS.filter((major) => !process.version.startsWith(`v${major}.`));
   return [
     stage('fast', 3, check('format and lint', 'node_modules/@biomejs/biome/bin/biome check --error-on-warnings .')),
     stage('fast', 5, check('types', 'node_modules/typescript-native/bin/tsc -p tsconfig.json --noEmit')),
@@ -82,8 +86,8 @@ export function listStages(scratch: string): Stage[] {
  * The stages whose name contains one of `words`, or without words those of `groups`.
  * @throws if a word or group selects nothing, so that a typo cannot pass as a green run.
  */
-export function selectStages(stages: Stage[], groups: string[], words: string[]): Stage[] {
-  const matches = ({ name, group }: Stage, term: string) =>
+export function selectStages(stages: TestStage[], groups: string[], words: string[]): TestStage[] {
+  const matches = ({ name, group }: TestStage, term: string) =>
     words.length > 0 ? name.includes(term) : term === 'all' || term === group;
   const terms = words.length > 0 ? words : groups;
   const unknown = terms.find((term) => !stages.some((stage) => matches(stage, term)));

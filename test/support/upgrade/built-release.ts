@@ -13,22 +13,22 @@ const COMMITS = {
   '0.1.0': '624fac05ef3ff76952fb182c3bcb2c1de784b0b8',
   '0.2.0': '9eded0fb449c90cc2231ff4406e0052beccf261a',
 };
-export type Release = keyof typeof COMMITS;
+export type EarlierReleaseVersion = keyof typeof COMMITS;
 
 const PARTS = ['bin', 'coordinator', 'node', 'protocol', 'package.json', 'tsconfig.json', 'tsconfig.build.json'];
 const BUILD = { timeout: PROCESS_HANG_MS, maxBuffer: 256 * 2 ** 20 };
 
 const root = packageRoot();
-const folderOf = (release: Release) => join(root, '.cache', `release-${COMMITS[release].slice(0, 7)}`);
+const folderOf = (release: EarlierReleaseVersion) => join(root, '.cache', `release-${COMMITS[release].slice(0, 7)}`);
 
 /** Whether the release is cached or can be built. It cannot be built in a shallow clone or without git. */
-export function hasRelease(release: Release): boolean {
+export function hasRelease(release: EarlierReleaseVersion): boolean {
   if (existsSync(folderOf(release))) return true;
   return spawnSync('git', ['cat-file', '-e', `${COMMITS[release]}^{commit}`], { cwd: root, ...BUILD }).status === 0;
 }
 
 /** Returns the release's package folder, building it if necessary. */
-export function builtRelease(release: Release): string {
+export function ensureReleaseBuilt(release: EarlierReleaseVersion): string {
   if (!hasRelease(release)) throw new Error(`this clone lacks commit ${COMMITS[release]}: run git fetch --unshallow`);
   const folder = folderOf(release);
   if (!existsSync(folder)) build(COMMITS[release], folder);

@@ -1,36 +1,36 @@
 /** A coordinator and two nodes, as real processes, each of which runs either an earlier release or this version. */
 import { DEMO_INSTITUTIONS, DemoNetwork, runJsonCommand } from '../../../bin/demo/network.js';
 import type { PeerListing } from '../../../coordinator/dashboard/pages.js';
-import type { NodeReport } from '../../../node/status/node-status.js';
-import { callControl } from '../../../protocol/runtime/control.js';
+import type { NodeStatusReport } from '../../../node/status/node-status.js';
+import { sendControlCommand } from '../../../protocol/runtime/control.js';
 import { runProgramToExit } from '../processes.js';
-import { CHEAP_PASSWORDS, eventually } from '../stand-alone.js';
-import { builtRelease, type Release } from './built-release.js';
-import type { User } from './user.js';
+import { CHEAP_HASHING_SETTING, eventually } from '../stand-alone.js';
+import { type EarlierReleaseVersion, ensureReleaseBuilt } from './built-release.js';
+import type { UpgradeTestUser } from './user.js';
 
 const NODES = ['uppsala', 'freiburg'] as const;
 type Id = (typeof NODES)[number] | 'coordinator';
 
-export function mixedNetwork(release: Release, folder: string) {
+export function createMixedVersionNetwork(release: EarlierReleaseVersion, folder: string) {
   const old = new Set<string>(['coordinator', ...NODES]);
   const network = new DemoNetwork({
     folder,
     logLevel: 'info',
     port: 0,
-    nodeArguments: ['--set', CHEAP_PASSWORDS],
-    packageOf: (id) => (old.has(id) ? builtRelease(release) : undefined),
+    nodeArguments: ['--set', CHEAP_HASHING_SETTING],
+    packageOf: (id) => (old.has(id) ? ensureReleaseBuilt(release) : undefined),
   });
 
   const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
-  const control = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
+  const control = (id: Id, command: string, args = {}) => sendControlCommand(network.folderOf(id), command, args);
   const listing = async () => (await control('coordinator', 'peers')) as PeerListing;
-  const statusOf = async (id: Id) => (await control(id, 'status')) as NodeReport & { text: string[] };
+  const statusOf = async (id: Id) => (await control(id, 'status')) as NodeStatusReport & { text: string[] };
   const command = (id: Id, ...args: string[]) =>
     runJsonCommand(programOf(id), [...args, '--data', network.folderOf(id)]);
   const text = async (id: Id, name: string) =>
     (await runProgramToExit(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
   const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
-  const move = (user: User, to: (typeof NODES)[number]) =>
+  const move = (user: UpgradeTestUser, to: (typeof NODES)[number]) =>
     control('coordinator', 'rehome', { login: user.name, from: null, to: DEMO_INSTITUTIONS[to].name });
 
   async function start(id: Id, version: 'old' | 'new'): Promise<void> {

@@ -6,21 +6,21 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { openLevel } from '../../../protocol/runtime/store/store.js';
-import type { Belongings } from './user.js';
+import type { UserDataSnapshot } from './user.js';
 
 const FILE = join(packageRoot(), 'test/data/folder-of-format-1.json');
 const SAVED_FILES = /^(folder\.json|node\.key|sealing\.key|blobs\/.*)$/;
 
 interface StoredFolder {
   user: { name: string; key: string };
-  belongings: Belongings;
+  belongings: UserDataSnapshot;
   /** File contents by path, in base64. `rows` is encoded the same way. */
   files: Record<string, string>;
   rows: Record<string, string>;
 }
 
 /** Reads all rows of a store that is not in use, as base64 values by namespaced key. */
-export async function rowsOf(folder: string): Promise<Record<string, string>> {
+export async function readAllStoreRows(folder: string): Promise<Record<string, string>> {
   const db = await openLevel(join(folder, 'store'));
   try {
     const rows = await db.iterator().all();
@@ -30,17 +30,20 @@ export async function rowsOf(folder: string): Promise<Record<string, string>> {
   }
 }
 
-export async function storeFolder(folder: string, seen: Pick<StoredFolder, 'user' | 'belongings'>): Promise<void> {
+export async function saveFolderFixture(
+  folder: string,
+  seen: Pick<StoredFolder, 'user' | 'belongings'>,
+): Promise<void> {
   const names = readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => relative(folder, join(entry.parentPath, entry.name)))
     .filter((name) => SAVED_FILES.test(name));
   const files = Object.fromEntries(names.map((name) => [name, readFileSync(join(folder, name), 'base64')]));
-  const stored: StoredFolder = { ...seen, files, rows: await rowsOf(folder) };
+  const stored: StoredFolder = { ...seen, files, rows: await readAllStoreRows(folder) };
   writeFileSync(FILE, `${JSON.stringify(stored, null, 1)}\n`);
 }
 
-export async function unpackFolder(folder: string): Promise<StoredFolder> {
+export async function unpackFolderFixture(folder: string): Promise<StoredFolder> {
   const stored = JSON.parse(readFileSync(FILE, 'utf8')) as StoredFolder;
   for (const [name, bytes] of Object.entries(stored.files)) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });

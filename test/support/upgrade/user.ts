@@ -4,12 +4,12 @@
  */
 import { expect } from 'vitest';
 import { SimulatedUser } from '../../../bin/demo/simulated-user.js';
-import { eventually, passwordOf } from '../stand-alone.js';
+import { eventually, getTestPassword } from '../stand-alone.js';
 
 type Resource = Record<string, unknown> & { id: string };
 
 /** A user's resources, keyed by `kind id`, with the fields that every version returns. */
-export type Belongings = Record<string, Record<string, unknown>>;
+export type UserDataSnapshot = Record<string, Record<string, unknown>>;
 
 const FIELDS = {
   user: ['email', 'username'],
@@ -24,10 +24,10 @@ function fieldsOf(resource: Resource, ...kinds: (keyof typeof FIELDS)[]): Record
   return Object.fromEntries(kinds.flatMap((kind) => FIELDS[kind]).map((name) => [name, resource[name] ?? null]));
 }
 
-export class User {
+export class UpgradeTestUser {
   readonly script: SimulatedUser;
   /** Snapshot of the user's data after the last change. */
-  noted: Belongings = {};
+  noted: UserDataSnapshot = {};
 
   constructor(
     readonly name: string,
@@ -39,11 +39,11 @@ export class User {
   }
 
   /** Signs up a user at the URL `home`. Later API requests go to `url`. */
-  static async signUp(name: string, home: string, url = home): Promise<User> {
+  static async signUp(name: string, home: string, url = home): Promise<UpgradeTestUser> {
     const visitor = new SimulatedUser(home);
-    await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
+    await visitor.signUp(`${name}@example.org`, name, getTestPassword(name));
     const { id } = await visitor.whoAmI();
-    return new User(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
+    return new UpgradeTestUser(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
   }
 
   /**
@@ -85,14 +85,14 @@ export class User {
 
   async expectSignIn(): Promise<void> {
     const visitor = new SimulatedUser(this.url);
-    await visitor.signIn(this.name, passwordOf(this.name));
+    await visitor.signIn(this.name, getTestPassword(this.name));
     expect((await visitor.whoAmI()).username).toBe(this.name);
   }
 
-  private async takeSnapshot(): Promise<Belongings> {
+  private async takeSnapshot(): Promise<UserDataSnapshot> {
     const { script } = this;
     const user = await script.api<Resource>('/api/users/current');
-    const found: Belongings = { [`user ${user.id}`]: fieldsOf(user, 'user') };
+    const found: UserDataSnapshot = { [`user ${user.id}`]: fieldsOf(user, 'user') };
     for (const { id } of await script.api<Resource[]>('/api/histories')) {
       found[`history ${id}`] = fieldsOf(await script.api<Resource>(`/api/histories/${id}`), 'history');
       for (const item of await script.api<Resource[]>(`/api/histories/${id}/contents?v=dev`)) {

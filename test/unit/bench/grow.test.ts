@@ -5,12 +5,12 @@ import { createNode } from '../../../node/node.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { growTables } from '../../bench/bench-grow.js';
-import { measureLookUps } from '../../bench/grow/accounts.js';
-import { missedAims } from '../../bench/grow/aims.js';
-import { makeFolder, type Owner } from '../../bench/grow/folder.js';
+import { formatGrowTables } from '../../bench/bench-grow.js';
+import { measureHistoryLookups } from '../../bench/grow/accounts.js';
+import { type GeneratedUser, generateDataFolder } from '../../bench/grow/folder.js';
 import { measureHistory } from '../../bench/grow/history.js';
-import { measurePages } from '../../bench/grow/pages.js';
+import { measurePagePolling } from '../../bench/grow/pages.js';
+import { listMissedTargets } from '../../bench/grow/targets.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const row = (name: string, metric: string, value: number) => ({ case: name, metric, value, unit: 'ms' });
@@ -19,7 +19,7 @@ describe('the grow benchmark', () => {
   it.runIf(process.platform === 'linux')('records every metric against a node on a generated data folder', async () => {
     const scratch = scratchFolder();
     const dataFolder = join(scratch.path, 'node');
-    const owners = await makeFolder(dataFolder, (maker) => maker.crowd(3, 7));
+    const owners = await generateDataFolder(dataFolder, (maker) => maker.crowd(3, 7));
     const flags = { dataFolder, listen: '127.0.0.1:0', logLevel: 'silent', 'storage.minFreeBytes': 0 };
     const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NONE_', flags });
     const node = await createNode(options, DataFolder.open(dataFolder, 'node'), {
@@ -42,9 +42,13 @@ describe('the grow benchmark', () => {
       expect(value, metric).toBeGreaterThanOrEqual(0);
       metrics.push(metric);
     };
-    await measureLookUps(measured, owners, note);
-    await measurePages(measured, owners, { runs: 1, rounds: 2, pollMs: 10 }, note);
-    await measureHistory(measured, { owner: owners[0] as Owner, other: owners[1] as Owner, calls: 2 }, note);
+    await measureHistoryLookups(measured, owners, note);
+    await measurePagePolling(measured, owners, { runs: 1, rounds: 2, pollMs: 10 }, note);
+    await measureHistory(
+      measured,
+      { owner: owners[0] as GeneratedUser, other: owners[1] as GeneratedUser, calls: 2 },
+      note,
+    );
     expect(metrics).toEqual([
       ...['foreign_id', 'unknown_id', 'rss'],
       ...['p50', 'p99', 'poll', 'rss'],
@@ -60,7 +64,7 @@ describe('the grow benchmark', () => {
       ...[row('history-500', 'purge', 900), row('history-500', 'purge_wait', 51), row('history-500', 'tags_wait', 50)],
       ...[row('pages-100', 'p99', 20), row('pages-1000', 'p99', 21)],
     ];
-    expect(missedAims(rows)).toEqual([
+    expect(listMissedTargets(rows)).toEqual([
       'Missed: page of history-50000 is 3.1 × that of history-500; the target is 3 ×.',
       'Missed: purge_wait of history-500 is 51 ms; the target is 50 ms.',
       'Missed: p99 of pages-1000 is 21 ms; the target is 20 ms.',
@@ -68,7 +72,9 @@ describe('the grow benchmark', () => {
   });
 
   it('prints a table for each part', () => {
-    expect(growTables([row('accounts-1', 'start', 2), row('pages-1', 'p99', 3), row('pages-10', 'p99', 4)])).toEqual([
+    expect(
+      formatGrowTables([row('accounts-1', 'start', 2), row('pages-1', 'p99', 3), row('pages-10', 'p99', 4)]),
+    ).toEqual([
       '            accounts-1',
       'start (ms)           2',
       '',

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { probesOf, probeTable } from '../../bench/probes.js';
-import { Figures, percentile, table } from '../../bench/rows.js';
+import { formatProbeTable, toJobTimingProbes } from '../../bench/probes.js';
+import { BenchResults, formatResultTable, percentile } from '../../bench/rows.js';
 
 describe('benchmark results', () => {
   it('are the medians of all runs, in insertion order', () => {
-    const figures = new Figures();
+    const figures = new BenchResults();
     for (const value of [300.4, 100, 200.2]) figures.add({ case: 'ours', metric: 'large', value, unit: 'MB/s' });
     figures.add({ case: 'ours', metric: 'rss', value: 7.2749, unit: 'MB' });
     expect(figures.medians()).toEqual([
@@ -19,7 +19,7 @@ describe('benchmark results', () => {
       { case: 'ours', metric: 'small', value: 1500, unit: 'files/s' },
       { case: 'rsync', metric: 'large', value: 7, unit: 'MB/s' },
     ];
-    expect(table(rows)).toEqual([
+    expect(formatResultTable(rows)).toEqual([
       '       large (MB/s)  small (files/s)',
       'ours            200             1500',
       'rsync             7                –',
@@ -31,7 +31,7 @@ describe('benchmark results', () => {
       { submitted: 5000, pickedUp: 5900.5 },
       { submitted: 6200.04, pickedUp: 6204.26 },
     ];
-    expect(probeTable(probesOf('ours', times))).toEqual([
+    expect(formatProbeTable(toJobTimingProbes('ours', times))).toEqual([
       '      job  probe 1 (s)  probe 2 (s)  difference (s)',
       'ours    1       0.0000       0.9005          0.9005',
       'ours    2       1.2000       1.2043          0.0043',

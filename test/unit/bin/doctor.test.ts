@@ -10,8 +10,8 @@ import {
   assessPeerConnections,
   assessToolRequirements,
 } from '../../../bin/doctor/findings.js';
-import { runChecks, ServerProbe } from '../../../bin/doctor/machine.js';
-import { DataFolder, folderErrors } from '../../../protocol/runtime/data-folder.js';
+import { DoctorServerProbe, runChecks } from '../../../bin/doctor/machine.js';
+import { DataFolder, dataFolderErrors } from '../../../protocol/runtime/data-folder.js';
 import { ManualClock } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
 
@@ -92,7 +92,7 @@ describe('doctor', () => {
     try {
       folder.announceControl(folder.file('control.sock'));
       const clock = new ManualClock();
-      const probe = new ServerProbe(folder.path, clock);
+      const probe = new DoctorServerProbe(folder.path, clock);
       const request = probe.ask('status');
       await once(silent, 'connection');
       clock.advance(20_000);
@@ -106,7 +106,7 @@ describe('doctor', () => {
 
   it("continues after a check that throws, and reports the error's hint", async () => {
     const findings = await runChecks({
-      disk: () => Promise.reject(folderErrors('no-space', { folder: '/data' })),
+      disk: () => Promise.reject(dataFolderErrors('no-space', { folder: '/data' })),
       unused: () => undefined,
       key: () => ({ level: 'ok', found: 'Fine.', mend: null }),
     });

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommonFlags, readOptions, renderOptions } from '../../../bin/cli/options.js';
+import { type CommonCliFlags, readOptions, renderConfigFile } from '../../../bin/cli/options.js';
 import { COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 
@@ -16,7 +16,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Builds flags as a command receives them: each dedicated flag has a key in `overrides`, even if it was not given. */
-const flags = (set: string[], overrides: Record<string, unknown>): CommonFlags => ({ data: folder, set, overrides });
+const flags = (set: string[], overrides: Record<string, unknown>): CommonCliFlags => ({ data: folder, set, overrides });
 
 describe('--set', () => {
   it.each([
@@ -27,13 +27,15 @@ describe('--set', () => {
   ] as const)('%s applies when the dedicated flag for the option is not given', (text, option, value) => {
     const none = { name: undefined, listen: undefined, publicUrl: undefined, logLevel: undefined };
     expect(readOptions(NODE, flags([text], none)).options[option]).toBe(value);
-    expect(renderOptions(NODE, flags([text], none), none)).toContain(`\n${option}: ${JSON.stringify(value)}\n`);
+    expect(renderConfigFile(NODE, flags([text], none), none)).toContain(`\n${option}: ${JSON.stringify(value)}\n`);
   });
 
   it("names the coordinator's network, which can never be changed afterwards", () => {
     const none = { networkName: undefined, listen: undefined };
     expect(readOptions(COORDINATOR, flags(['networkName=mynet'], none)).options.networkName).toBe('mynet');
-    expect(renderOptions(COORDINATOR, flags(['networkName=mynet'], none), none)).toContain('\nnetworkName: "mynet"\n');
+    expect(renderConfigFile(COORDINATOR, flags(['networkName=mynet'], none), none)).toContain(
+      '\nnetworkName: "mynet"\n',
+    );
   });
 
   it('is overridden by the dedicated flag for the option', () => {

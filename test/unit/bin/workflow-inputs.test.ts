@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type InputFileSystem, planWorkflowInputs } from '../../../bin/node-commands/workflow/inputs.js';
+import { planWorkflowInputs, type WorkflowInputFileSystem } from '../../../bin/node-commands/workflow/inputs.js';
 import {
   formatWorkflowCheck,
   listWorkflowToolVersions,
@@ -35,7 +35,7 @@ outputs:
 `);
 
 const FILES = ['r.fq', 'x/s_R1.fastq.gz', 'x/s_R2.fastq.gz', 'y/a.txt', 'y/a.tab', 'z/a_1.fq', 'z/b_1.fq'];
-const disk: InputFileSystem = {
+const disk: WorkflowInputFileSystem = {
   kindOf: (path) => (FILES.includes(path) ? 'file' : ['x', 'y', 'z', 'empty'].includes(path) ? 'folder' : undefined),
   list: (folder) => FILES.filter((file) => file.startsWith(`${folder}/`)).map((file) => file.slice(folder.length + 1)),
 };

@@ -9,7 +9,7 @@ import type { Bucket } from '../../../protocol/blobs/bucket-storage.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { testOptions } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
-import { CREDENTIALS } from '../../support/s3-server.js';
+import { S3_TEST_CREDENTIALS } from '../../support/s3-server.js';
 
 const HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n   ';
 const FAILURE = `${HEAD}<Error><Code>InternalError</Code><Message>Try again.</Message></Error>`;
@@ -37,7 +37,7 @@ beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const options = testOptions(scratch.path, { 'repository.s3.endpoint': endpoint });
-  bucket = (await openBucket(options, { clock, environment: CREDENTIALS })) as Bucket;
+  bucket = (await openBucket(options, { clock, environment: S3_TEST_CREDENTIALS })) as Bucket;
   await writeFile(`${scratch.path}/large`, Buffer.alloc(LARGE_BYTES));
   await writeFile(`${scratch.path}/small`, 'x');
 });

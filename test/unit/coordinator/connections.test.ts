@@ -10,7 +10,7 @@ import {
 } from '../../../coordinator/http/connections.js';
 import type { Gateway } from '../../../coordinator/http/gateway.js';
 import { CoordinatorHttpServer } from '../../../coordinator/http/server.js';
-import { type Cidr, getClientNetworkKey, parseCidr } from '../../../protocol/runtime/addresses.js';
+import { type Cidr, getClientIpOrSubnet, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
@@ -149,9 +149,9 @@ describe('connections to the network address', () => {
   });
 
   it('are grouped by /64 for IPv6, and treat IPv4-mapped addresses as IPv4', () => {
-    expect(getClientNetworkKey('2001:db8:1:2:3:4:5:6')).toBe(getClientNetworkKey('2001:db8:1:2::1'));
-    expect(getClientNetworkKey('2001:db8:1:2::1')).not.toBe(getClientNetworkKey('2001:db8:1:3::1'));
-    expect(getClientNetworkKey('::ffff:192.0.2.1')).toBe(getClientNetworkKey('192.0.2.1'));
+    expect(getClientIpOrSubnet('2001:db8:1:2:3:4:5:6')).toBe(getClientIpOrSubnet('2001:db8:1:2::1'));
+    expect(getClientIpOrSubnet('2001:db8:1:2::1')).not.toBe(getClientIpOrSubnet('2001:db8:1:3::1'));
+    expect(getClientIpOrSubnet('::ffff:192.0.2.1')).toBe(getClientIpOrSubnet('192.0.2.1'));
   });
 
   async function createHttpServer(

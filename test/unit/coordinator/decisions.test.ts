@@ -7,18 +7,18 @@ import {
 } from '../../../coordinator/drains/receipts.js';
 import { decideFailback } from '../../../coordinator/homes/failback.js';
 import { decideRehome, type RehomeDecisionInput } from '../../../coordinator/homes/rehome.js';
-import { type AdmissionRecord, decideNodeAdmission } from '../../../coordinator/members/admission.js';
+import { decideNodeAdmission, type NodeAdmissionRecord } from '../../../coordinator/members/admission.js';
 import type { Peer } from '../../../coordinator/members/peer.js';
 import { computePeerPresence } from '../../../coordinator/members/presence.js';
-import type { RoutingNode } from '../../../coordinator/members/routing.js';
-import { formatInventoryLine, type InventoryItem } from '../../../protocol/calls/handover.js';
+import type { RoutingCandidateNode } from '../../../coordinator/members/routing.js';
+import { type DrainInventoryItem, toInventoryMerkleLeaf } from '../../../protocol/calls/handover.js';
 import { compareVersions } from '../../../protocol/wire/versions.js';
 
 const NOW = 1_700_000_000_000;
 
 describe('the admission of a registering node', () => {
   const request = { peerId: 'p', boot: 5, bootNonce: 'n5', storeId: 's', nowMs: NOW, version: '1.2.0' };
-  const record: AdmissionRecord = {
+  const record: NodeAdmissionRecord = {
     revoked: false,
     credentialExpiresAtMs: NOW + 1,
     last: { boot: 4, bootNonce: 'n4', storeId: 's' },
@@ -28,7 +28,7 @@ describe('the admission of a registering node', () => {
   };
   const rules = { nowMs: NOW, graceMs: 1000, versionMin: '1.0.0', requireReachableUrl: false };
 
-  it.each<[string, Partial<typeof request>, Partial<AdmissionRecord> | undefined, Partial<typeof rules>, string]>([
+  it.each<[string, Partial<typeof request>, Partial<NodeAdmissionRecord> | undefined, Partial<typeof rules>, string]>([
     ['a non-member', {}, undefined, {}, 'not-a-member'],
     ['a revoked node', {}, { revoked: true }, {}, 'revoked'],
     ['an expired credential after its grace', {}, { credentialExpiresAtMs: NOW - 1001 }, {}, 'credential-expired'],
@@ -60,7 +60,7 @@ describe('the admission of a registering node', () => {
     expect(decision.reasons.length).toBeGreaterThan(0);
   });
 
-  it.each<[string, Partial<typeof request>, Partial<AdmissionRecord>, boolean]>([
+  it.each<[string, Partial<typeof request>, Partial<NodeAdmissionRecord>, boolean]>([
     ['the first start', {}, { last: undefined }, false],
     ['a newer start', {}, {}, false],
     [
@@ -155,7 +155,7 @@ describe('presence', () => {
   });
 });
 
-const node = (peerId: string, change: Partial<RoutingNode> = {}): RoutingNode => ({
+const node = (peerId: string, change: Partial<RoutingCandidateNode> = {}): RoutingCandidateNode => ({
   peerId,
   name: peerId,
   state: 'serving',
@@ -337,7 +337,7 @@ describe('failback to the preferred node', () => {
 });
 
 describe('a drain inventory', () => {
-  const blob = (id: string, bytes = 1): InventoryItem => ({ kind: 'blob', id, bytes });
+  const blob = (id: string, bytes = 1): DrainInventoryItem => ({ kind: 'blob', id, bytes });
 
   it('is unsafe while any object lacks a copy in another failure domain', () => {
     const domains: Record<string, Set<string>> = {
@@ -355,7 +355,7 @@ describe('a drain inventory', () => {
   });
 
   it('must list accounts before blobs, sorted by id and without duplicates', () => {
-    const account: InventoryItem = { kind: 'account', id: '1', bytes: 0 };
+    const account: DrainInventoryItem = { kind: 'account', id: '1', bytes: 0 };
     expect(findInventoryOrderError(undefined, [account, blob('a'), blob('b')])).toBeUndefined();
     expect(findInventoryOrderError(blob('a'), [blob('a')])).toMatch(/comes after/);
     expect(findInventoryOrderError(undefined, [blob('a'), account])).toMatch(/comes after/);
@@ -370,8 +370,13 @@ describe('a drain inventory', () => {
   });
 
   it('has the same lines regardless of the order of segments', () => {
-    const item = (vector: Record<string, number>): InventoryItem => ({ kind: 'account', id: '1', bytes: 0, vector });
-    expect(formatInventoryLine(item({ b: 2, a: 1 }))).toBe(formatInventoryLine(item({ a: 1, b: 2 })));
-    expect(formatInventoryLine(item({ a: 1 }))).not.toBe(formatInventoryLine(item({ a: 2 })));
+    const item = (vector: Record<string, number>): DrainInventoryItem => ({
+      kind: 'account',
+      id: '1',
+      bytes: 0,
+      vector,
+    });
+    expect(toInventoryMerkleLeaf(item({ b: 2, a: 1 }))).toBe(toInventoryMerkleLeaf(item({ a: 1, b: 2 })));
+    expect(toInventoryMerkleLeaf(item({ a: 1 }))).not.toBe(toInventoryMerkleLeaf(item({ a: 2 })));
   });
 });

@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { AccountMoveRateLimiter } from '../../../coordinator/http/move-rate-limiter.js';
 import {
-  blob,
+  CoordinatorDrainFixture,
+  computeMerkleRootHex,
+  createBlobItem,
   DRAINING_NODE,
-  DrainWorld,
   FREIBURG,
   MELBOURNE,
-  rootOf,
-} from '../../fixtures/coordinator/drain-world.js';
+} from '../../fixtures/coordinator/drain-fixture.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
-const ITEMS = [blob('b')];
-const ROOT = rootOf(ITEMS);
+const ITEMS = [createBlobItem('b')];
+const ROOT = computeMerkleRootHex(ITEMS);
 
 /** Starts a comparison whose query to the repository is blocked until `answer` is called. */
 async function startBlockedComparison() {
-  const world = await DrainWorld.create();
+  const world = await CoordinatorDrainFixture.create();
   world.held.set('repository', new Set(['b']));
   let answer: () => void = () => {};
   const asked = new Promise<void>((resolve) => {
@@ -30,14 +30,14 @@ async function startBlockedComparison() {
 }
 
 describe('a drain announcement while too few other nodes serve', () => {
-  const tryAnnounce = (world: DrainWorld, copies?: number) =>
+  const tryAnnounce = (world: CoordinatorDrainFixture, copies?: number) =>
     world.drains.announce(DRAINING_NODE, copies).then(
       () => 'accepted',
       (error: { code: string; message: string }) => [error.code, error.message],
     );
 
   it('waits a minute for unreachable nodes that may return, and is then rejected', async () => {
-    const world = await DrainWorld.create();
+    const world = await CoordinatorDrainFixture.create();
     world.addHolder(FREIBURG, []);
     world.away.add(FREIBURG);
     world.lostAtMs = world.clock.now();
@@ -53,7 +53,7 @@ describe('a drain announcement while too few other nodes serve', () => {
   });
 
   it('waits for a node that has just registered, regardless of wall clock changes', async () => {
-    const world = await DrainWorld.create();
+    const world = await CoordinatorDrainFixture.create();
     world.setState(FREIBURG, 'joining');
     expect(await tryAnnounce(world)).toEqual(['handover/others-away', expect.stringContaining(FREIBURG)]);
     world.away.add(FREIBURG);
@@ -67,7 +67,7 @@ describe('a drain announcement while too few other nodes serve', () => {
   });
 
   it('is rejected immediately if the unreachable nodes would not be enough either', async () => {
-    const world = await DrainWorld.create();
+    const world = await CoordinatorDrainFixture.create();
     world.lostAtMs = world.clock.now();
     expect(await tryAnnounce(world)).toContain('handover/too-few-domains');
     // Add another node of the draining node's institution, and a node that has left permanently.
@@ -93,7 +93,7 @@ describe("changes during a drain's comparison", () => {
         await world.send(ITEMS, 10);
       },
     ],
-    ['another inventory', 'handover/inventory-order', async (world) => world.send([blob('c')], 10)],
+    ['another inventory', 'handover/inventory-order', async (world) => world.send([createBlobItem('c')], 10)],
     [
       'a newly arrived account',
       'handover/accounts-left',
@@ -101,7 +101,7 @@ describe("changes during a drain's comparison", () => {
         world.homes = 1;
       },
     ],
-  ] as [string, string, (world: DrainWorld) => Promise<void>][])(
+  ] as [string, string, (world: CoordinatorDrainFixture) => Promise<void>][])(
     '%s prevents the receipt',
     async (_what, code, change) => {
       const { world, answer } = await startBlockedComparison();

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { AccountRequirementsStore } from '../../../coordinator/homes/demands.js';
+import { AccountRunRequirementsStore } from '../../../coordinator/homes/demands.js';
 import { decideFailbackTiming } from '../../../coordinator/homes/fit.js';
-import { chooseBestNode, type RoutingNode } from '../../../coordinator/members/routing.js';
-import { CapabilityCatalog, fingerprintRequirement } from '../../../protocol/account/catalog.js';
+import { chooseBestNode, type RoutingCandidateNode } from '../../../coordinator/members/routing.js';
+import { fingerprintRequirement, ToolAndReferenceCatalog } from '../../../protocol/account/catalog.js';
 import type { RunRequirement } from '../../../protocol/account/needs.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
@@ -12,7 +12,7 @@ const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintRequire
 
 it('a catalog uses 8 bytes per tool, and distinguishes tool versions', () => {
   const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
-  const catalog = CapabilityCatalog.of(ids.map((id) => tool(id)));
+  const catalog = ToolAndReferenceCatalog.of(ids.map((id) => tool(id)));
   expect(catalog.bytes).toHaveLength(24_000);
   const found = (version: string) => ids.filter((id) => catalog.has(fingerprintRequirement(tool(id, version)))).length;
   expect([found('1.0'), found(''), found('2.0')]).toEqual([3000, 3000, 0]);
@@ -27,7 +27,13 @@ it('a home is chosen by version, then open work, then recent work, then distance
     { isOld: false, open: 1, recent: 0 },
     { isOld: true, open: 0, recent: 0 },
   ].map(
-    (gap, rank): RoutingNode => ({ ...load, peerId: `${rank}`, name: `${rank}`, gap, measuredRttMs: 400 - 100 * rank }),
+    (gap, rank): RoutingCandidateNode => ({
+      ...load,
+      peerId: `${rank}`,
+      name: `${rank}`,
+      gap,
+      measuredRttMs: 400 - 100 * rank,
+    }),
   );
   expect(bestFirst.map((_, rank) => chooseBestNode({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
 });
@@ -45,7 +51,8 @@ it.each([
 ])(
   'decides when an account fails back: %j',
   ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
-    const of = (peer: string) => (isOld && peer === 'p' ? undefined : CapabilityCatalog.of([tool(peer), tool('b')]));
+    const of = (peer: string) =>
+      isOld && peer === 'p' ? undefined : ToolAndReferenceCatalog.of([tool(peer), tool('b')]);
     const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
     expect(decideFailbackTiming(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
   },
@@ -53,7 +60,7 @@ it.each([
 
 it('recent requirements are limited in number, expire, and are erased with the account', async () => {
   const clock = new ManualClock();
-  const demands = new AccountRequirementsStore({ store: new MemoryStore(), isErased: () => false, clock });
+  const demands = new AccountRunRequirementsStore({ store: new MemoryStore(), isErased: () => false, clock });
   const many = needs(Array.from({ length: 200 }, (_, index) => `tool ${index}`));
   await demands.record({ account: 'anna', open: needs('a'), used: [] });
   await demands.record({ account: 'anna', used: many });

@@ -5,7 +5,7 @@ import { UnreportedSegmentHeads } from '../../../node/peers/written-heads.js';
 import type { AccountLogEntry, JsonObject } from '../../../protocol/account/entry.js';
 import { formatSegmentKey } from '../../../protocol/account/entry.js';
 import {
-  type AccountHead,
+  type AccountLogHead,
   accountLogHeadSchema,
   CHANGED_ITEMS_PER_HEAD_MAX,
   HEARTBEAT_CHANGED_ITEMS_MAX,
@@ -45,7 +45,7 @@ class Node {
     this.listener({ account, entries: created, own });
   }
 
-  take(max = 500): AccountHead[] {
+  take(max = 500): AccountLogHead[] {
     return this.heads.take(max).map((head) => accountLogHeadSchema.parse(head));
   }
 }

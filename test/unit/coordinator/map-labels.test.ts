@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { labelTexts, placeLabels } from '../../../coordinator/dashboard/app/labels.js';
+import { listMarkerLabelCandidates, placeLabels } from '../../../coordinator/dashboard/app/labels.js';
 
 const MAP = { width: 700, height: 400, covered: [] };
 const widthOf = (text: string) => text.length * 7;
 
 it('names a pair of nodes, counts a larger group, and shortens names on a crowded map', () => {
   const names = ['Uppsala University', 'University of Oslo', 'EMBL'];
-  expect(labelTexts(names.slice(0, 2), false)[0]).toBe('Uppsala, Oslo');
-  expect(labelTexts(names, false)).toEqual(['Uppsala University +2', 'Uppsala +2']);
-  expect(labelTexts(names, true)).toEqual(['Uppsala +2']);
+  expect(listMarkerLabelCandidates(names.slice(0, 2), false)[0]).toBe('Uppsala, Oslo');
+  expect(listMarkerLabelCandidates(names, false)).toEqual(['Uppsala University +2', 'Uppsala +2']);
+  expect(listMarkerLabelCandidates(names, true)).toEqual(['Uppsala +2']);
 });
 
 it('keeps labels on the map and apart, and always names a lone marker', () => {

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { chooseLatencyProbeNodes } from '../../../coordinator/members/candidates.js';
 import { findRedirectProblems } from '../../../coordinator/members/redirects.js';
-import { chooseBestNode, type RoutingNode, withMeasuredLatencies } from '../../../coordinator/members/routing.js';
+import {
+  chooseBestNode,
+  type RoutingCandidateNode,
+  withMeasuredLatencies,
+} from '../../../coordinator/members/routing.js';
 import { findPublicUrlProblem } from '../../../coordinator/peers/reachability.js';
 import {
   parseNodeLatencies,
@@ -10,13 +14,13 @@ import {
 } from '../../../protocol/runtime/http/timing-page.js';
 
 const IDLE = { state: 'serving', routable: true, slots: 2, queued: 0, running: 0, assigned: 0 } as const;
-const node = (peerId: string, more: Partial<RoutingNode> = {}): RoutingNode => ({
+const node = (peerId: string, more: Partial<RoutingCandidateNode> = {}): RoutingCandidateNode => ({
   ...IDLE,
   peerId,
   name: peerId,
   ...more,
 });
-const chosen = (report: string, ...nodes: RoutingNode[]) =>
+const chosen = (report: string, ...nodes: RoutingCandidateNode[]) =>
   chooseBestNode({}, withMeasuredLatencies(nodes, parseNodeLatencies(report))).node;
 
 describe('measured latencies', () => {
@@ -30,7 +34,7 @@ describe('measured latencies', () => {
     expect(chosen('a.90_b.5', node('a'), node('b', { users: 30 }), node('c', { name: 'b' }))).toBe('c');
   });
 
-  it.each<Partial<RoutingNode>>([
+  it.each<Partial<RoutingCandidateNode>>([
     { forbidden: 'a placement rule' },
     { gap: { isOld: false, open: 1, recent: 0 } },
     { gap: { isOld: false, open: 0, recent: 1 } },

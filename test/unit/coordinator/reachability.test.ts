@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { findPublicUrlProblem, ReachabilityCheck } from '../../../coordinator/peers/reachability.js';
+import { findPublicUrlProblem, NodeReachabilityChecker } from '../../../coordinator/peers/reachability.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
@@ -9,7 +9,7 @@ describe('the reachability check of a public URL', () => {
   let key: NodeKey;
   const requestedUrls: string[] = [];
   const check = (respond: (nonce: string) => Response | Promise<Response>) =>
-    new ReachabilityCheck(
+    new NodeReachabilityChecker(
       {
         clock: systemClock,
         random: systemRandom,

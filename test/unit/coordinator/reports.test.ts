@@ -1,15 +1,16 @@
 /** Tests which reports a coordinator that has lost data waits for before it allows deletions. */
 import { expect, it } from 'vitest';
-import { toPeerRow } from '../../../coordinator/members/peer.js';
+import { toPeerListEntry } from '../../../coordinator/members/peer.js';
 import { MemberLogDeliveryReports } from '../../../coordinator/repository/reports.js';
-import { peerOf } from './peer-of.js';
+import { createRegistryPeer } from './registry-peer.js';
 
 const NO_DOUBTS = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };
 
 function listMissingReports(
   doubts: Partial<NonNullable<ConstructorParameters<typeof MemberLogDeliveryReports>[0]['doubts']>>,
 ): string[] {
-  const rows = () => [peerOf('holder'), peerOf('unseen', { state: 'joined' })].map(toPeerRow);
+  const rows = () =>
+    [createRegistryPeer('holder'), createRegistryPeer('unseen', { state: 'joined' })].map(toPeerListEntry);
   const reports = new MemberLogDeliveryReports({
     registry: { rows },
     storeId: () => 'store',

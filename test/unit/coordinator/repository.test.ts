@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { LocalLeases } from '../../../node/accounts/local-leases.js';
-import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { StandaloneLeases } from '../../../node/accounts/local-leases.js';
+import { accountDirectoryCalls } from '../../../protocol/calls/directory.js';
 import { LogExchangeClient } from '../../../protocol/log/exchange.js';
 import { createSegmentAuthenticator } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
@@ -45,7 +45,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
     () => peer.host.stop(),
   );
   const shared = { store, clock: systemClock, random: systemRandom, log: silentLogger };
-  const leases = new LocalLeases({ signer: peer.key, clock: systemClock });
+  const leases = new StandaloneLeases({ signer: peer.key, clock: systemClock });
   const trust = createSegmentAuthenticator({ signer: peer.key, coordinator: () => coordinator.key.peerId });
   const log = await openAccountLog({ ...shared, leases, trust }, { folder });
   await log.append(ACCOUNT, () => [historyCreated()]);
@@ -62,7 +62,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
 it('accepts epoch 0 entries only from the node that claimed the account', async () => {
   const [uppsala, freiburg] = [await writer('Uppsala'), await writer('Freiburg')];
   const claim = { account: ACCOUNT, email: 'user@example.org', username: 'user', passwordHash: HASH };
-  await callPeer(uppsala.peer.host, coordinator.key.peerId, directoryCalls.claim, claim);
+  await callPeer(uppsala.peer.host, coordinator.key.peerId, accountDirectoryCalls.claim, claim);
   await expect(freiburg.push()).rejects.toMatchObject({ code: 'log/untrusted' });
   expect(await uppsala.push()).toBe(1);
 });

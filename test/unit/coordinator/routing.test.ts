@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { chooseBestNode, greatCircleKm, type RoutingNode } from '../../../coordinator/members/routing.js';
+import { chooseBestNode, greatCircleKm, type RoutingCandidateNode } from '../../../coordinator/members/routing.js';
 
 const UPPSALA = { lat: 59.86, lon: 17.64 };
 const FREIBURG = { lat: 47.99, lon: 7.85 };
 const MELBOURNE = { lat: -37.81, lon: 144.96 };
 const STOCKHOLM = { lat: 59.33, lon: 18.07 };
 
-function node(name: string, change: Partial<RoutingNode> = {}): RoutingNode {
+function node(name: string, change: Partial<RoutingCandidateNode> = {}): RoutingCandidateNode {
   return {
     peerId: name,
     name,
@@ -47,7 +47,8 @@ const anyNodes = fc
   .uniqueArray(anyNode, { selector: ({ peerId }) => peerId, maxLength: 12 })
   .map((list) =>
     list.map(
-      ({ location, ...rest }) => ({ ...rest, name: rest.peerId, ...(location ? { location } : {}) }) as RoutingNode,
+      ({ location, ...rest }) =>
+        ({ ...rest, name: rest.peerId, ...(location ? { location } : {}) }) as RoutingCandidateNode,
     ),
   );
 
@@ -85,7 +86,10 @@ describe('node selection', () => {
       const chosen = chooseBestNode({ client: STOCKHOLM }, nodes).node as string;
       got.set(chosen, (got.get(chosen) ?? 0) + 1);
       const at = nodes.findIndex(({ peerId }) => peerId === chosen);
-      nodes[at] = { ...(nodes[at] as RoutingNode), assigned: (nodes[at] as RoutingNode).assigned + 1 };
+      nodes[at] = {
+        ...(nodes[at] as RoutingCandidateNode),
+        assigned: (nodes[at] as RoutingCandidateNode).assigned + 1,
+      };
     }
     expect(got.get('uppsala')).toBeGreaterThan(got.get('freiburg') ?? 0);
     expect(got.get('freiburg')).toBeGreaterThan(80);
@@ -116,7 +120,10 @@ describe('node selection', () => {
 
   it('chooses a node with a full disk only if all are full or it is the home node', () => {
     const [near, ...others] = three();
-    const nodes = [{ ...(near as RoutingNode), isFull: true }, ...others.map((one) => ({ ...one, queued: 1000 }))];
+    const nodes = [
+      { ...(near as RoutingCandidateNode), isFull: true },
+      ...others.map((one) => ({ ...one, queued: 1000 })),
+    ];
     const route = chooseBestNode({ client: UPPSALA }, nodes);
     expect(route.node).toBe('freiburg');
     expect(route.reasons).toContain('uppsala: its disk is full');

@@ -4,14 +4,15 @@
  */
 import { expect, it } from 'vitest';
 import { bumpAccountRevisions, mergeAccountVersions } from '../../../coordinator/directory/account-merge.js';
-import { mergeCounters, nextNumberForMachine } from '../../../coordinator/directory/counters.js';
+import { mergeCounters, nextCounterValueForMachine } from '../../../coordinator/directory/counters.js';
 import { ChangeFeed } from '../../../coordinator/standby/feed.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 
 it('gives consecutive coordinator machines disjoint numbers from any starting point', () => {
   for (let seat = 0; seat < 20; seat++) {
-    const numbersOf = (owner: number) => Array.from({ length: 50 }, (_, last) => nextNumberForMachine(last, owner));
+    const numbersOf = (owner: number) =>
+      Array.from({ length: 50 }, (_, last) => nextCounterValueForMachine(last, owner));
     expect(numbersOf(seat).filter((number, last) => number <= last || numbersOf(seat + 1).includes(number))).toEqual(
       [],
     );

@@ -2,11 +2,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CoordinatorCounters, isCounterWrite } from '../../../coordinator/directory/counters.js';
 import { Invitations } from '../../../coordinator/directory/invitations.js';
-import { NetworkKey } from '../../../coordinator/directory/network-key.js';
-import { CoordinatorTerms } from '../../../coordinator/directory/terms.js';
+import { SharedNetworkEncryptionKey } from '../../../coordinator/directory/network-key.js';
+import { CoordinatorTermTracker } from '../../../coordinator/directory/terms.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
-import { DataFolderLineage } from '../../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
 import { verifyCoordinatorProgressToken } from '../../../protocol/trust/witness.js';
@@ -22,7 +22,7 @@ beforeEach(async () => {
 
 /** Simulates a coordinator start on the given store. */
 async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, restoredAs?: string) {
-  const lineage = await DataFolderLineage.open(disk, clock, randomHex(systemRandom, 16), isCounterWrite);
+  const lineage = await DataFolderStartHistory.open(disk, clock, randomHex(systemRandom, 16), isCounterWrite);
   const { store } = lineage;
   const counters = new CoordinatorCounters({ store }, { isFromKey });
   await counters.start();
@@ -32,8 +32,8 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, 
   );
   const deps = { store, clock, signer: key, counters, members, random: systemRandom, memberOps: () => [] };
   const invitations = new Invitations(deps, { network: 'testnet' });
-  const networkKey = new NetworkKey({ signer: key, random: systemRandom }, knownKey);
-  const terms = new CoordinatorTerms(
+  const networkKey = new SharedNetworkEncryptionKey({ signer: key, random: systemRandom }, knownKey);
+  const terms = new CoordinatorTermTracker(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
     { network: 'testnet', storeId: restoredAs ?? 'ab'.repeat(16), isRestored: restoredAs !== undefined },
   );

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Peer } from '../../../coordinator/members/peer.js';
-import { IndirectProber } from '../../../coordinator/members/witnesses.js';
+import { IndirectNodeProber } from '../../../coordinator/members/witnesses.js';
 import { yieldToEventLoop } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { raceWithAbortSignal } from '../../../protocol/runtime/waiting/deadline.js';
@@ -12,7 +12,7 @@ describe('indirect probing of a lost node', () => {
   const listeners = new Set<(peer: Peer) => void>();
   let queried: string[];
   let responses: Record<string, boolean | 'nothing' | undefined>;
-  let witnesses: IndirectProber;
+  let witnesses: IndirectNodeProber;
 
   const put = (peerId: string, change: Partial<Peer> = {}) => {
     const record = { peerId, name: peerId.toUpperCase(), state: 'serving' } as Peer['record'];
@@ -30,7 +30,7 @@ describe('indirect probing of a lost node', () => {
     peers.clear();
     queried = [];
     responses = {};
-    witnesses = new IndirectProber({
+    witnesses = new IndirectNodeProber({
       ask: async (witness, _, signal) => {
         queried.push(witness);
         const response = responses[witness];

@@ -1,9 +1,14 @@
 /** Checks that the support state of each Galaxy endpoint in docs/reference/api.md matches the node's routes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EMPTY_LIST_ENDPOINTS } from '../../../node/api/site/unimplemented.js';
-import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
+import { escapeTableCell, expectSection, formatMarkdownTable, readDocSection } from '../../fixtures/docs/markdown.js';
 import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
-import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
+import {
+  type Endpoint,
+  findRoutesForEndpoint,
+  listGalaxyEndpoints,
+  matchesWildcardRoute,
+} from '../../support/galaxy-endpoints.js';
 
 const FILE = 'docs/reference/api.md';
 const UPDATE_HINT = 'run `UPDATE_DOCS=1 npx vitest run test/unit/docs/api.test.ts`';
@@ -18,7 +23,7 @@ interface Row {
 
 /** Reads the hand-written state and remark of each endpoint from the document. */
 function readDocumentedRows(): Map<string, Row> {
-  const rows = section(FILE, 'endpoints').matchAll(/^\| `([^`]+)` \| (supported|partial|absent) \|(.*)\|$/gm);
+  const rows = readDocSection(FILE, 'endpoints').matchAll(/^\| `([^`]+)` \| (supported|partial|absent) \|(.*)\|$/gm);
   return new Map(
     [...rows].map(([, name, state, remark]) => [
       name as string,
@@ -31,13 +36,13 @@ function readDocumentedRows(): Map<string, Row> {
  * Returns the expected row for an endpoint. The routes determine whether it exists; remarks on gaps are hand-written.
  */
 function getExpectedRow(endpoint: Endpoint, routes: readonly Endpoint[], row: Row | undefined): Row {
-  if (routesFor(endpoint, routes).length > 0) {
+  if (findRoutesForEndpoint(endpoint, routes).length > 0) {
     if (EMPTY_LIST_ENDPOINTS.includes(endpoint.path)) return { state: 'partial', remark: ALWAYS_EMPTY };
     if (!row || row.state === 'absent' || row.remark === ALWAYS_EMPTY) return { state: 'supported', remark: '' };
     return row;
   }
   // A wildcard route does not reveal which paths it handles, so trust the documented row.
-  if (row && routes.some((route) => isBelow(endpoint, route))) return row;
+  if (row && routes.some((route) => matchesWildcardRoute(endpoint, route))) return row;
   return { state: 'absent', remark: row?.state === 'absent' ? row.remark : '' };
 }
 
@@ -49,7 +54,7 @@ function resourceOf({ path }: Endpoint): string {
 }
 
 describe('docs/reference/api.md', () => {
-  const endpoints = galaxyEndpoints();
+  const endpoints = listGalaxyEndpoints();
   let routes: readonly Endpoint[];
   beforeAll(async () => {
     ({ routes } = await openTestApi());
@@ -66,7 +71,7 @@ describe('docs/reference/api.md', () => {
     }));
     const parts = [...new Set(endpoints.map(resourceOf))].sort().flatMap((resource) => [
       `### ${resource}`,
-      table(
+      formatMarkdownTable(
         ['endpoint', 'state', 'remark'],
         expected
           .filter(({ endpoint }) => resourceOf(endpoint) === resource)
@@ -90,9 +95,9 @@ describe('docs/reference/api.md', () => {
   });
 
   it('also lists all other routes', () => {
-    const typed = new Set(endpoints.flatMap((endpoint) => routesFor(endpoint, routes)));
+    const typed = new Set(endpoints.flatMap((endpoint) => findRoutesForEndpoint(endpoint, routes)));
     const remarks = new Map(
-      [...section(FILE, 'other routes').matchAll(/^\| `([^`]+)` \|(.*)\|$/gm)].map(([, name, remark]) => [
+      [...readDocSection(FILE, 'other routes').matchAll(/^\| `([^`]+)` \|(.*)\|$/gm)].map(([, name, remark]) => [
         name as string,
         remark?.trim() ?? '',
       ]),
@@ -100,7 +105,7 @@ describe('docs/reference/api.md', () => {
     const rest = routes
       .filter((route) => route.method !== 'HEAD' && !typed.has(route))
       .sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
-    const rows = rest.map((route) => [`\`${nameOf(route)}\``, cell(remarks.get(nameOf(route)) ?? '')]);
-    expectSection(FILE, 'other routes', table(['route', 'remark'], rows));
+    const rows = rest.map((route) => [`\`${nameOf(route)}\``, escapeTableCell(remarks.get(nameOf(route)) ?? '')]);
+    expectSection(FILE, 'other routes', formatMarkdownTable(['route', 'remark'], rows));
   });
 });

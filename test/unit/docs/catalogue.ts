@@ -4,7 +4,7 @@
  */
 import ts from 'typescript';
 import type { ErrorSpec } from '../../../protocol/runtime/errors.js';
-import { filesBelow, textOf } from '../../fixtures/docs/markdown.js';
+import { listProjectFiles, readProjectFile } from '../../fixtures/docs/markdown.js';
 
 export interface DeclaredError extends ErrorSpec {
   code: string;
@@ -15,13 +15,13 @@ const DEFINITION = 'protocol/runtime/errors.ts';
 
 function declaringFiles(): string[] {
   return ['protocol', 'node', 'coordinator', 'bin']
-    .flatMap((folder) => filesBelow(folder, '.ts'))
-    .filter((file) => file !== DEFINITION && /\bdefineErrors\(/.test(textOf(file)));
+    .flatMap((folder) => listProjectFiles(folder, '.ts'))
+    .filter((file) => file !== DEFINITION && /\bdefineErrors\(/.test(readProjectFile(file)));
 }
 
 /** Returns all declared errors, sorted by code. */
-export function catalogue(): DeclaredError[] {
-  const found = declaringFiles().flatMap((file) => errorsIn(file).map((error) => ({ ...error, file })));
+export function listDeclaredErrors(): DeclaredError[] {
+  const found = declaringFiles().flatMap((file) => parseErrorDeclarations(file).map((error) => ({ ...error, file })));
   return found.sort((a, b) => (a.code < b.code ? -1 : 1));
 }
 
@@ -29,7 +29,7 @@ export function catalogue(): DeclaredError[] {
  * Returns the errors that a file declares with `defineErrors`.
  * @throws if a declaration does not consist of literals
  */
-export function errorsIn(file: string, text = textOf(file)): Omit<DeclaredError, 'file'>[] {
+export function parseErrorDeclarations(file: string, text = readProjectFile(file)): Omit<DeclaredError, 'file'>[] {
   const source = ts.createSourceFile(file, text, ts.ScriptTarget.ES2023, true);
   const errors: Omit<DeclaredError, 'file'>[] = [];
   const fail = (): never => {

@@ -1,21 +1,21 @@
 import { it } from 'vitest';
-import { buildCommandTree, type CommandInfo, flattenCommandTree } from '../../../bin/cli/help/command-tree.js';
+import { buildCommandTree, type CliCommandInfo, flattenCommandTree } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
-import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
+import { escapeTableCell, expectSection, formatMarkdownTable } from '../../fixtures/docs/markdown.js';
 
-function renderCommand(command: CommandInfo): string {
+function renderCommand(command: CliCommandInfo): string {
   const name = command.path.join(' ');
   const parameters = [...command.arguments, ...command.flags]
     .filter(({ term, about }) => about !== '' && !term.endsWith('--help'))
-    .map(({ term, about }) => [`\`${term.replaceAll('|', '\\|')}\``, cell(about)]);
+    .map(({ term, about }) => [`\`${term.replaceAll('|', '\\|')}\``, escapeTableCell(about)]);
   const subcommands = command.commands.map(({ path }) => `[${path.at(-1)}](#${path.join('-')})`);
   return [
     `${'#'.repeat(command.path.length + 1)} ${name}`,
-    cell(command.about),
+    escapeTableCell(command.about),
     `    ${name} ${command.usage}`,
     subcommands.length > 0 && `Commands: ${subcommands.join(', ')}`,
-    parameters.length > 0 && table(['Argument or flag', 'Description'], parameters),
+    parameters.length > 0 && formatMarkdownTable(['Argument or flag', 'Description'], parameters),
     command.more && `\`\`\`text\n${command.more}\n\`\`\``,
   ]
     .filter(Boolean)

@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { cell, expectSection, HOW, section, table } from '../../fixtures/docs/markdown.js';
-import { catalogue, type DeclaredError, errorsIn } from './catalogue.js';
+import {
+  escapeTableCell,
+  expectSection,
+  formatMarkdownTable,
+  readDocSection,
+  UPDATE_DOCS_HINT,
+} from '../../fixtures/docs/markdown.js';
+import { type DeclaredError, listDeclaredErrors, parseErrorDeclarations } from './catalogue.js';
 
 const FILE = 'docs/reference/errors.md';
 
@@ -12,9 +18,9 @@ function render(errors: readonly DeclaredError[]): string {
     parts.push(
       `## ${area}`,
       `Declared in ${files.map((file) => `[\`${file}\`](../../${file})`).join(' and ')}.`,
-      table(
+      formatMarkdownTable(
         ['code', 'kind', 'message', 'hint'],
-        members.map(({ code, kind, say, mend }) => [`\`${code}\``, kind, cell(say), cell(mend)]),
+        members.map(({ code, kind, say, mend }) => [`\`${code}\``, kind, escapeTableCell(say), escapeTableCell(mend)]),
       ),
     );
   }
@@ -26,7 +32,7 @@ function areaOf({ code }: DeclaredError): string {
 }
 
 describe('docs/reference/errors.md', () => {
-  const errors = catalogue();
+  const errors = listDeclaredErrors();
 
   it('is generated from all errors that the programs declare', () => {
     expect(errors.length).toBeGreaterThan(100);
@@ -34,23 +40,27 @@ describe('docs/reference/errors.md', () => {
   });
 
   it('has no obsolete or missing errors', () => {
-    const written = [...section(FILE, 'errors').matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1] as string);
+    const written = [...readDocSection(FILE, 'errors').matchAll(/^\| `([^`]+)` \|/gm)].map(
+      (match) => match[1] as string,
+    );
     const declared = errors.map(({ code }) => code);
     expect(
       written.filter((code) => !declared.includes(code)),
-      HOW,
+      UPDATE_DOCS_HINT,
     ).toEqual([]);
     expect(
       declared.filter((code) => !written.includes(code)),
-      HOW,
+      UPDATE_DOCS_HINT,
     ).toEqual([]);
   });
 
   it('requires literal declarations, so that each error can be found by its code', () => {
     const spec = "{ kind: 'internal', say: 'No.', mend: '' }";
-    expect(errorsIn('a.ts', `defineErrors('a', { 'b': ${spec} })`)).toMatchObject([{ code: 'a/b', say: 'No.' }]);
+    expect(parseErrorDeclarations('a.ts', `defineErrors('a', { 'b': ${spec} })`)).toMatchObject([
+      { code: 'a/b', say: 'No.' },
+    ]);
     for (const hidden of ['SPECS', '{ ...SPECS }', '{ b: SPEC }', `{ b: { kind: 'internal', say: SAY, mend: '' } }`]) {
-      expect(() => errorsIn('a.ts', `defineErrors('a', ${hidden})`)).toThrow(
+      expect(() => parseErrorDeclarations('a.ts', `defineErrors('a', ${hidden})`)).toThrow(
         'a.ts: declare errors with string literals',
       );
     }

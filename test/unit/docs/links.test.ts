@@ -1,31 +1,31 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { buildCommandTree, type CommandInfo } from '../../../bin/cli/help/command-tree.js';
+import { buildCommandTree, type CliCommandInfo } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
-import { filesBelow, ROOT, textOf } from '../../fixtures/docs/markdown.js';
-import { catalogue } from './catalogue.js';
+import { listProjectFiles, ROOT, readProjectFile } from '../../fixtures/docs/markdown.js';
+import { listDeclaredErrors } from './catalogue.js';
 
 const documents = [
   'README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
-  ...filesBelow('docs', '.md'),
-  ...filesBelow('test/data', '.md'),
+  ...listProjectFiles('docs', '.md'),
+  ...listProjectFiles('test/data', '.md'),
 ];
 
 /** Returns a document's text without code blocks and spans, in which brackets are not links. */
 function prose(file: string): string {
-  return textOf(file)
+  return readProjectFile(file)
     .replace(/^( *)(```|~~~)[\s\S]*?^\1\2/gm, '')
     .replace(/`[^`\n]*`/g, 'x');
 }
 
 /** Returns the anchors that GitHub and similar sites generate for a document's headings. */
 function anchors(file: string): Set<string> {
-  const text = textOf(file).replace(/^( *)(```|~~~)[\s\S]*?^\1\2/gm, '');
+  const text = readProjectFile(file).replace(/^( *)(```|~~~)[\s\S]*?^\1\2/gm, '');
   return new Set(
     [...text.matchAll(/^#{1,6} +(.+)$/gm)].map((match) =>
       (match[1] as string)
@@ -43,10 +43,12 @@ interface Link {
 }
 
 const links: Link[] = documents.flatMap((file) =>
-  [...prose(file).matchAll(/\]\(([^)\s]+)\)/g), ...textOf(file).matchAll(/<img[^>]+src="([^"]+)"/g)].map((match) => ({
-    file,
-    target: match[1] as string,
-  })),
+  [...prose(file).matchAll(/\]\(([^)\s]+)\)/g), ...readProjectFile(file).matchAll(/<img[^>]+src="([^"]+)"/g)].map(
+    (match) => ({
+      file,
+      target: match[1] as string,
+    }),
+  ),
 );
 
 describe('references in the documentation', () => {
@@ -72,29 +74,28 @@ describe('references in the documentation', () => {
     const indexed = links
       .filter(({ file }) => /^docs\/.*README\.md$/.test(file))
       .map(({ file, target }) => join(dirname(file), target.replace(/#.*/, '')));
-    expect(filesBelow('docs', '.md').filter((page) => !indexed.includes(page))).toEqual(['docs/README.md']);
+    expect(listProjectFiles('docs', '.md').filter((page) => !indexed.includes(page))).toEqual(['docs/README.md']);
   });
 
   it('every page and heading that a message or comment names exists', () => {
-    const sources = ['bin', 'coordinator', 'node', 'protocol'].flatMap((folder) => filesBelow(folder, '.ts'));
-    const broken = [...sources, ...filesBelow('docs', '.yml'), ...filesBelow('docs', '.conf')].flatMap((file) =>
-      [...textOf(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
-        .filter(([, page = '', anchor]) => !documents.includes(page) || (anchor && !anchors(page).has(anchor)))
-        .map(([target]) => `${file} → ${target}`),
+    const sources = ['bin', 'coordinator', 'node', 'protocol'].flatMap((folder) => listProjectFiles(folder, '.ts'));
+    const broken = [...sources, ...listProjectFiles('docs', '.yml'), ...listProjectFiles('docs', '.conf')].flatMap(
+      (file) =>
+        [...readProjectFile(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
+          .filter(([, page = '', anchor]) => !documents.includes(page) || (anchor && !anchors(page).has(anchor)))
+          .map(([target]) => `${file} → ${target}`),
     );
     expect(broken).toEqual([]);
   });
 
   it('every source file named in backticks exists', () => {
-    const named = documents
-      .filter((file) => !file.startsWith('docs/design/decisions/'))
-      .flatMap((file) =>
-        [
-          ...textOf(file).matchAll(
-            /`((?:protocol|node|coordinator|bin|test|docs)\/[\w./-]+\.(?:ts|proto|md|mjs|json|js|css|html))`/g,
-          ),
-        ].map((match) => ({ file, path: match[1] as string })),
-      );
+    const named = documents.flatMap((file) =>
+      [
+        ...readProjectFile(file).matchAll(
+          /`((?:protocol|node|coordinator|bin|test|docs)\/[\w./-]+\.(?:ts|proto|md|mjs|json|js|css|html))`/g,
+        ),
+      ].map((match) => ({ file, path: match[1] as string })),
+    );
     expect(named.length).toBeGreaterThan(20);
     expect(
       named.filter(({ path }) => !existsSync(join(ROOT, path))).map(({ file, path }) => `${file} → ${path}`),
@@ -118,7 +119,7 @@ describe('commands mentioned in the documentation', () => {
     (program, top) => {
       expect(top.length).toBeGreaterThan(3);
       // The word after a command with arguments of its own, such as `backup TARGET`, need not be a subcommand.
-      const isGroup = (command: CommandInfo) => command.commands.length > 0 && command.arguments.length === 0;
+      const isGroup = (command: CliCommandInfo) => command.commands.length > 0 && command.arguments.length === 0;
       const below = new Map(
         top.map((command) => [
           command.path[1],
@@ -126,8 +127,8 @@ describe('commands mentioned in the documentation', () => {
         ]),
       );
       const texts = [
-        ...documents.map((file) => [file, textOf(file)] as const),
-        ...catalogue().map(({ code, say, mend }) => [code, `${say} ${mend}`] as const),
+        ...documents.map((file) => [file, readProjectFile(file)] as const),
+        ...listDeclaredErrors().map(({ code, say, mend }) => [code, `${say} ${mend}`] as const),
       ];
       const unknown = texts.flatMap(([where, text]) =>
         named(text, program)
@@ -143,9 +144,9 @@ describe('commands mentioned in the documentation', () => {
   );
 
   it('every npm script that is named is in package.json', () => {
-    const { scripts } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> };
+    const { scripts } = JSON.parse(readProjectFile('package.json')) as { scripts: Record<string, string> };
     const wanted = documents.flatMap((file) =>
-      [...textOf(file).matchAll(/npm (?:run ([\w:-]+)|(start|test)\b)/g)].map(
+      [...readProjectFile(file).matchAll(/npm (?:run ([\w:-]+)|(start|test)\b)/g)].map(
         (match) => match[1] ?? (match[2] as string),
       ),
     );
@@ -159,7 +160,7 @@ describe('forbidden content in the documentation', () => {
   it('there are no machine-specific paths, registry hosts or internal host names', () => {
     const wrong = documents.flatMap((file) =>
       [
-        ...textOf(file).matchAll(
+        ...readProjectFile(file).matchAll(
           /(?<![\w/.])\/(?:home|root(?!\/login`)|work|Users|tmp)\/\S*|\bregistry\.[\w-]+\.\w+|\b[\w.-]+\.(?:internal|local|lan)\b/g,
         ),
       ].map((match) => `${file}: ${match[0]}`),
@@ -169,7 +170,7 @@ describe('forbidden content in the documentation', () => {
 
   it('examples use only loopback and documentation IP addresses', () => {
     const wrong = documents.flatMap((file) =>
-      [...textOf(file).matchAll(/\b(\d{1,3}(?:\.\d{1,3}){3})\b/g)]
+      [...readProjectFile(file).matchAll(/\b(\d{1,3}(?:\.\d{1,3}){3})\b/g)]
         .map((match) => match[1] as string)
         .filter((address) => !/^(127\.|0\.0\.0\.0$|192\.0\.2\.|198\.51\.100\.|203\.0\.113\.)/.test(address))
         .map((address) => `${file}: ${address}`),

@@ -2,17 +2,18 @@
 import { describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { PROTOCOLS } from '../../../protocol/wire/limits.js';
-import { expectSection, filesBelow, textOf } from '../../fixtures/docs/markdown.js';
-import { definitions } from '../../fixtures/fuzz/calls.js';
-import { shapesOf } from './shapes.js';
+import { expectSection, listProjectFiles, readProjectFile } from '../../fixtures/docs/markdown.js';
+import { loadProtocolDefinitions } from '../../fixtures/fuzz/calls.js';
+import { formatSchemaShapes } from './shapes.js';
 
 const PAGE = 'docs/design/protocol/messages.md';
 /** Documentation pages for the protocols that have no page under their own name. */
 const PAGES: Record<string, string[]> = { members: ['register', 'membership'] };
 
-const { calls, channels } = await definitions();
+const { calls, channels } = await loadProtocolDefinitions();
 
-const lines = (arrow: string, schema: z.ZodType) => shapesOf(schema).map((shape) => `  - ${arrow} \`${shape}\``);
+const lines = (arrow: string, schema: z.ZodType) =>
+  formatSchemaShapes(schema).map((shape) => `  - ${arrow} \`${shape}\``);
 const exchange = (title: string, up: z.ZodType, down: z.ZodType) =>
   [`- **${title}**`, ...lines('→', up), ...lines('←', down)].join('\n');
 
@@ -33,8 +34,8 @@ describe('the pages of the protocol', () => {
   });
 
   it('give each protobuf message', () => {
-    const blocks = filesBelow('protocol/wire/messages', '.proto').map((file) => {
-      return `\`\`\`proto\n${textOf(file).replaceAll(' [jstype = JS_NUMBER]', '')}\`\`\``;
+    const blocks = listProjectFiles('protocol/wire/messages', '.proto').map((file) => {
+      return `\`\`\`proto\n${readProjectFile(file).replaceAll(' [jstype = JS_NUMBER]', '')}\`\`\``;
     });
     expectSection(PAGE, 'protobuf', blocks.join('\n\n'));
   });
@@ -42,7 +43,7 @@ describe('the pages of the protocol', () => {
   it('name each call on the page of its protocol', () => {
     const missing = calls.filter(({ protocol, name }) =>
       (PAGES[protocol] ?? [protocol]).every(
-        (page) => !textOf(`docs/design/protocol/${page}.md`).includes(`\`${name}\``),
+        (page) => !readProjectFile(`docs/design/protocol/${page}.md`).includes(`\`${name}\``),
       ),
     );
     expect(missing.map(({ protocol, name }) => `${protocol}: ${name}`)).toEqual([]);

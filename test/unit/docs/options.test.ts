@@ -2,19 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { COORDINATOR_ENVIRONMENT_PREFIX, COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
 import { type OptionSpecs, toEnvironmentVariableName } from '../../../protocol/runtime/config/config.js';
-import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
+import { escapeTableCell, expectSection, formatMarkdownTable, readDocSection } from '../../fixtures/docs/markdown.js';
 
 const FILE = 'docs/reference/options.md';
 
 function render(specs: OptionSpecs, prefix: string): string {
-  return table(
+  return formatMarkdownTable(
     ['option', 'default', 'environment', 'takes effect', 'description'],
     Object.entries(specs).map(([name, { default: value, doc, secret, live }]) => [
       `\`${name}\``,
-      `\`${cell(JSON.stringify(value))}\``,
+      `\`${escapeTableCell(JSON.stringify(value))}\``,
       `\`${toEnvironmentVariableName(prefix, name)}\``,
       live ? 'immediately' : 'after a restart',
-      cell(doc) + (secret ? ' Never shown by `config show`.' : ''),
+      escapeTableCell(doc) + (secret ? ' Never shown by `config show`.' : ''),
     ]),
   );
 }
@@ -25,7 +25,7 @@ describe('the options in docs/reference/options.md', () => {
     ['options of a coordinator', COORDINATOR_OPTIONS, COORDINATOR_ENVIRONMENT_PREFIX],
   ] as const)('the %s match the program', (name, specs, prefix) => {
     expectSection(FILE, name, render(specs as OptionSpecs, prefix));
-    const rows = section(FILE, name).split('\n').slice(2);
+    const rows = readDocSection(FILE, name).split('\n').slice(2);
     expect(rows).toHaveLength(Object.keys(specs).length);
   });
 

@@ -10,13 +10,19 @@ import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueInvitation, parseInvitation } from '../../../protocol/trust/invitation.js';
 import { MemberList } from '../../../protocol/trust/members.js';
-import { CHUNK_BYTES } from '../../../protocol/wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../../../protocol/wire/limits.js';
 import { BlobGetReply, BlobPiece, BlobRequest } from '../../../protocol/wire/messages/blob.pb.js';
-import { type BlobStream, getRequest, idOf, manifestOf, readBlob } from '../../conformance/second-client/blobs.js';
-import { frame } from '../../conformance/second-client/frames.js';
-import { digestOf } from '../../conformance/second-client/members.js';
+import {
+  type BlobStream,
+  buildManifestFromContent,
+  computeIdFromManifest,
+  encodeChunkRequest,
+  readBlob,
+} from '../../conformance/second-client/blobs.js';
+import { prefixWithLength } from '../../conformance/second-client/frames.js';
+import { hashMemberTokens } from '../../conformance/second-client/members.js';
 import { readCredential, readInvitation } from '../../conformance/second-client/tokens.js';
-import { filesBelow, section, textOf } from '../../fixtures/docs/markdown.js';
+import { listProjectFiles, readDocSection, readProjectFile } from '../../fixtures/docs/markdown.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
 const PAGE = 'docs/design/protocol/README.md';
@@ -32,7 +38,7 @@ const member = await NodeKey.fromSeed(Buffer.alloc(32, 2));
 const subject = { network: 'example', peerId: member.peerId, name: 'Reader', nodeNumber: 1, location: null };
 
 function value(name: string): string {
-  const found = new RegExp(`^${name} += (.+)$`, 'm').exec(section(PAGE, 'test values'))?.[1];
+  const found = new RegExp(`^${name} += (.+)$`, 'm').exec(readDocSection(PAGE, 'test values'))?.[1];
   assert(found !== undefined, `${PAGE} has no test value "${name}"`);
   return found;
 }
@@ -65,34 +71,34 @@ describe('the test values of docs/design/protocol/README.md', () => {
     const options = { network: 'example', coordinator: coordinator.peerId, namespace: 'members' };
     const list = new MemberList({ store: new MemoryStore(), log }, options);
     await list.merge(tokens);
-    expect([list.version().digest, digestOf(tokens)]).toEqual([value(name), value(name)]);
+    expect([list.version().digest, hashMemberTokens(tokens)]).toEqual([value(name), value(name)]);
   });
 
   it.each(Object.entries(BLOBS))('have the id of the %s blob', (name, bytes) => {
     const hashes = Array.from({ length: chunkCount(bytes.length) }, (_, chunk) =>
-      blake3(bytes.subarray(chunk * CHUNK_BYTES, (chunk + 1) * CHUNK_BYTES)),
+      blake3(bytes.subarray(chunk * BLOB_CHUNK_BYTES, (chunk + 1) * BLOB_CHUNK_BYTES)),
     );
     expect(computeBlobId(encodeManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
-    expect(idOf(manifestOf(bytes))).toBe(value(`${name} id`));
+    expect(computeIdFromManifest(buildManifestFromContent(bytes))).toBe(value(`${name} id`));
   });
 
   it('have the wire bytes of a get request and its response', async () => {
     const id = value('small id');
-    expect(frame(BlobRequest.encode({ get: { id, manifest: true, start: 0, count: 2 } }))).toEqual(
+    expect(prefixWithLength(BlobRequest.encode({ get: { id, manifest: true, start: 0, count: 2 } }))).toEqual(
       bytesOf('get request'),
     );
-    expect(frame(getRequest(id, 0))).toEqual(bytesOf('get request'));
-    const reply = frame(BlobGetReply.encode({ size: 6, count: 1 }));
-    const piece = frame(BlobPiece.encode({ item: 0, chunk: 0 }));
+    expect(prefixWithLength(encodeChunkRequest(id, 0))).toEqual(bytesOf('get request'));
+    const reply = prefixWithLength(BlobGetReply.encode({ size: 6, count: 1 }));
+    const piece = prefixWithLength(BlobPiece.encode({ item: 0, chunk: 0 }));
     expect(Buffer.concat([reply, bytesOf('small manifest'), piece, BLOBS.small])).toEqual(bytesOf('get answer'));
     expect(await readBlob(createResponseStream(bytesOf('get answer')), id)).toEqual(BLOBS.small);
   });
 
   it('are documented with the field numbers of blob.proto', () => {
-    const proto = textOf('protocol/wire/messages/blob.proto')
+    const proto = readProjectFile('protocol/wire/messages/blob.proto')
       .replace(/\/\/.*| \[jstype.*\]/g, '')
       .replace(/\s+/g, ' ');
-    const messages = textOf(PAGE).match(/^message Blob.*$/gm) ?? [];
+    const messages = readProjectFile(PAGE).match(/^message Blob.*$/gm) ?? [];
     expect(messages).toHaveLength(5);
     for (const message of messages) expect(proto).toContain(message);
   });
@@ -116,7 +122,7 @@ describe('the second client', () => {
   });
 
   it('imports nothing from the project', () => {
-    for (const file of filesBelow('test/conformance/second-client', '.ts'))
-      expect(textOf(file), file).not.toContain('../');
+    for (const file of listProjectFiles('test/conformance/second-client', '.ts'))
+      expect(readProjectFile(file), file).not.toContain('../');
   });
 });

@@ -1,12 +1,12 @@
 /** Writes a schema in the short notation that docs/design/protocol/messages.md explains. */
 import { z } from 'zod';
 import { multiaddrs, peerId, publicUrl, signedTokenSchema, unixMillisSchema } from '../../../protocol/calls/shapes.js';
-import { networkSchema } from '../../../protocol/trust/credential.js';
+import { networkNameSchema } from '../../../protocol/trust/credential.js';
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
 const NAMED = {
-  network: networkSchema,
+  network: networkNameSchema,
   multiaddrs,
   PeerId: peerId,
   url: publicUrl,
@@ -16,7 +16,7 @@ const NAMED = {
 const NAMES = new Map<unknown, string>(Object.entries(NAMED).map(([name, schema]) => [schema, name]));
 
 /** Formats a schema in the short notation. Returns one string, or one per member of a union. */
-export function shapesOf(schema: z.ZodType): string[] {
+export function formatSchemaShapes(schema: z.ZodType): string[] {
   const json = z.toJSONSchema(schema, {
     io: 'input',
     unrepresentable: 'any',

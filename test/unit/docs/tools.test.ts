@@ -15,12 +15,16 @@ import { parseInputs } from '../../../node/toolbox/parameters/parameter-xml.js';
 import { parseValidator } from '../../../node/toolbox/parameters/validator.js';
 import { parseRequirements } from '../../../node/toolbox/requirements/requirement-xml.js';
 import type { ToolParameter } from '../../../node/toolbox/tool.js';
-import { NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../../../node/toolbox/wrapper/profile.js';
+import {
+  NEWEST_TOOL_PROFILE,
+  OLDEST_TOOL_PROFILE,
+  TOOL_PROFILE_CHANGES,
+} from '../../../node/toolbox/wrapper/profile.js';
 import { TEST_COMPARISON_MODES } from '../../../node/toolbox/wrapper/test-case.js';
 import { readTool } from '../../../node/toolbox/wrapper/wrapper.js';
 import { parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
+import { escapeTableCell, expectSection, formatMarkdownTable } from '../../fixtures/docs/markdown.js';
 
 const FILE = 'docs/reference/wrappers.md';
 
@@ -56,7 +60,7 @@ function testSection(
     const rows = Object.entries(descriptions).map(([name, what]) => [`\`${name}\``, what]);
     const not =
       unsupported.length === 0 ? '' : `\n\nNot supported: ${unsupported.map((name) => `\`${name}\``).join(', ')}.`;
-    expectSection(FILE, section, `${table(['name', 'description'], rows)}${not}`);
+    expectSection(FILE, section, `${formatMarkdownTable(['name', 'description'], rows)}${not}`);
   });
 }
 
@@ -275,14 +279,14 @@ describe('unsupported elements and attributes', () => {
 
   it('the document is up to date', () => {
     const rows = Object.entries(UNSUPPORTED).map(([name, why]) => [`\`${name}\``, why]);
-    expectSection(FILE, 'refused', table(['element or attribute', 'unsupported use'], rows));
+    expectSection(FILE, 'refused', formatMarkdownTable(['element or attribute', 'unsupported use'], rows));
   });
 });
 
 describe('lists generated from the code', () => {
   it('the profiles', () => {
-    const rows = PROFILE_CHANGES.map(({ since, what }) => [since, cell(what)]);
-    const text = `${table(['since', 'change'], rows)}\n\nWithout a profile: ${OLDEST_PROFILE}. Newer than ${NEWEST_PROFILE}: not supported.`;
+    const rows = TOOL_PROFILE_CHANGES.map(({ since, what }) => [since, escapeTableCell(what)]);
+    const text = `${formatMarkdownTable(['since', 'change'], rows)}\n\nWithout a profile: ${OLDEST_TOOL_PROFILE}. Newer than ${NEWEST_TOOL_PROFILE}: not supported.`;
     expectSection(FILE, 'profiles', text);
   });
 
@@ -310,6 +314,6 @@ describe('lists generated from the code', () => {
       ];
     });
     expect(rows.length).toBeGreaterThan(10);
-    expectSection(FILE, 'data tables', table(['table', 'columns'], rows));
+    expectSection(FILE, 'data tables', formatMarkdownTable(['table', 'columns'], rows));
   });
 });

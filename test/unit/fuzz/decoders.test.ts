@@ -4,11 +4,11 @@
  * `GALAXY_TEST_SEED=2` for other messages. Minimised failures are in regressions.test.ts.
  */
 import { describe, expect, it } from 'vitest';
-import { sources } from '../../fixtures/fuzz/calls.js';
-import { changedBytes } from '../../fixtures/fuzz/chance.js';
-import { DECODERS } from '../../fixtures/fuzz/decoders.js';
-import { eachRound, shown } from '../../fixtures/fuzz/rounds.js';
-import { verdictOf } from '../../fixtures/fuzz/verdict.js';
+import { readProductSources } from '../../fixtures/fuzz/calls.js';
+import { decodeWithinLimits } from '../../fixtures/fuzz/decoder-invariants.js';
+import { DECODER_FUZZ_TARGETS } from '../../fixtures/fuzz/decoders.js';
+import { mutateBytes } from '../../fixtures/fuzz/mutation.js';
+import { previewMessageBytes, runFuzzRounds } from '../../fixtures/fuzz/rounds.js';
 
 /** Exported functions that are named like decoders but read only local data, each with what it reads. */
 const LOCAL_READERS: Record<string, string> = {
@@ -21,7 +21,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/log/record-index-rows.ts#readRecordIndex': 'the local store',
   'protocol/log/store-account-log.ts#openAccountLog': 'the local store',
   'protocol/trust/identity.ts#loadOrCreateNodeKey': 'the local key file',
-  'coordinator/app/base.ts#openCoordinatorBase': 'the local store, and local options',
+  'coordinator/app/base.ts#openCoordinatorSharedResources': 'the local store, and local options',
   'coordinator/directory/account-rows.ts#parseAccount': 'a row of the local store',
   'coordinator/repository/bucket.ts#openBucket': 'local options',
   'coordinator/members/location.ts#parseLocation': 'local options',
@@ -39,7 +39,7 @@ const LOCAL_READERS: Record<string, string> = {
   'protocol/ops/backup/running-source.ts#openOnlineBackupSource': 'the control socket',
   'protocol/ops/backup/tables.ts#readUncopiedBlobs': 'backup files',
   'protocol/ops/backup/tables.ts#readSnapshotFileEntries': 'backup files',
-  'protocol/ops/usage/files.ts#readUsageState': 'the data folder',
+  'protocol/ops/usage/files.ts#readUsageFolderState': 'the data folder',
   'protocol/ops/usage/log-reader.ts#readNextUsageRows': 'the local store',
   'coordinator/drains/receipts.ts#checkInventoryCopies': 'items that are already decoded',
   'coordinator/members/location.ts#parseGeoDatabase': 'a local file',
@@ -57,13 +57,14 @@ const INDIRECTLY_FUZZED = [
   'protocol/wire/rpc.ts#validateWireMessage',
 ];
 
-const READER = /^export (?:async )?function ((?:decode|parse|check|read|open|verify)(?:[A-Z]\w*)?)\(/gm;
+const READER =
+  /^export (?:async )?function ((?:decode|parse|check|read|open|verify|validate|authenticate|decrypt)(?:[A-Z]\w*)?)\(/gm;
 
 it('every decoder of untrusted input is fuzzed', () => {
-  const covered = new Set(DECODERS.flatMap(({ covers }) => covers));
+  const covered = new Set(DECODER_FUZZ_TARGETS.flatMap(({ covers }) => covers));
   const known = new Set([...covered, ...INDIRECTLY_FUZZED, ...Object.keys(LOCAL_READERS)]);
   const missing: string[] = [];
-  for (const { path, text } of sources()) {
+  for (const { path, text } of readProductSources()) {
     const isEdge = /^(protocol\/(?!runtime)|coordinator\/|node\/peers\/)/.test(path);
     const names = isEdge ? Array.from(text.matchAll(READER), ([, name]) => `${path}#${name}`) : [];
     missing.push(...names.filter((name) => !known.has(name)));
@@ -75,16 +76,19 @@ it('every decoder of untrusted input is fuzzed', () => {
 });
 
 describe('any message is accepted, or rejected with a typed error,', () => {
-  it.each(DECODERS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
+  it.each(DECODER_FUZZ_TARGETS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
     'by %s',
     async (name, decoder) => {
       const outcomes = { taken: 0, refused: 0 };
-      await eachRound(name, 1, async (rng, round) => {
+      await runFuzzRounds(name, 1, async (rng, round) => {
         const valid = decoder.valid(rng);
-        expect(await verdictOf(valid.length, () => decoder.decode(valid)), `valid: ${shown(valid)}`).toBe('taken');
+        expect(
+          await decodeWithinLimits(valid.length, () => decoder.decode(valid)),
+          `valid: ${previewMessageBytes(valid)}`,
+        ).toBe('taken');
         const isBlind = decoder.changed === undefined || round % 3 === 0;
-        const message = isBlind ? changedBytes(valid, rng) : (decoder.changed?.(rng) ?? valid);
-        outcomes[await verdictOf(message.length, () => decoder.decode(message))] += 1;
+        const message = isBlind ? mutateBytes(valid, rng) : (decoder.changed?.(rng) ?? valid);
+        outcomes[await decodeWithinLimits(message.length, () => decoder.decode(message))] += 1;
         return message;
       });
       // If nothing is rejected, the mutations do not exercise the decoder's checks.
@@ -96,17 +100,17 @@ describe('any message is accepted, or rejected with a typed error,', () => {
 describe('decoding a large message', () => {
   const LARGE_BYTES = 2 ** 20;
 
-  it.each(DECODERS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
+  it.each(DECODER_FUZZ_TARGETS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
     'takes little CPU time in %s',
     async (name, decoder) => {
-      await eachRound(`large ${name}`, 0.02, async (rng) => {
+      await runFuzzRounds(`large ${name}`, 0.02, async (rng) => {
         // Repeating part of a valid message in place produces a long string, number or list, or deep nesting.
         const valid = decoder.valid(rng);
         const start = rng.below(valid.length + 1);
         const piece = valid.subarray(start, start + 1 + rng.below(16));
         const filling = Buffer.alloc(LARGE_BYTES - Math.min(LARGE_BYTES, valid.length), piece.length > 0 ? piece : '[');
         const message = Buffer.concat([valid.subarray(0, start), filling, valid.subarray(start)]);
-        await verdictOf(message.length, () => decoder.decode(message));
+        await decodeWithinLimits(message.length, () => decoder.decode(message));
       });
     },
   );
@@ -117,6 +121,6 @@ describe('decoding a large message', () => {
       while (process.cpuUsage(before).user < 5000);
       return undefined;
     };
-    await expect(verdictOf(1, slow, 1)).rejects.toThrow('of CPU time');
+    await expect(decodeWithinLimits(1, slow, 1)).rejects.toThrow('of CPU time');
   });
 });

@@ -1,4 +1,6 @@
-/** Checks the rules of docs/design/architecture.md: which code may import which, and use time, randomness and processes. */
+/**
+ * Checks the rules of docs/design/architecture.md: which code may import which, and use time, randomness and processes.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -13,8 +15,8 @@ interface Import {
 }
 
 /**
- * The layers of each top-level folder, highest first. An entry may import only entries on lower lines, types included, so
- * entries on one line do not import each other. Files inside one entry may. `legacy.ts` need not exist.
+ * The layers of each top-level folder, highest first. An entry may import only entries on lower lines, types included,
+ * so entries on one line do not import each other. Files inside one entry may. `legacy.ts` need not exist.
  */
 const LAYERS: Record<string, string[][]> = {
   bin: [
@@ -89,7 +91,9 @@ const BIN_TO_ADAPTER = [
   'bin/coordinator-commands/peer-table.ts → coordinator/dashboard/pages.ts',
 ];
 
-/** Stricter than the layers: each part of protocol/ imports only the parts listed. `entry` is the format of log entries. */
+/**
+ * Stricter than the layers: each part of protocol/ imports only the parts listed. `entry` is the format of log entries.
+ */
 const PROTOCOL: Record<string, string[]> = {
   runtime: [],
   wire: ['runtime'],
@@ -108,7 +112,9 @@ const PROTOCOL: Record<string, string[]> = {
   calls: ['runtime', 'wire', 'trust', 'account'],
 };
 
-/** Libraries (with their subpaths) that only files with these path prefixes may import. `*` matches the rest of a name. */
+/**
+ * Libraries (with their subpaths) that only files with these path prefixes may import. `*` matches the rest of a name.
+ */
 const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['level', ['protocol/runtime/store/level-db.ts']],
   ['@libp2p/crypto', ['protocol/trust/identity.ts']],
@@ -240,8 +246,8 @@ const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
 const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
 
 /**
- * The files that use the system clock: composition roots, entry points of processes and threads, and the default for calls
- * on a host without a clock. All other code receives a clock as an argument.
+ * The files that use the system clock: composition roots, entry points of processes and threads, and the default for
+ * calls on a host without a clock. All other code receives a clock as an argument.
  */
 const REAL_TIME = [
   'node/app/core.ts',

@@ -1,38 +1,41 @@
 /**
- * A program written against a release keeps working: the built package offers everything that test/data/releases records.
- * A module or name that moves needs a row in bin/build/moved.txt.
+ * A program written against a release keeps working: the built package offers everything that test/data/releases
+ * records. A module or name that moves needs a row in bin/build/moved.txt.
  */
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { textOf } from '../../fixtures/docs/markdown.js';
+import { readProjectFile } from '../../fixtures/docs/markdown.js';
 import { BUILD_MS, ensureBuilt } from '../../support/ensure-built.js';
 import {
-  type Aspect,
-  DESCRIBERS,
-  type Listing,
-  missingFrom,
-  RELEASES,
-  readRecord,
+  findRemovedInterfaceNames,
+  PUBLIC_INTERFACE_READERS,
+  type PublicInterfaceKind,
+  type PublicInterfaceListing,
+  RECORDED_RELEASES,
+  readReleaseRecord,
 } from '../../support/releases/interface.js';
 
 // No other unit test reads dist/, so the tier as a whole needs no build.
 beforeAll(ensureBuilt, BUILD_MS);
 
-describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s', (aspect) => {
-  let current: Listing;
-  beforeAll(async () => {
-    current = await DESCRIBERS[aspect](packageRoot());
-  });
+describe.each(Object.keys(PUBLIC_INTERFACE_READERS) as PublicInterfaceKind[])(
+  'the built package has the %s',
+  (aspect) => {
+    let current: PublicInterfaceListing;
+    beforeAll(async () => {
+      current = await PUBLIC_INTERFACE_READERS[aspect](packageRoot());
+    });
 
-  it.each(RELEASES)('of version %s', (release) => {
-    const recorded = readRecord(release, aspect);
-    expect(Object.keys(recorded).length).toBeGreaterThan(10);
-    expect(missingFrom(current, recorded)).toEqual([]);
-  });
-});
+    it.each(RECORDED_RELEASES)('of version %s', (release) => {
+      const recorded = readReleaseRecord(release, aspect);
+      expect(Object.keys(recorded).length).toBeGreaterThan(10);
+      expect(findRemovedInterfaceNames(current, recorded)).toEqual([]);
+    });
+  },
+);
 
-it.each(textOf('docs/reference/embedding.md').match(/^\| `dist\/.*/gm) ?? [''])(
+it.each(readProjectFile('docs/reference/embedding.md').match(/^\| `dist\/.*/gm) ?? [''])(
   'the documented exports exist: %s',
   async (row) => {
     const [, paths = [], names = []] = row
@@ -46,13 +49,16 @@ it.each(textOf('docs/reference/embedding.md').match(/^\| `dist\/.*/gm) ?? [''])(
 
 it('both earlier releases are recorded in full', () => {
   const aspects = ['modules', 'commands', 'options', 'routes'] as const;
-  const sizes = (release: string) => aspects.map((aspect) => Object.keys(readRecord(release, aspect)).length);
+  const sizes = (release: string) => aspects.map((aspect) => Object.keys(readReleaseRecord(release, aspect)).length);
   expect(sizes('0.1.0')).toEqual([583, 35, 59, 188]);
   expect(sizes('0.2.0')).toEqual([1421, 100, 131, 504]);
-  expect(RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));
+  expect(RECORDED_RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));
 });
 
 it('the comparison reports lost subjects and names, and allows new ones', () => {
   const recorded = { 'a.js': ['kept', 'lost'], 'b.js': [] };
-  expect(missingFrom({ 'a.js': ['kept', 'added'], 'c.js': [] }, recorded)).toEqual(['a.js: lost', 'b.js']);
+  expect(findRemovedInterfaceNames({ 'a.js': ['kept', 'added'], 'c.js': [] }, recorded)).toEqual([
+    'a.js: lost',
+    'b.js',
+  ]);
 });

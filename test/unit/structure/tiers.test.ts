@@ -1,9 +1,9 @@
 /** Checks that no test is left out: each file is in one tier, each tier is a stage, and CI runs every stage. */
 import { describe, expect, it } from 'vitest';
-import { filesBelow, textOf } from '../../fixtures/docs/markdown.js';
+import { listProjectFiles, readProjectFile } from '../../fixtures/docs/markdown.js';
 import { runStage } from '../../support/stages/run-stage.js';
-import { listStages, type Stage, selectStages } from '../../support/stages/stages.js';
-import { TIERS } from '../../support/tiers.js';
+import { listStages, selectStages, type TestStage } from '../../support/stages/stages.js';
+import { TEST_TIERS } from '../../support/tiers.js';
 
 const stages = listStages('reports');
 const select = (groups: string[], words: string[] = []) => selectStages(stages, groups, words).map(({ name }) => name);
@@ -11,20 +11,22 @@ const select = (groups: string[], words: string[] = []) => selectStages(stages, 
 describe('the tiers', () => {
   it('contain every test file exactly once', () => {
     const files = ['bin', 'coordinator', 'node', 'protocol', 'test']
-      .flatMap((folder) => filesBelow(folder, ''))
+      .flatMap((folder) => listProjectFiles(folder, ''))
       .filter((file) => /\.(test|spec)\.[cm]?[jt]s$/.test(file));
     expect(files.length).toBeGreaterThan(400);
-    expect(TIERS.flatMap((tier) => filesBelow(`test/${tier}`, '.test.ts')).sort()).toEqual(files.sort());
+    expect(TEST_TIERS.flatMap((tier) => listProjectFiles(`test/${tier}`, '.test.ts')).sort()).toEqual(files.sort());
   });
 
   it('are each run by one stage', () => {
     const projects = stages.flatMap(({ args }) => args.filter((_, index) => args[index - 1] === '--project'));
-    expect(projects.sort()).toEqual(TIERS.toSorted());
+    expect(projects.sort()).toEqual(TEST_TIERS.toSorted());
   });
 
   it('keep tests that need an optional program out of npm test', () => {
-    const files = ['unit', 'smoke'].flatMap((tier) => filesBelow(`test/${tier}`, '.ts'));
-    expect(files.filter((file) => /support\/(programs|chromium|podman|slurm)\.js/.test(textOf(file)))).toEqual([]);
+    const files = ['unit', 'smoke'].flatMap((tier) => listProjectFiles(`test/${tier}`, '.ts'));
+    expect(files.filter((file) => /support\/(programs|chromium|podman|slurm)\.js/.test(readProjectFile(file)))).toEqual(
+      [],
+    );
   });
 });
 
@@ -34,7 +36,7 @@ describe('the stages', () => {
   });
 
   it('are each run once by .ci/run', () => {
-    const calls = [...textOf('.ci/run').matchAll(/^npm test(?: -- --groups (\S+))? \|/gm)];
+    const calls = [...readProjectFile('.ci/run').matchAll(/^npm test(?: -- --groups (\S+))? \|/gm)];
     expect(calls.flatMap(([, groups = 'fast']) => select(groups.split(',')))).toEqual(select(['all']));
   });
 
@@ -46,7 +48,7 @@ describe('the stages', () => {
 
   it('fail when they are stopped, even if they exit with 0', async () => {
     const script = "process.on('SIGTERM', () => process.exit(0)); setTimeout(() => {}, 600000); console.log('ready')";
-    const stage: Stage = { name: 'hang', group: 'fast', deadlineMinutes: 1, args: ['--eval', script] };
+    const stage: TestStage = { name: 'hang', group: 'fast', deadlineMinutes: 1, args: ['--eval', script] };
     const stop = new AbortController();
     expect(await runStage(stage, stop.signal, () => stop.abort('late'))).toBe(1);
   });

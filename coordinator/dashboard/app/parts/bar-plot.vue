@@ -2,13 +2,13 @@
 /** A horizontal bar chart. Labels are above the bars, because tool names are long. Series are in legend order. */
 import { computed, useTemplateRef } from 'vue';
 import { useWidth } from '../size.js';
-import { formatWithUnit, type Unit } from '../words.js';
+import { formatWithUnit, type PlotUnit } from '../words.js';
 
 const props = defineProps<{
   title: string;
   names: string[];
   series: { name: string; values: (number | null)[] }[];
-  unit: Unit;
+  unit: PlotUnit;
 }>();
 const BARS_MAX = 15;
 const PX = { name: 20, bar: 15, gap: 8, value: 76, letter: 7.5 };

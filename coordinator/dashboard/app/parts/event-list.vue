@@ -1,10 +1,10 @@
 <script setup lang="ts">
 /** A paged list of events, newest first. The first page updates live. */
 import { computed, ref, watch } from 'vue';
-import type { EventPage } from '../../../watch/views.js';
+import type { NetworkEventPage } from '../../../watch/views.js';
 import { useApiQuery } from '../asking.js';
 import { now, summary } from '../live.js';
-import { TONE_SHAPES } from '../standing.js';
+import { STATUS_ICON_PATH_BY_TONE } from '../standing.js';
 import { capitalise, formatDay, formatTimeOfDay } from '../words.js';
 import ProblemNote from './problem-note.vue';
 
@@ -22,7 +22,7 @@ const query = computed(() => {
   const given = Object.entries({ limit, node, kind, text, before: pages.value.at(-1) }).filter(([, value]) => value);
   return new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
 });
-const { response, problem } = useApiQuery<EventPage>(() => `events?${query.value}`, {
+const { response, problem } = useApiQuery<NetworkEventPage>(() => `events?${query.value}`, {
   again: () => summary.value?.lastEvent,
 });
 const today = computed(() => formatDay(now.value));
@@ -32,7 +32,9 @@ const today = computed(() => formatDay(now.value));
   <ProblemNote :text="problem" />
   <ol v-if="response?.events.length" class="events">
     <li v-for="event in response.events" :key="event.id">
-      <svg :class="event.tone" viewBox="-7 -7 14 14" aria-hidden="true"><path :d="TONE_SHAPES[event.tone]" /></svg>
+      <svg :class="event.tone" viewBox="-7 -7 14 14" aria-hidden="true">
+        <path :d="STATUS_ICON_PATH_BY_TONE[event.tone]" />
+      </svg>
       <div>
         <a v-if="!node && event.nodes[0]" class="plain-link" :href="`#/nodes/${event.nodes[0]}`">{{ event.text }}</a>
         <span v-else>{{ event.text }}</span>

@@ -2,13 +2,13 @@
 /** A line chart over time. Each series has its own dash pattern and colour, and a null leaves a gap. */
 import { computed, ref, useTemplateRef } from 'vue';
 import { useWidth } from '../size.js';
-import { formatWithUnit, type Unit } from '../words.js';
+import { formatWithUnit, type PlotUnit } from '../words.js';
 
 const props = defineProps<{
   title: string;
   times: number[];
   series: { name: string; values: (number | null)[] }[];
-  unit: Unit;
+  unit: PlotUnit;
   when: (ms: number) => string;
   height: number;
 }>();

@@ -1,11 +1,11 @@
 <script setup lang="ts">
 import { computed } from 'vue';
-import type { NodeRow } from '../../../watch/views.js';
+import type { DashboardNodeRow } from '../../../watch/views.js';
 import { getNodeStatus, getStatusReason, NODE_STATUS_STYLES } from '../standing.js';
 import { capitalise, formatBytes, formatCount } from '../words.js';
 import StateMark from './state-mark.vue';
 
-const props = defineProps<{ node: NodeRow }>();
+const props = defineProps<{ node: DashboardNodeRow }>();
 /** Whether the node is responding. If not, its last reported load is stale and is hidden. */
 const isResponding = computed(() => props.node.presence === 'alive');
 </script>

@@ -1,7 +1,7 @@
 <script setup lang="ts">
 /** A searchable, sortable table of nodes. Only one page is rendered, which keeps updates cheap in a large network. */
 import { computed, ref, watch } from 'vue';
-import type { NodeRow } from '../../../watch/views.js';
+import type { DashboardNodeRow } from '../../../watch/views.js';
 import { nodes } from '../live.js';
 import { getNodeStatus, NODE_STATUS_STYLES, STATUSES_BY_SEVERITY } from '../standing.js';
 import NodeLine from './node-line.vue';
@@ -11,7 +11,7 @@ const { compare } = new Intl.Collator('en', { numeric: true });
 
 interface Column {
   title: string;
-  value: (node: NodeRow) => string | number;
+  value: (node: DashboardNodeRow) => string | number;
   look?: string;
 }
 const STATE: Column = {
@@ -42,7 +42,7 @@ function sortBy({ title, look }: Column): void {
   order.value = { title, sign: order.value.title === title ? -order.value.sign : first };
 }
 
-function matches(node: NodeRow, words: string): boolean {
+function matches(node: DashboardNodeRow, words: string): boolean {
   const state = `${NODE_STATUS_STYLES[getNodeStatus(node)].label} ${node.isBehind ? 'behind' : ''}`;
   return (
     `${node.name} ${state} ${node.version}`.toLowerCase().includes(words) || node.peerId.toLowerCase().startsWith(words)

@@ -4,26 +4,26 @@
  * node table and the list of flows give the same information to keyboard and screen reader users.
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
-import type { NodeRow, TrafficFlow } from '../../../watch/views.js';
-import { labelTexts, placeLabels } from '../labels.js';
+import type { DashboardNodeRow, VisitorTrafficFlow } from '../../../watch/views.js';
+import { listMarkerLabelCandidates, placeLabels } from '../labels.js';
 import { useWidth } from '../size.js';
 import { getNodeStatus, NODE_STATUS_STYLES, type NodeDisplayStatus, STATUSES_BY_SEVERITY } from '../standing.js';
 import { pluralise } from '../words.js';
 import {
-  BORDERS,
+  BORDERS_SVG_PATH,
   clusterNodes,
   fitViewToPoints,
   getWorldView,
-  LAND,
-  type NodeCluster,
+  LAND_SVG_PATH,
+  MAP_ZOOM_MAX,
+  type MapMarkerCluster,
+  type MapViewport,
   type Point,
-  project,
-  SCALE_MAX,
-  type View,
+  projectToMapPlane,
 } from '../world.js';
 import StateMark from './state-mark.vue';
 
-const props = defineProps<{ nodes: ReadonlyMap<string, NodeRow>; ways: readonly TrafficFlow[] }>();
+const props = defineProps<{ nodes: ReadonlyMap<string, DashboardNodeRow>; ways: readonly VisitorTrafficFlow[] }>();
 /** Maximum initial zoom, so that a network in one town is shown with the surrounding countries. */
 const FIRST_SCALE_MAX = 5;
 const FULL_NAMES_MAX = 8;
@@ -40,9 +40,9 @@ const ARROWS: Record<string, Point> = {
 
 const width = useWidth(useTemplateRef('box'));
 const height = computed(() => Math.round(Math.min(440, Math.max(210, width.value * 0.52))));
-const chosen = shallowRef<View>();
-const fitting = computed<View>((before) => {
-  const points = [...props.nodes.values()].flatMap(({ location }) => (location ? [project(location)] : []));
+const chosen = shallowRef<MapViewport>();
+const fitting = computed<MapViewport>((before) => {
+  const points = [...props.nodes.values()].flatMap(({ location }) => (location ? [projectToMapPlane(location)] : []));
   const next = fitViewToPoints(points, width.value, height.value, FIRST_SCALE_MAX);
   return before && JSON.stringify(before) === JSON.stringify(next) ? before : next;
 });
@@ -55,18 +55,18 @@ function onScreen([x, y]: Point): Point {
 
 const rankOf = (standing: NodeDisplayStatus) => STATUSES_BY_SEVERITY.indexOf(standing);
 
-function worstFirst({ members }: NodeCluster): NodeRow[] {
+function worstFirst({ members }: MapMarkerCluster): DashboardNodeRow[] {
   return members.map(({ node }) => node).sort((a, b) => rankOf(getNodeStatus(a)) - rankOf(getNodeStatus(b)));
 }
 
-function titleOf(cluster: NodeCluster): string {
+function titleOf(cluster: MapMarkerCluster): string {
   const members = worstFirst(cluster);
   const lines = members.slice(0, 8).map((node) => `${node.name}: ${NODE_STATUS_STYLES[getNodeStatus(node)].label}`);
   return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
 }
 
 /** Returns a cluster's count label. "1/9" means that one of nine nodes has the status that the marker shows. */
-function countOf({ members, standing }: NodeCluster): string {
+function countOf({ members, standing }: MapMarkerCluster): string {
   const alike = members.filter(({ node }) => getNodeStatus(node) === standing).length;
   return alike === members.length ? String(alike) : `${alike}/${members.length}`;
 }
@@ -90,7 +90,7 @@ const widthOf = (text: string) => Math.ceil(ruler?.measureText(text).width ?? te
 const labels = computed(() => {
   const labelled = markers.value.map(({ at, cluster }) => ({
     at,
-    texts: labelTexts(
+    texts: listMarkerLabelCandidates(
       worstFirst(cluster).map(({ name }) => name),
       markers.value.length > FULL_NAMES_MAX,
     ),
@@ -108,7 +108,7 @@ const arcs = computed(() =>
   props.ways.flatMap(({ from, to, visitors }) => {
     const end = markerOf.value.get(to);
     if (end === undefined) return [];
-    const [[x, y], [toX, toY]] = [onScreen(project(from)), onScreen(end)];
+    const [[x, y], [toX, toY]] = [onScreen(projectToMapPlane(from)), onScreen(end)];
     const bend = `${(x + toX) / 2} ${(y + toY) / 2 - Math.abs(toX - x) / 5}`;
     return [
       {
@@ -133,16 +133,16 @@ const unplaced = computed(() => [...props.nodes.values()].filter(({ location }) 
 
 function zoom(factor: number): void {
   const whole = getWorldView(width.value, height.value);
-  const scale = Math.min(SCALE_MAX, view.value.scale * factor);
+  const scale = Math.min(MAP_ZOOM_MAX, view.value.scale * factor);
   chosen.value = scale <= whole.scale ? whole : { ...view.value, scale };
 }
 
-function shift(from: View, [dx, dy]: Point): void {
+function shift(from: MapViewport, [dx, dy]: Point): void {
   const within = (value: number, limit: number) => Math.max(-limit, Math.min(limit, value));
   chosen.value = { ...from, x: within(from.x - dx / from.scale, 490), y: within(from.y - dy / from.scale, 250) };
 }
 
-let drag: { x: number; y: number; from: View; isMoved: boolean } | undefined;
+let drag: { x: number; y: number; from: MapViewport; isMoved: boolean } | undefined;
 function press({ clientX, clientY }: PointerEvent): void {
   drag = { x: clientX, y: clientY, from: view.value, isMoved: false };
 }
@@ -158,7 +158,7 @@ function steer(event: KeyboardEvent): void {
   shift(view.value, step);
 }
 
-function enter({ members }: NodeCluster): void {
+function enter({ members }: MapMarkerCluster): void {
   if (drag?.isMoved) return;
   if (members.length === 1) location.hash = `#/nodes/${members[0]?.node.peerId}`;
   else
@@ -166,7 +166,7 @@ function enter({ members }: NodeCluster): void {
       members.map(({ point }) => point),
       width.value,
       height.value,
-      Math.min(SCALE_MAX, view.value.scale * 6),
+      Math.min(MAP_ZOOM_MAX, view.value.scale * 6),
     );
 }
 </script>
@@ -175,8 +175,8 @@ function enter({ members }: NodeCluster): void {
   <div ref="box" class="map" :style="{ height: `${height}px` }">
     <svg class="land" aria-hidden="true">
       <g :transform="`translate(${width / 2} ${height / 2}) scale(${view.scale}) translate(${-view.x} ${-view.y})`">
-        <path :d="LAND" />
-        <path class="borders" :d="BORDERS" />
+        <path :d="LAND_SVG_PATH" />
+        <path class="borders" :d="BORDERS_SVG_PATH" />
       </g>
     </svg>
     <svg aria-hidden="true">

@@ -7,14 +7,14 @@ import ConfirmDialog from '../parts/confirm-dialog.vue';
 import ProblemNote from '../parts/problem-note.vue';
 import StateMark from '../parts/state-mark.vue';
 import { requestJson } from '../session.js';
-import { SHAPES, type StatusBadge } from '../standing.js';
+import { STATUS_ICON_PATHS, type StatusBadge } from '../standing.js';
 import { formatDateTime, formatDuration } from '../words.js';
 
 const VERDICTS: Record<GameDayCheckResult['verdict'], StatusBadge> = {
-  kept: { label: 'Kept', tone: 'good', shape: SHAPES.tick },
-  broken: { label: 'Broken', tone: 'bad', shape: SHAPES.cross },
-  waiting: { label: 'Watching', tone: 'plain', shape: SHAPES.ring },
-  'not tested': { label: 'Not tested', tone: 'plain', shape: SHAPES.dash },
+  kept: { label: 'Kept', tone: 'good', shape: STATUS_ICON_PATHS.tick },
+  broken: { label: 'Broken', tone: 'bad', shape: STATUS_ICON_PATHS.cross },
+  waiting: { label: 'Watching', tone: 'plain', shape: STATUS_ICON_PATHS.ring },
+  'not tested': { label: 'Not tested', tone: 'plain', shape: STATUS_ICON_PATHS.dash },
 };
 
 const {

@@ -1,6 +1,6 @@
 <script setup lang="ts">
 import { computed, ref, useTemplateRef } from 'vue';
-import type { DrainStep, NodeView } from '../../../watch/views.js';
+import type { DashboardNodeDetails, DrainStepProgress } from '../../../watch/views.js';
 import { useApiQuery } from '../asking.js';
 import { nodes } from '../live.js';
 import ConfirmDialog from '../parts/confirm-dialog.vue';
@@ -23,9 +23,12 @@ import {
 const props = defineProps<{ peer: string }>();
 const node = computed(() => nodes.value.get(props.peer));
 const span = ref('hour');
-const { response, problem } = useApiQuery<NodeView>(() => node.value && `nodes/${props.peer}?span=${span.value}`, {
-  everyMs: 2000,
-});
+const { response, problem } = useApiQuery<DashboardNodeDetails>(
+  () => node.value && `nodes/${props.peer}?span=${span.value}`,
+  {
+    everyMs: 2000,
+  },
+);
 const STEPS_MIN = 30;
 // Start the charts at the first data point, so that the first minutes after startup are legible.
 const load = computed(() => {
@@ -67,7 +70,7 @@ const facts = computed(() => {
   ].filter(([, value]) => value);
 });
 
-function leftOf({ state, left, unit }: DrainStep): string {
+function leftOf({ state, left, unit }: DrainStepProgress): string {
   return state === 'going' ? `${formatWithUnit(left, unit)} left` : capitalise(state);
 }
 

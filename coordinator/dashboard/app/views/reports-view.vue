@@ -1,7 +1,7 @@
 <script setup lang="ts">
 /** Shows a usage report as a chart and a table. The report's `plot` field selects the chart type. */
 import { computed, ref } from 'vue';
-import type { Cell, ReportInfo, Table } from '../../../../protocol/ops/usage/report.js';
+import type { QueryResultCell, QueryResultTable, UsageReportInfo } from '../../../../protocol/ops/usage/report.js';
 import { useApiQuery } from '../asking.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';
@@ -11,7 +11,7 @@ import { columnTitle, formatCount, formatWithUnit } from '../words.js';
 const PERIODS = { 1: 'Last day', 7: 'Last 7 days', 30: 'Last 30 days', 90: 'Last 90 days', 365: 'Last year' };
 const ROWS_MAX = 500;
 
-const { response: reports, problem: listProblem } = useApiQuery<ReportInfo[]>(() => 'reports');
+const { response: reports, problem: listProblem } = useApiQuery<UsageReportInfo[]>(() => 'reports');
 const chosen = ref('');
 const days = ref('30');
 const report = computed(() => reports.value?.find(({ name }) => name === chosen.value) ?? reports.value?.[0]);
@@ -19,7 +19,7 @@ const {
   response: table,
   problem,
   isBusy,
-} = useApiQuery<Table>(
+} = useApiQuery<QueryResultTable>(
   () => report.value && `reports/${encodeURIComponent(report.value.name)}${days.value && `?days=${days.value}`}`,
 );
 
@@ -27,8 +27,8 @@ const plot = computed(() => {
   if (report.value === undefined || table.value === undefined) return undefined;
   const { kind, x, y, unit } = report.value.plot;
   const { columns } = table.value;
-  const nameOf = (row: Cell[]) => String(row[columns.indexOf(x)] ?? '–');
-  const timeOf = (row: Cell[]) => Date.parse(nameOf(row));
+  const nameOf = (row: QueryResultCell[]) => String(row[columns.indexOf(x)] ?? '–');
+  const timeOf = (row: QueryResultCell[]) => Date.parse(nameOf(row));
   const dated = () =>
     table.value?.rows.filter((row) => !Number.isNaN(timeOf(row))).sort((a, b) => timeOf(a) - timeOf(b)) ?? [];
   const rows = kind === 'lines' ? dated() : table.value.rows;
@@ -49,7 +49,7 @@ const numeric = computed(
 );
 const dayOf = (ms: number) => new Date(ms).toISOString().slice(0, 10);
 
-function shown(cell: Cell, column: number): string {
+function shown(cell: QueryResultCell, column: number): string {
   if (typeof cell !== 'number') return String(cell ?? '–');
   const { y = [], unit = 'count' } = report.value?.plot ?? {};
   return y.includes(table.value?.columns[column] ?? '') ? formatWithUnit(cell, unit) : formatCount(cell);

@@ -1,18 +1,18 @@
 <script setup lang="ts">
 import { ref, shallowRef } from 'vue';
-import type { RoutingView } from '../../../watch/views.js';
+import type { RoutingExplanation } from '../../../watch/views.js';
 import { useAction } from '../asking.js';
 import ProblemNote from '../parts/problem-note.vue';
 import { requestJson } from '../session.js';
 import { capitalise, formatCoordinates, pluralise } from '../words.js';
 
 const address = ref('');
-const route = shallowRef<RoutingView>();
+const route = shallowRef<RoutingExplanation>();
 const { problem, act } = useAction();
 
 async function explain(): Promise<void> {
   route.value = undefined;
-  route.value = await requestJson<RoutingView>('POST', 'routing', { address: address.value });
+  route.value = await requestJson<RoutingExplanation>('POST', 'routing', { address: address.value });
 }
 </script>
 

@@ -1,10 +1,10 @@
 /** Sniffers for text alignment formats and related ones. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { firstWord, isDigits, isIntegerText, isStrand, splitOnWhitespace, trimEnd } from './values.js';
 
 const isCount = (text: string | undefined) => isIntegerText(text) && Number(text) >= 0;
 
-export function isSam(sample: FileSample): boolean {
+export function isSam(sample: SniffedFileSample): boolean {
   const reads = sample.first(5, (line) => line.trim() !== '' && !line.startsWith('@'));
   return reads.length > 0 && reads.every(isRead);
 }
@@ -15,17 +15,17 @@ function isRead(line: string): boolean {
 }
 
 /** Whether the file is a SAM header without reads, such as a sequence dictionary. */
-export function isSamHeader(sample: FileSample): boolean {
+export function isSamHeader(sample: SniffedFileSample): boolean {
   const { wholeLines } = sample;
   return wholeLines.length > 0 && wholeLines.every((line) => /^@(?:HD|SQ|RG|PG|CO)\t/.test(line));
 }
 
-export function isPileup(sample: FileSample): boolean {
+export function isPileup(sample: SniffedFileSample): boolean {
   const rows = sample.rows().filter(([first]) => !first?.startsWith('#'));
   return rows.length > 0 && rows.every((row) => row.length >= 5 && isCount(row[1]) && /^[ACGTN]$/i.test(row[2] ?? ''));
 }
 
-export function isPsl(sample: FileSample): boolean {
+export function isPsl(sample: SniffedFileSample): boolean {
   const lines = sample.first(10, (line) => !/^(?:browser|track)/.test(line));
   const end = lines.findIndex((line) => line.trim() === '');
   const rows = lines.slice(0, end < 0 ? undefined : end);
@@ -39,7 +39,7 @@ function isPslRow(row: readonly string[]): boolean {
   return counts.every((column) => isCount(row[column])) && lists.flat().every(isCount);
 }
 
-export function isPaf(sample: FileSample): boolean {
+export function isPaf(sample: SniffedFileSample): boolean {
   const rows = sample.rows();
   return (
     rows.length > 0 &&
@@ -55,19 +55,19 @@ export function isPaf(sample: FileSample): boolean {
   );
 }
 
-export function isMaf(sample: FileSample): boolean {
+export function isMaf(sample: SniffedFileSample): boolean {
   return sample.wholeLines.length > 1 && firstWord(sample.wholeLines[0]) === '##maf';
 }
 
-export function isTaf(sample: FileSample): boolean {
+export function isTaf(sample: SniffedFileSample): boolean {
   return firstWord(sample.lines[0]) === '#taf';
 }
 
-export function isLav(sample: FileSample): boolean {
+export function isLav(sample: SniffedFileSample): boolean {
   return sample.wholeLines.length > 1 && sample.startsWith('#:lav');
 }
 
-export function isAxt(sample: FileSample): boolean {
+export function isAxt(sample: SniffedFileSample): boolean {
   const start = sample.wholeLines.findIndex((line) => !line.startsWith('#'));
   const lines = sample.wholeLines[start]?.startsWith('0 ') ? sample.wholeLines.slice(start, start + 4) : [];
   const [summary = [], first = [], second = [], blank = []] = lines.map(splitOnWhitespace);
@@ -76,7 +76,7 @@ export function isAxt(sample: FileSample): boolean {
   return first.length === 1 && second.length === 1 && blank.length === 0;
 }
 
-export function isChain(sample: FileSample): boolean {
+export function isChain(sample: SniffedFileSample): boolean {
   const { start } = sample;
   const head = /^\s*chain/.test(sample.lines[start] ?? '') ? splitOnWhitespace(sample.lines[start]) : [];
   if (head.length !== 12 && head.length !== 13) return false;
@@ -92,7 +92,7 @@ export function isChain(sample: FileSample): boolean {
   return last === 1;
 }
 
-export function isUcscNet(sample: FileSample): boolean {
+export function isUcscNet(sample: SniffedFileSample): boolean {
   const { start } = sample;
   const head = /^\s*net/.test(sample.lines[start] ?? '') ? splitOnWhitespace(sample.lines[start]) : [];
   if (head.length !== 3 || !isDigits(head[2])) return false;
@@ -103,19 +103,19 @@ export function isUcscNet(sample: FileSample): boolean {
 }
 
 /** Whether the file is 4DN pairs (chromatin contacts) without the alignment columns of pairsam. */
-export function is4dnPairs(sample: FileSample): boolean {
+export function is4dnPairs(sample: SniffedFileSample): boolean {
   return sample.startsWith('## pairs format') && !hasAlignments(sample);
 }
 
-export function isPairsam(sample: FileSample): boolean {
+export function isPairsam(sample: SniffedFileSample): boolean {
   return sample.startsWith('## pairs format') && hasAlignments(sample);
 }
 
-function hasAlignments({ lines }: FileSample): boolean {
+function hasAlignments({ lines }: SniffedFileSample): boolean {
   return lines.some((line) => line.startsWith('#columns:') && /\bsam1\b/.test(line));
 }
 
-export function isGfa1(sample: FileSample): boolean {
+export function isGfa1(sample: SniffedFileSample): boolean {
   return isGraph(sample, '1.0', (row) => {
     const signs = [row[2], row[4]].every((sign) => sign === '+' || sign === '-');
     if (row[0] === 'S') return row.length >= 3;
@@ -127,11 +127,11 @@ export function isGfa1(sample: FileSample): boolean {
 
 const GFA2_FIELDS: Readonly<Record<string, number>> = { S: 3, F: 8, E: 9, G: 6, O: 3, U: 3 };
 
-export function isGfa2(sample: FileSample): boolean {
+export function isGfa2(sample: SniffedFileSample): boolean {
   return isGraph(sample, '2.0', (row) => row.length >= (GFA2_FIELDS[row[0] ?? ''] ?? Number.POSITIVE_INFINITY));
 }
 
-function isGraph(sample: FileSample, version: string, fits: (row: readonly string[]) => boolean): boolean {
+function isGraph(sample: SniffedFileSample, version: string, fits: (row: readonly string[]) => boolean): boolean {
   const rows = sample.rows().filter(([first]) => !first?.startsWith('#'));
   const header = rows.findIndex(([first]) => first === 'H');
   const before = header < 0 ? rows : rows.slice(0, header);

@@ -1,25 +1,25 @@
 /** Sniffers that identify archive formats by their members. */
-import type { FileSample, SampleCompression, SampledArchiveMember } from './sample.js';
+import type { SampleCompression, SampledArchiveMember, SniffedFileSample } from './sample.js';
 
 const baseName = ({ name }: SampledArchiveMember) => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
 
-export const isTar = (sample: FileSample): boolean => sample.has(257, 'ustar');
+export const isTar = (sample: SniffedFileSample): boolean => sample.has(257, 'ustar');
 
 /** Creates a sniffer for tar archives that contain, in any folder, a file with one of these name endings. */
 export const matchTarMemberSuffix =
   (...endings: string[]) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     isTar(sample) && sample.members.some((member) => endings.some((ending) => baseName(member).endsWith(ending)));
 
 export const matchTarMemberPath =
   (path: string) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     isTar(sample) && sample.members.some(({ name }) => name === path);
 
 /** Creates a sniffer for tar archives whose first file has one of these name endings. */
 export const matchTarFirstFile =
   (...endings: string[]) =>
-  (sample: FileSample): boolean => {
+  (sample: SniffedFileSample): boolean => {
     const first = isTar(sample) ? sample.members.find(({ isFile }) => isFile) : undefined;
     return first !== undefined && endings.some((ending) => first.name.endsWith(ending));
   };
@@ -28,7 +28,7 @@ export const isFast5 = matchTarFirstFile('.fast5');
 
 export const matchCompressedFast5 =
   (packing: SampleCompression) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     sample.packing === packing && isFast5(sample);
 
 export const isAugustus = matchTarFirstFile(
@@ -37,37 +37,37 @@ export const isAugustus = matchTarFirstFile(
 );
 
 /** Whether the file is a Meryl k-mer database: a tar archive with 64 index files. */
-export function isMeryl(sample: FileSample): boolean {
+export function isMeryl(sample: SniffedFileSample): boolean {
   return isTar(sample) && sample.members.filter(({ name }) => name.endsWith('.merylIndex')).length === 64;
 }
 
-export function isVisium(sample: FileSample): boolean {
+export function isVisium(sample: SniffedFileSample): boolean {
   const hasFolder = sample.members.some(({ name }) => /^spatial\/?$/.test(name));
   return isTar(sample) && hasFolder && sample.members.filter(({ name }) => name.endsWith('matrix.h5')).length === 2;
 }
 
-const isZip = (sample: FileSample) => sample.packing === 'zip';
+const isZip = (sample: SniffedFileSample) => sample.packing === 'zip';
 
 /** Creates a sniffer for zip archives that contain all of these files. */
 export const matchZipMembers =
   (...names: string[]) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     isZip(sample) && names.every((name) => sample.members.some((member) => member.name === name));
 
 export const matchZipMemberSuffix =
   (...endings: string[]) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     isZip(sample) && sample.members.some(({ name }) => endings.some((ending) => name.endsWith(ending)));
 
-export function isSpatialData(sample: FileSample): boolean {
+export function isSpatialData(sample: SniffedFileSample): boolean {
   const inStore = /(?:^|\/)(?:images|labels|points|shapes|tables)\/[^/]+\/(?:\.zgroup|\.zattrs|zarr\.json)$/;
   return isZip(sample) && sample.members.some(({ name }) => inStore.test(name));
 }
 
 /** Creates a sniffer for QIIME 2 archives: one UUID-named folder, whose metadata.yaml gives the type. */
-export const isQiime2 =
+export const matchQiime2Archive =
   (isVisualization: boolean) =>
-  (sample: FileSample): boolean => {
+  (sample: SniffedFileSample): boolean => {
     const { members } = sample;
     const [root = ''] = members[0]?.name.split('/') ?? [];
     if (!isZip(sample) || !/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/.test(root)) return false;
@@ -77,7 +77,7 @@ export const isQiime2 =
     return (type.trim() === 'Visualization') === isVisualization;
   };
 
-export function isMultiFileZip(sample: FileSample): boolean {
+export function isMultiFileZip(sample: SniffedFileSample): boolean {
   const isOwn = ({ name, size }: SampledArchiveMember) =>
     size > 0 && !name.startsWith('__MACOSX/') && !name.endsWith('.DS_Store');
   return isZip(sample) && sample.members.filter(isOwn).length > 1;

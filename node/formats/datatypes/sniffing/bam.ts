@@ -3,16 +3,16 @@
  * ascending positions and unplaced reads last. The same conditions are checked here on the first reads.
  * https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.2
  */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 
 type Order = 'position' | 'name' | 'other';
 
 export const matchBamSortOrder =
   (order: Order) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     sample.has(0, 'BAM\x01') && orderOf(sample) === order;
 
-function orderOf({ bytes, truncated }: FileSample): Order {
+function orderOf({ bytes, truncated }: SniffedFileSample): Order {
   const headerEnd = bytes.length >= 8 ? 8 + bytes.readUInt32LE(4) : 8;
   const header = bytes.subarray(8, Math.min(headerEnd, bytes.length)).toString('latin1');
   const declared = /^@HD\t[^\n]*\bSO:(\w+)/.exec(header)?.[1];

@@ -1,19 +1,19 @@
 /** Sniffers for HDF5 and SQLite formats, based on their top-level groups, attributes and tables. */
-import type { FileSample, Hdf5TopLevel } from './sample.js';
+import type { Hdf5TopLevel, SniffedFileSample } from './sample.js';
 
 export const matchHdf5Children =
   (...children: string[]) =>
-  ({ tree }: FileSample): boolean =>
+  ({ tree }: SniffedFileSample): boolean =>
     tree !== undefined && children.every((child) => tree.children.includes(child));
 
-export function isLoom(sample: FileSample): boolean {
+export function isLoom(sample: SniffedFileSample): boolean {
   return (
     (sample.tree?.attributes.has('LOOM_SPEC_VERSION') ?? false) ||
     matchHdf5Children('matrix', 'row_attrs', 'col_attrs')(sample)
   );
 }
 
-export function isBiom2({ tree }: FileSample): boolean {
+export function isBiom2({ tree }: SniffedFileSample): boolean {
   const fields = ['id', 'format-url', 'type', 'generated-by', 'creation-date', 'nnz', 'shape'];
   return tree !== undefined && fields.every((field) => tree.attributes.has(field));
 }
@@ -28,24 +28,25 @@ function isContactMap(top: Top | undefined): boolean {
   return isCooler && ['chroms', 'bins', 'pixels', 'indexes'].every((child) => top.children.includes(child));
 }
 
-export const isCoolerFile = ({ tree }: FileSample): boolean => isContactMap(tree);
-export const isMultiCoolerFile = ({ tree }: FileSample): boolean => isContactMap(tree?.groups.get('resolutions'));
+export const isCoolerFile = ({ tree }: SniffedFileSample): boolean => isContactMap(tree);
+export const isMultiCoolerFile = ({ tree }: SniffedFileSample): boolean =>
+  isContactMap(tree?.groups.get('resolutions'));
 
-export function isGalaxyMlModel(sample: FileSample): boolean {
+export function isGalaxyMlModel(sample: SniffedFileSample): boolean {
   const url = sample.tree?.attributes.get('-URL-');
   return matchHdf5Children('-model_config-')(sample) && url === 'https://github.com/goeckslab/Galaxy-ML';
 }
 
-export function isHexrdMaterials({ tree }: FileSample): boolean {
+export function isHexrdMaterials({ tree }: SniffedFileSample): boolean {
   const fields = ['AtomData', 'Atomtypes', 'CrystalSystem', 'LatticeParameters'];
   return [...(tree?.groups.values() ?? [])].some(({ children }) => fields.every((field) => children.includes(field)));
 }
 
-export function isNetcdf4({ tree }: FileSample): boolean {
+export function isNetcdf4({ tree }: SniffedFileSample): boolean {
   return tree?.attributes.has('_NCProperties') ?? false;
 }
 
-export function isNexusXps({ tree }: FileSample): boolean {
+export function isNexusXps({ tree }: SniffedFileSample): boolean {
   return [...(tree?.groups.values() ?? [])].some(({ attributes, children }) => {
     return (
       attributes.get('NX_class') === 'NXentry' &&
@@ -57,7 +58,7 @@ export function isNexusXps({ tree }: FileSample): boolean {
 
 export const matchSqliteTables =
   (...names: string[]) =>
-  ({ tables }: FileSample): boolean =>
+  ({ tables }: SniffedFileSample): boolean =>
     tables !== undefined && names.every((name) => tables.has(name));
 
 const PEPTIDES = [
@@ -75,11 +76,11 @@ const PEPTIDES = [
 const FEATURES = ['FEATURE', 'FEATURE_MS1', 'FEATURE_MS2', 'FEATURE_TRANSITION', 'RUN'];
 
 export const isSwathResult = matchSqliteTables(...PEPTIDES, ...FEATURES);
-export const isPeptideQuery = (sample: FileSample): boolean =>
+export const isPeptideQueryDatabase = (sample: SniffedFileSample): boolean =>
   matchSqliteTables(...PEPTIDES)(sample) && !matchSqliteTables(...FEATURES)(sample);
 
 /** Whether the database is a chromatogram library (elib): a spectral library that also contains peptide scores. */
-export function isChromatogramLibrary(sample: FileSample): boolean {
+export function isChromatogramLibrary(sample: SniffedFileSample): boolean {
   const scores = [
     'fragmentquants',
     'peptidelocalizations',

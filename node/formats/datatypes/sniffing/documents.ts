@@ -1,14 +1,14 @@
 /** Sniffers for structured text: JSON, YAML, HTML, ontologies, models and program reports. */
 import { parseDocument } from 'yaml';
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { firstWord, splitOnWhitespace } from './values.js';
 
-export function isHtml(sample: FileSample): boolean {
+export function isHtml(sample: SniffedFileSample): boolean {
   return sample.wholeLines.slice(0, 60).some((line) => firstWord(line).toLowerCase().includes('<html>'));
 }
 
 /** Whether the file is HTML that starts with a doctype or an `<html>` tag, which may have attributes. */
-export function isHtmlPage(sample: FileSample): boolean {
+export function isHtmlPage(sample: SniffedFileSample): boolean {
   const start = sample.text.slice(0, 2000).trimStart();
   const body = start.startsWith('<!--') ? start.slice(start.indexOf('-->') + 3).trimStart() : start;
   return (
@@ -17,12 +17,12 @@ export function isHtmlPage(sample: FileSample): boolean {
 }
 
 /** Whether the file is hOCR: OCR output in HTML. */
-export function isHocr(sample: FileSample): boolean {
+export function isHocr(sample: SniffedFileSample): boolean {
   const start = sample.text.slice(0, 10_000);
   return /<html\b/i.test(start) && /name=['"]ocr-system['"]|class=['"]ocr_page['"]/.test(start);
 }
 
-export const isJson = (sample: FileSample): boolean => sample.json !== undefined;
+export const isJson = (sample: SniffedFileSample): boolean => sample.json !== undefined;
 
 function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -31,25 +31,25 @@ function isObject(value: unknown): value is Record<string, unknown> {
 /** Creates a sniffer for JSON that contains all of these substrings. */
 const jsonWith =
   (...pieces: string[]) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     isJson(sample) && pieces.every((piece) => sample.text.includes(piece));
 
-export function isNotebook(sample: FileSample): boolean {
+export function isNotebook(sample: SniffedFileSample): boolean {
   const value = sample.json?.value;
   if (value !== undefined)
     return isObject(value) && 'nbformat' in value && Object.keys(value.metadata ?? {}).length > 0;
   return jsonWith('"cell_type"', '"cells"')(sample);
 }
 
-export function isBiom1(sample: FileSample): boolean {
+export function isBiom1(sample: SniffedFileSample): boolean {
   if (!isJson(sample) || !sample.text.trimStart().startsWith('{')) return false;
   const at = sample.text.indexOf('"format"');
   return at >= 0 && /^"format"\s*:\s*"Biological\s*Observation\s*Matrix/.test(sample.text.slice(at, at + 200));
 }
 
-const beginning = (sample: FileSample) => sample.text.slice(0, 5000);
+const beginning = (sample: SniffedFileSample) => sample.text.slice(0, 5000);
 
-export function isImgt(sample: FileSample): boolean {
+export function isImgt(sample: SniffedFileSample): boolean {
   const start = beginning(sample);
   return (
     isJson(sample) &&
@@ -58,25 +58,26 @@ export function isImgt(sample: FileSample): boolean {
   );
 }
 
-export function isGeoJson(sample: FileSample): boolean {
+export function isGeoJson(sample: SniffedFileSample): boolean {
   const start = beginning(sample);
   const isShape = /Point|LineString|Polygon|GeometryCollection/.test(start);
   return isJson(sample) && isShape && ['type', 'geometry', 'coordinates'].every((word) => start.includes(word));
 }
 
-export const isJsonLd = (sample: FileSample): boolean => jsonWith('"@id"')(sample) || jsonWith('"@context"')(sample);
+export const isJsonLd = (sample: SniffedFileSample): boolean =>
+  jsonWith('"@id"')(sample) || jsonWith('"@context"')(sample);
 export const isBcslTransitionSystem = jsonWith('"edges":', '"nodes":', '"ordering":', '"initial":');
 export const isPithyaResult = jsonWith('"variables":', '"states":', '"parameter_values":', '"results":');
 export const isSpectrumLibraryJson = jsonWith('"format_version"', '"attributes"', '"spectra"');
 export const isSourmashSignature = jsonWith('sourmash_signature');
 
-export function isCytoscape(sample: FileSample): boolean {
+export function isCytoscape(sample: SniffedFileSample): boolean {
   const value = sample.json?.value;
   const elements = isObject(value) ? (value.elements ?? value) : undefined;
   return isObject(elements) && Array.isArray(elements.nodes) && Array.isArray(elements.edges);
 }
 
-export function isVitessce(sample: FileSample): boolean {
+export function isVitessce(sample: SniffedFileSample): boolean {
   const value = sample.json?.value;
   return isObject(value) && ['version', 'datasets', 'coordinationSpace', 'layout'].every((key) => key in value);
 }
@@ -93,7 +94,7 @@ const YAML_OPTIONS = {
 } as const;
 
 /** Whether the file, or the start of a large one, parses as a YAML mapping or list without errors. */
-export function isYaml(sample: FileSample): boolean {
+export function isYaml(sample: SniffedFileSample): boolean {
   const isLarge = sample.truncated || sample.size >= YAML_CHARS;
   const start = sample.text.slice(0, YAML_CHARS).trim();
   const text = isLarge ? start.slice(0, Math.max(start.lastIndexOf('\n'), 0)) : sample.text;
@@ -111,28 +112,28 @@ export function isYaml(sample: FileSample): boolean {
 const TASKS =
   /^TASK ?: ?(?:SINGLEPOINT|BANDSTRUCTURE|GEOMETRYOPTIMI[ZS]ATION|MOLECULARDYNAMICS|OPTICS|(?:PHONON\+)?EFIELD|PHONON|TRANSITIONSTATESEARCH|MAGRES|ELNES|ELECTRONICSPECTROSCOPY)$/im;
 
-export function isCastepParameters(sample: FileSample): boolean {
+export function isCastepParameters(sample: SniffedFileSample): boolean {
   return TASKS.test(sample.text) && isYaml(sample);
 }
 
-export function isCastepReport(sample: FileSample): boolean {
+export function isCastepReport(sample: SniffedFileSample): boolean {
   const [frame = '', , title = ''] = sample.lines.slice(0, 3).map((line) => line.trim());
   return /^\+-{49}\+$/.test(frame) && /^\| {6}CCC {3}AA {4}SSS {2}TTTTT {2}EEEEE {2}PPPP {8}\|$/.test(title);
 }
 
-export function isCastepDensity(sample: FileSample): boolean {
+export function isCastepDensity(sample: SniffedFileSample): boolean {
   const lines = sample.lines.slice(0, 11).map((line) => line.trim());
   return lines[0] === 'BEGIN header' && (lines[9] ?? '').startsWith('END header: data is "<a b c> charge"');
 }
 
-export function isObo(sample: FileSample): boolean {
+export function isObo(sample: SniffedFileSample): boolean {
   if (!sample.startsWith('format-version:')) return false;
   return sample.lines.some(
     (line, index) => /^\s*\[.*\]\s*$/.test(line.slice(0, 200)) && sample.lines[index + 1]?.startsWith('id:'),
   );
 }
 
-export function isArff(sample: FileSample): boolean {
+export function isArff(sample: SniffedFileSample): boolean {
   const words = sample.lines.slice(0, 1000).map((line) => line.trim().slice(0, 20).toUpperCase());
   const data = words.findIndex((word) => word.startsWith('@DATA'));
   const has = (start: string) => words.slice(0, data).some((word) => word.startsWith(start));
@@ -141,7 +142,7 @@ export function isArff(sample: FileSample): boolean {
 
 const containsAll =
   (...pieces: string[]) =>
-  ({ text }: FileSample): boolean =>
+  ({ text }: SniffedFileSample): boolean =>
     pieces.every((piece) => text.includes(piece));
 
 export const isStormSample = containsAll('Storm-pars', 'Result (initial states)');
@@ -149,23 +150,23 @@ export const isStormCheck = containsAll('Storm ', 'Result (for initial states)')
 export const isCtlCheckResult = containsAll('Result:', 'Number of satisfying states:');
 export const isPithyaModel = containsAll('VARS', 'EQ', 'THRES');
 
-export function isPithyaProperty({ text }: FileSample): boolean {
+export function isPithyaProperty({ text }: SniffedFileSample): boolean {
   return /:\?[a-zA-Z0-9_]+ *=/.test(text);
 }
 
-export function isBcslModel({ text }: FileSample): boolean {
+export function isBcslModel({ text }: SniffedFileSample): boolean {
   return /^#! (?:rules|inits|definitions)/m.test(text);
 }
 
 /** Whether the file is a Praat TextGrid speech annotation. */
-export function isTextGrid(sample: FileSample): boolean {
+export function isTextGrid(sample: SniffedFileSample): boolean {
   return sample.lines[0] === 'File type = "ooTextFile"' && sample.lines[1] === 'Object class = "TextGrid"';
 }
 
 const PARTITUR = ['LHD', 'REP', 'SNB', 'SAM', 'SBF', 'SSB', 'NCH', 'SPN', 'LBD'];
 const PARTITUR_MORE = /^(?:FIL|TYP|DBN|VOL|DIR|SRC|BEG|END|RED|RET|RCC|CMT|SPI|PCF|PCN|EXP|SYS|DAT|SPA|MAO|GPO|SAO)$/;
 
-export function isBasPartiturFile(sample: FileSample): boolean {
+export function isBasPartiturFile(sample: SniffedFileSample): boolean {
   const keys = sample.rows({ separator: ':', most: 40 }).map(([key = '']) => key);
   const end = keys.indexOf('LBD');
   const head = keys.slice(0, end < 0 ? undefined : end + 1);
@@ -176,7 +177,7 @@ export function isBasPartiturFile(sample: FileSample): boolean {
 }
 
 /** Whether the file is input for FEFF, which computes X-ray spectra. */
-export function isFeffInput(sample: FileSample): boolean {
+export function isFeffInput(sample: SniffedFileSample): boolean {
   if (sample.startsWith('* This FEFF.inp file generated by pymatgen')) return true;
   if (!sample.mentions('POTENTIALS', 'ATOMS')) return false;
   const at = sample.wholeLines.findIndex((line) => /^\s*(?:POTENTIALS|ATOMS)\s*$/.test(line.slice(0, 100)));
@@ -189,19 +190,19 @@ export function isFeffInput(sample: FileSample): boolean {
 const TECHNIQUES = /^(?:AES|EDX|FABMS|ISS|MALDI|MAPS|RBS|SIMS|SNMS|XPS)(?:-(?:DEPTH|EM|MAPPING|AREA))?$/;
 
 /** Whether the file contains VAMAS surface analysis data (ISO 14976). */
-export function isVamas(sample: FileSample): boolean {
+export function isVamas(sample: SniffedFileSample): boolean {
   const head = sample.filledLines(8);
   return head.length >= 5 && /vamas/i.test(head[0] ?? '') && head.some((line) => TECHNIQUES.test(line));
 }
 
 /** Whether the file is a Glimmer interpolated context model, which has a text header before its binary data. */
-export function isGlimmerModel(sample: FileSample): boolean {
+export function isGlimmerModel(sample: SniffedFileSample): boolean {
   const start = sample.text.slice(0, 100);
   return ['>ver = ', 'len = ', 'depth = ', 'periodicity =', 'nodes = '].every((word) => start.includes(word));
 }
 
 /** Whether the file is in the STAR format used by Relion: `data_` blocks of names and values. */
-export function isRelionStar(sample: FileSample): boolean {
+export function isRelionStar(sample: SniffedFileSample): boolean {
   if (!sample.mentions('data_')) return false;
   const start = sample.wholeLines.findIndex((line) => line.trimStart().startsWith('data_'));
   const next = sample.wholeLines.slice(start).find((line) => !/^\s*(?:data_|$)/.test(line)) ?? '';
@@ -210,17 +211,17 @@ export function isRelionStar(sample: FileSample): boolean {
 
 export const matchTextPrefix =
   (text: string) =>
-  (sample: FileSample): boolean =>
+  (sample: SniffedFileSample): boolean =>
     sample.startsWith(text);
 
-export function isNexus(sample: FileSample): boolean {
+export function isNexus(sample: SniffedFileSample): boolean {
   return sample.text.slice(0, 6).toUpperCase() === '#NEXUS';
 }
 
-export function isStockholm({ text }: FileSample): boolean {
+export function isStockholm({ text }: SniffedFileSample): boolean {
   return /#\s{1,20}STOCKHOLM\s{1,20}1\.0/.test(text);
 }
 
-export function isMascot(sample: FileSample): boolean {
+export function isMascot(sample: SniffedFileSample): boolean {
   return sample.lines.slice(0, 12).includes('MIME-Version: 1.0 (Generated by Mascot version 1.0)');
 }

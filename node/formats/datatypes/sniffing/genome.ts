@@ -1,5 +1,5 @@
 /** Sniffers for genomic coordinate formats: BED, intervals, GFF, tracks and assemblies. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import {
   areStringListsEqual,
   isDigits,
@@ -12,23 +12,23 @@ import {
 
 const isBlank = (row: readonly string[]) => row.length === 1 && row[0] === '';
 
-export function isVcf(sample: FileSample): boolean {
+export function isVcf(sample: SniffedFileSample): boolean {
   return sample.startsWith('##fileformat=VCF');
 }
 
 /** The empty BGZF block that ends every bgzip file. https://samtools.github.io/hts-specs/SAMv1.pdf, section 4.1.2 */
 const BGZF_EOF = Buffer.from('1f8b08040000000000ff0600424302001b0003000000000000000000', 'hex');
 
-export function isBgzipVcf(sample: FileSample): boolean {
+export function isBgzipVcf(sample: SniffedFileSample): boolean {
   return isVcf(sample) && sample.tail.subarray(-BGZF_EOF.length).equals(BGZF_EOF);
 }
 
-export function isBed(sample: FileSample): boolean {
+export function isBed(sample: SniffedFileSample): boolean {
   return areBedRows(sample.rows({ comment: '#' }));
 }
 
 /** Whether the file is BED with `track` or `browser` lines for a genome browser. */
-export function isBedWithTracks(sample: FileSample): boolean {
+export function isBedWithTracks(sample: SniffedFileSample): boolean {
   const rows = sample.rows({ comment: '#' });
   const isTrack = ([first = '']: readonly string[]) => /^(?:track|browser)\b/.test(first);
   return rows.some(isTrack) && areBedRows(rows.filter((row) => !isTrack(row)));
@@ -53,7 +53,7 @@ function listLength(list: string | undefined): number {
   return trimEnd(list ?? '', ',').split(',').length;
 }
 
-export function isInterval(sample: FileSample): boolean {
+export function isInterval(sample: SniffedFileSample): boolean {
   const rows = sample.rows({ comment: '#' });
   return rows.length > 0 && rows.every((row) => row.length >= 3 && isIntegerText(row[1]) && isIntegerText(row[2]));
 }
@@ -64,7 +64,7 @@ interface Features {
 }
 
 /** Returns the version from the first `##gff-version` line and the feature rows before it. */
-function features(sample: FileSample): Features | undefined {
+function features(sample: SniffedFileSample): Features | undefined {
   const all = sample.rows();
   if (all.length < 2) return undefined;
   const rows: string[][] = [];
@@ -82,13 +82,13 @@ function isFeature(row: readonly string[]): boolean {
   return (score === '.' || isNumber(score)) && isStrand(strand) && /^[.012]$/.test(frame);
 }
 
-export function isGff(sample: FileSample): boolean {
+export function isGff(sample: SniffedFileSample): boolean {
   const found = features(sample);
   if (!found?.rows.every(isFeature)) return false;
   return found.version === undefined ? found.rows.length > 0 : found.version.startsWith('2');
 }
 
-export function isGff3(sample: FileSample): boolean {
+export function isGff3(sample: SniffedFileSample): boolean {
   const found = features(sample);
   if (!found?.rows.every(isFeature3)) return false;
   return found.version === undefined ? found.rows.length > 0 : found.version.startsWith('3');
@@ -102,7 +102,7 @@ function isFeature3(row: readonly string[]): boolean {
   return attributes.split(';').every((one) => one.trim() === '' || one.split('=').length === 2);
 }
 
-export function isGtf(sample: FileSample): boolean {
+export function isGtf(sample: SniffedFileSample): boolean {
   const all = sample.rows();
   if (all.length < 2) return false;
   const versions = all.map(([first]) => splitOnWhitespace(first)).filter(([pragma]) => pragma === '##gff-version');
@@ -111,7 +111,7 @@ export function isGtf(sample: FileSample): boolean {
   return rows.length > 0 && rows.every((row) => isFeature(row) && /(?:^|;)\s*gene_id[\s=]/.test(row[8] ?? ''));
 }
 
-export function isWiggle(sample: FileSample): boolean {
+export function isWiggle(sample: SniffedFileSample): boolean {
   return sample.rows().some(([line = '', ...more]) => {
     const [first, second = ''] = splitOnWhitespace([line, ...more].join('\t'));
     return first === 'track' && second.startsWith('type=wiggle');
@@ -119,7 +119,7 @@ export function isWiggle(sample: FileSample): boolean {
 }
 
 /** Whether the file is wiggle without a track line, as many programs write it. */
-export function isWiggleWithoutTrackLine(sample: FileSample): boolean {
+export function isWiggleWithoutTrackLine(sample: SniffedFileSample): boolean {
   const [first, second] = sample.first(2, (line) => !line.startsWith('#') && line.trim() !== '');
   return /^(?:fixedStep|variableStep)\s+chrom=\S/.test(first ?? '') && splitOnWhitespace(second).length > 0;
 }
@@ -132,17 +132,17 @@ const areIntervals = (lines: readonly string[], pattern: RegExp) =>
   });
 
 /** Whether the file looks like BED but is separated by spaces. */
-export function isSpacedIntervals(sample: FileSample): boolean {
+export function isSpaceSeparatedIntervals(sample: SniffedFileSample): boolean {
   const lines = sample.filledLines(60).filter((line) => !/^(?:#|track\b|browser\b)/.test(line));
   return areIntervals(lines, /^\S+ +(\d+) +(\d+)(?: |$)/);
 }
 
-export function isTitledIntervals(sample: FileSample): boolean {
+export function isIntervalsWithTitleLine(sample: SniffedFileSample): boolean {
   const [title = '\t', ...lines] = sample.filledLines(60);
   return !title.includes('\t') && areIntervals(lines, /^[^\t]+\t(\d+)\t(\d+)(?:\t|$)/);
 }
 
-export function isCustomTrack(sample: FileSample): boolean {
+export function isCustomTrack(sample: SniffedFileSample): boolean {
   const [first = [], ...rows] = sample.wholeLines.slice(0, 60).map(splitOnWhitespace);
   if (!first[0]?.startsWith('track')) return false;
   if (!['color', 'visibility'].every((setting) => first.some((word) => word.startsWith(setting)))) return false;
@@ -151,7 +151,7 @@ export function isCustomTrack(sample: FileSample): boolean {
 }
 
 /** Whether the file is ScIdx: read counts by strand, in 1-based coordinates. */
-export function isScidx(sample: FileSample): boolean {
+export function isScidx(sample: SniffedFileSample): boolean {
   const [first, names, data] = sample.rows({ most: 3 });
   if (!first?.[0]?.startsWith('#') || !names) return false;
   if (!areStringListsEqual(names, ['chrom', 'index', 'forward', 'reverse', 'value'])) return false;
@@ -164,7 +164,7 @@ const EVIDENCE =
   /^(?:na|paired-ends|align_genus|align_xgenus|align_trnscript|within_clone|clone_contig|map|strobe|unspecified)$/;
 
 /** Whether the file is an AGP (golden path) description of an assembly. */
-export function isAgpAssembly(sample: FileSample): boolean {
+export function isAgpAssembly(sample: SniffedFileSample): boolean {
   const rows = sample.rows({ comment: '#' });
   return rows.length > 0 && rows.every(isAssemblyRow);
 }

@@ -1,11 +1,11 @@
 /** Sniffers for solids, meshes and grids, which have a text header followed by text or binary data. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { isNumber, splitOnWhitespace } from './values.js';
 
 const HEADER_LINES_MAX = 500;
 
 /** Returns the header lines of a file whose body may be binary. */
-function headOf(sample: FileSample): string[] {
+function headOf(sample: SniffedFileSample): string[] {
   return sample.bytes
     .subarray(0, 100_000)
     .toString('latin1')
@@ -15,7 +15,7 @@ function headOf(sample: FileSample): string[] {
 
 export const isPly =
   (encoding: 'ascii' | 'binary') =>
-  (sample: FileSample): boolean => {
+  (sample: SniffedFileSample): boolean => {
     const [first, format = '', ...more] = sample.has(0, 'ply') ? headOf(sample) : [];
     const end = more.indexOf('end_header');
     if (first !== 'ply' || !format.includes(encoding) || end < 0) return false;
@@ -26,23 +26,23 @@ const KINDS = /STRUCTURED_GRID|POLYDATA|STRUCTURED_POINTS|RECTILINEAR_GRID/;
 
 export const isVtk =
   (encoding: 'ASCII' | 'BINARY') =>
-  (sample: FileSample): boolean => {
+  (sample: SniffedFileSample): boolean => {
     if (!sample.bytes.subarray(0, 256).includes('vtk')) return false;
     const [first = '', , format = '', fourth = '', fifth = ''] = headOf(sample);
     return first.includes('vtk') && format.includes(encoding) && KINDS.test(fourth || fifth);
   };
 
-export const isNeperTessellation = (sample: FileSample): boolean => sample.has(0, '***tess');
-export const isNeperRasterTessellation = (sample: FileSample): boolean => sample.has(0, '***tesr');
-export const isGmsh = (sample: FileSample): boolean => sample.has(0, '$MeshFormat');
-export const isGocad = (sample: FileSample): boolean => sample.has(0, 'GOCAD SGrid');
+export const isNeperTessellation = (sample: SniffedFileSample): boolean => sample.has(0, '***tess');
+export const isNeperRasterTessellation = (sample: SniffedFileSample): boolean => sample.has(0, '***tesr');
+export const isGmsh = (sample: SniffedFileSample): boolean => sample.has(0, '$MeshFormat');
+export const isGocad = (sample: SniffedFileSample): boolean => sample.has(0, 'GOCAD SGrid');
 
-export function isFeflow(sample: FileSample): boolean {
+export function isFeflow(sample: SniffedFileSample): boolean {
   return /^PROBLEM:/.test(sample.lines[0] ?? '') && sample.lines.slice(0, 10).some((line) => line.startsWith('CLASS'));
 }
 
 /** Whether the file is an ESRI ASCII raster, whose header gives its size and position. */
-export function isAsciiRaster(sample: FileSample): boolean {
+export function isAsciiRaster(sample: SniffedFileSample): boolean {
   if (!/^\s*ncols\s/i.test(sample.lines[0] ?? '')) return false;
   const rows = sample.lines.slice(0, 5).map(splitOnWhitespace);
   const names = rows.map(([name = '']) => name.toLowerCase());

@@ -1,5 +1,5 @@
 /** Sniffers for text formats of molecules and crystals. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { isIntegerText, isNumber, splitOnWhitespace } from './values.js';
 
 const ELEMENTS = new Set(
@@ -10,7 +10,7 @@ const ELEMENTS = new Set(
   ).split(' '),
 );
 
-export function isSdf(sample: FileSample): boolean {
+export function isSdf(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines.slice(0, 10_000);
   const counts = lines[3] ?? '';
   if (counts.length !== 39 || !/ V[23]000$/.test(counts)) return false;
@@ -18,15 +18,15 @@ export function isSdf(sample: FileSample): boolean {
   return end >= 0 && lines.indexOf('$$$$', end) >= 0;
 }
 
-export function isMol2(sample: FileSample): boolean {
+export function isMol2(sample: SniffedFileSample): boolean {
   return sample.wholeLines.slice(0, 60).includes('@<TRIPOS>MOLECULE');
 }
 
-export function isFingerprints(sample: FileSample): boolean {
+export function isFingerprints(sample: SniffedFileSample): boolean {
   return sample.lines[0]?.split('\t')[0]?.trim() === '#FPS1';
 }
 
-export function isInchi(sample: FileSample): boolean {
+export function isInchi(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines.slice(0, 10);
   return lines.length > 0 && lines.every((line) => line.startsWith('InChI='));
 }
@@ -34,7 +34,7 @@ export function isInchi(sample: FileSample): boolean {
 /** Creates a sniffer that requires all of these record types near the start of the file. */
 const withRecords =
   (...records: string[]) =>
-  (sample: FileSample): boolean => {
+  (sample: SniffedFileSample): boolean => {
     const found = new Set(sample.rows({ separator: ' ', most: 300 }).map(([record]) => record?.trim()));
     return records.every((record) => found.has(record));
   };
@@ -45,7 +45,7 @@ export const isPdbqt = withRecords('REMARK', 'ROOT', 'ENDROOT', 'BRANCH', 'TORSD
 const UNSIGNED = /^[-+]?(?:\d*\.\d+|\d+)$/;
 
 /** Whether the file is PQR: PDB with charges and radii in place of the occupancy. */
-export function isPqr(sample: FileSample): boolean {
+export function isPqr(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines.slice(0, 3000);
   const atom = lines.findIndex((line) => /^\s*(?:ATOM|HETATM)\s/.test(line) && isChargedAtom(splitOnWhitespace(line)));
   return lines.slice(0, Math.max(atom, 0)).some((line) => /^\s*REMARK\s(?! {2}5)/.test(line));
@@ -62,26 +62,26 @@ function isChargedAtom([record = '', number = '', ...row]: readonly string[]): b
   );
 }
 
-export function isCastepCell(sample: FileSample): boolean {
+export function isCastepCell(sample: SniffedFileSample): boolean {
   if (!/%endblock/i.test(sample.text)) return false;
   const lines = sample.wholeLines.map((line) => line.slice(0, 9).toLowerCase());
   const start = lines.findIndex((line) => line.startsWith('%block'));
   return start >= 0 && lines.slice(start + 1).some((line) => line === '%endblock');
 }
 
-export function isCif(sample: FileSample): boolean {
+export function isCif(sample: SniffedFileSample): boolean {
   if (sample.startsWith('#\\#CIF_')) return true;
   const first = sample.wholeLines.find((line) => !line.startsWith('#'));
   // Blank lines are not skipped: the first non-comment line must start the data block.
   return (first?.startsWith('data_') ?? false) && sample.text.includes('_atom_site_fract_');
 }
 
-export function isExtendedXyz(sample: FileSample): boolean {
+export function isExtendedXyz(sample: SniffedFileSample): boolean {
   return /Properties="?[a-zA-Z0-9:]/.test(sample.wholeLines[1] ?? '');
 }
 
 /** Whether the file is XYZ: frames with an atom count, a comment, and the coordinates of each atom. */
-export function isXyz(sample: FileSample): boolean {
+export function isXyz(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines;
   let end = lines.length;
   while (end > 0 && lines[end - 1]?.trim() === '') end--;
@@ -103,14 +103,14 @@ function isAtom(line: string): boolean {
   );
 }
 
-export function isMagres(sample: FileSample): boolean {
+export function isMagres(sample: SniffedFileSample): boolean {
   return sample.startsWith('#$magres-abinitio-v');
 }
 
 const GRO_ATOM = /^[\d ]{5}[a-zA-Z\d ]{10}[\d ]{5}(?:[\d -]{4}\.\d{3}){3}/;
 
 /** Whether the file is a GROMACS structure, which has fixed-width columns. */
-export function isGro(sample: FileSample): boolean {
+export function isGro(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines.slice(0, 300);
   return lines.length > 1 && isIntegerText(lines[1]) && lines.slice(2, -1).every((line) => GRO_ATOM.test(line));
 }

@@ -1,8 +1,8 @@
 /** Sniffers for the table formats of mothur, which analyses microbial communities. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { isIntegerText, isNumber } from './values.js';
 
-function rowsOf(sample: FileSample, most?: number): string[][] {
+function rowsOf(sample: SniffedFileSample, most?: number): string[][] {
   return sample.rows(most === undefined ? {} : { most }).filter(([first]) => !first?.startsWith('@'));
 }
 
@@ -10,24 +10,24 @@ function rowsOf(sample: FileSample, most?: number): string[][] {
 const isCounted = (row: readonly string[], column: number) =>
   isIntegerText(row[column]) && Number(row[column]) === row.length - column - 1;
 
-export function isMothurSabund(sample: FileSample): boolean {
+export function isMothurSabund(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample);
   return rows.length > 0 && rows.every((row) => isCounted(row, 1) && row.slice(2).every(isIntegerText));
 }
 
-export function isOtu(sample: FileSample): boolean {
+export function isOtu(sample: SniffedFileSample): boolean {
   const [first = [], ...rows] = rowsOf(sample);
   return first.length >= 2 && rows.length >= 2 && rows.every((row) => isCounted(row, 1));
 }
 
-export function isMothurShared(sample: FileSample): boolean {
+export function isMothurShared(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample);
   const data = rows[0]?.[0] === 'label' && rows[0].length >= 3 ? rows.slice(1) : rows;
   return rows.length > 1 && data.every((row) => isCounted(row, 2) && row.slice(3).every(isNumber));
 }
 
 /** Whether the file is a secondary structure map, in which each line holds the number of its paired line. */
-export function isStructureMap(sample: FileSample): boolean {
+export function isSecondaryStructureMap(sample: SniffedFileSample): boolean {
   const rows = sample.rows();
   if (rows.length < 3 || !rows.every((row) => row.length === 1 && isIntegerText(row[0]))) return false;
   const partners = new Map<number, number>();
@@ -39,7 +39,7 @@ export function isStructureMap(sample: FileSample): boolean {
   });
 }
 
-function isMatrix(sample: FileSample, widthOf: (line: number, sequences: number) => number): boolean {
+function isMatrix(sample: SniffedFileSample, widthOf: (line: number, sequences: number) => number): boolean {
   const [head = [], ...rows] = rowsOf(sample, 300);
   const sequences = Number(head.join(''));
   if (head.length > 2 || !isIntegerText(head.join('')) || sequences <= 0) return false;
@@ -47,40 +47,40 @@ function isMatrix(sample: FileSample, widthOf: (line: number, sequences: number)
   return fits && rows.length === sequences;
 }
 
-export const isLowerTriangleMatrix = (sample: FileSample): boolean => isMatrix(sample, (line) => line);
-export const isSquareMatrix = (sample: FileSample): boolean => isMatrix(sample, (_, sequences) => sequences + 1);
+export const isLowerTriangleMatrix = (sample: SniffedFileSample): boolean => isMatrix(sample, (line) => line);
+export const isSquareMatrix = (sample: SniffedFileSample): boolean => isMatrix(sample, (_, sequences) => sequences + 1);
 
-export function isPairwiseDistanceMatrix(sample: FileSample): boolean {
+export function isPairwiseDistanceMatrix(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample);
   if (rows.length < 3 || !rows.every((row) => row.length === 3 && isNumber(row[2]))) return false;
   const hasNames = [0, 1].every((column) => rows.some((row) => !isNumber(row[column])));
   return hasNames && rows.some((row) => !isIntegerText(row[2]));
 }
 
-export function isOligos(sample: FileSample): boolean {
+export function isOligos(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample).filter(([first]) => !first?.startsWith('#'));
   const isPrimer = (row: readonly string[]) => row.length === 2 && /^(?:forward|reverse)$/.test(row[0] ?? '');
   return rows.length > 0 && rows.every((row) => isPrimer(row) || (row.length === 3 && row[0] === 'barcode'));
 }
 
-export function isMothurQuantiles(sample: FileSample): boolean {
+export function isMothurQuantiles(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample).filter(([first]) => !first?.startsWith('#'));
   return rows.length > 0 && rows.every((row) => row.length === 7 && isIntegerText(row[0]) && row.every(isNumber));
 }
 
-export function isMothurFrequency(sample: FileSample): boolean {
+export function isMothurFrequency(sample: SniffedFileSample): boolean {
   const [version = [], ...rows] = rowsOf(sample);
   if (version.length !== 1 || !version[0]?.startsWith('#') || rows.length === 0) return false;
   return rows.every((row) => row.length === 2 && isIntegerText(row[0]) && isNumber(row[1]) && row[1].includes('.'));
 }
 
 /** Whether the file is a lane mask: one long line of zeros and ones. */
-export function isLaneMask(sample: FileSample): boolean {
+export function isMothurLaneMask(sample: SniffedFileSample): boolean {
   const [mask = ''] = sample.wholeLines;
   return sample.wholeLines.length === 1 && mask.length >= 1000 && /^[01]+$/.test(mask);
 }
 
-export function isTaxonomy(sample: FileSample): boolean {
+export function isTaxonomy(sample: SniffedFileSample): boolean {
   const rows = rowsOf(sample, 300).filter(([first]) => !first?.startsWith('#'));
   const fits = rows.every(
     (row) => (row.length === 2 || (row.length === 3 && isIntegerText(row[2]))) && areTaxa(row[1] ?? ''),
@@ -93,7 +93,7 @@ function areTaxa(text: string): boolean {
   return taxa.every((taxon) => taxon !== '' && !/[ \t\f\v]/.test(taxon));
 }
 
-export function isMothurAxes(sample: FileSample): boolean {
+export function isMothurAxes(sample: SniffedFileSample): boolean {
   const [, first, ...rows] = sample.rows();
   if (!first || first.length < 2) return false;
   const isPart = (field: string) => isNumber(field) && Math.abs(Number(field)) <= 1;

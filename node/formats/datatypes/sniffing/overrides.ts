@@ -5,7 +5,12 @@
 import { isSamHeader } from './alignments.js';
 import { isTar } from './archives.js';
 import { isHtmlPage } from './documents.js';
-import { isBedWithTracks, isSpacedIntervals, isTitledIntervals, isWiggleWithoutTrackLine } from './genome.js';
+import {
+  isBedWithTracks,
+  isIntervalsWithTitleLine,
+  isSpaceSeparatedIntervals,
+  isWiggleWithoutTrackLine,
+} from './genome.js';
 import { isSvg } from './markup.js';
 import type { SniffRule } from './order.js';
 import { isHighQualityFastq, isIupacFastq, isLooseFasta } from './sequences.js';
@@ -33,13 +38,13 @@ export const SNIFF_OVERRIDES: readonly SniffOverride[] = [
     reason: 'A list of ids or counts, one per line, is not in those formats, and their tools fail on it.',
   },
   {
-    rule: ['txt', 'text', isSpacedIntervals],
+    rule: ['txt', 'text', isSpaceSeparatedIntervals],
     ahead: 'gg',
     galaxy: 'gg',
     reason: 'Space-separated BED is not a genome graph. As plain text, it gets a warning that explains the fix.',
   },
   {
-    rule: ['tabular', 'text', isTitledIntervals],
+    rule: ['tabular', 'text', isIntervalsWithTitleLine],
     ahead: 'gg',
     galaxy: 'gg',
     reason: 'Rows with a start and an end are intervals, even below a title line.',

@@ -1,12 +1,12 @@
 /** Sniffers for text formats of mass spectra and their search results. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { areStringListsEqual, isIntegerText, isNumber } from './values.js';
 
-export function isMgf(sample: FileSample): boolean {
+export function isMgf(sample: SniffedFileSample): boolean {
   return sample.lines.slice(0, 102).some((line) => line.trimEnd() === 'BEGIN IONS');
 }
 
-export function isMs2(sample: FileSample): boolean {
+export function isMs2(sample: SniffedFileSample): boolean {
   if (!sample.mentions('H\tCreationDate')) return false;
   const end = sample.wholeLines.findIndex((line) => line.trim() !== '' && !line.startsWith('H\t'));
   const head = sample.wholeLines.slice(0, end < 0 ? undefined : end);
@@ -17,32 +17,32 @@ export function isMs2(sample: FileSample): boolean {
 
 const begins =
   (first: string, second: string) =>
-  ({ lines }: FileSample): boolean =>
+  ({ lines }: SniffedFileSample): boolean =>
     (lines[0]?.startsWith(first) ?? false) && (lines[1]?.startsWith(second) ?? false);
 
 export const isMsp = begins('Name:', 'MW:');
 export const isSplib = begins('Name:', 'LibID:');
 
-export function isSpectrumLibrary(sample: FileSample): boolean {
+export function isSpectrumLibrary(sample: SniffedFileSample): boolean {
   return sample.startsWith('<mzSpecLib');
 }
 
 const SECTIONS = /^(?:PRH|PRT|PEH|PEP|PSH|PSM|SMH|SML|COM)$/;
 const SECTIONS_2 = /^(?:SMH|SML|SFH|SMF|SEH|SME|COM)$/;
 
-export function isMzTab(sample: FileSample): boolean {
+export function isMzTab(sample: SniffedFileSample): boolean {
   const found = metadata(sample, SECTIONS);
   if (!found?.get('mzTab-version')?.startsWith('1') || !found.has('description')) return false;
   const [mode = '', type = ''] = ['mzTab-mode', 'mzTab-type'].map((key) => found.get(key)?.toLowerCase());
   return /^(?:complete|summary)$/.test(mode) && /^(?:quantification|identification)$/.test(type);
 }
 
-export function isMzTab2(sample: FileSample): boolean {
+export function isMzTab2(sample: SniffedFileSample): boolean {
   const found = metadata(sample, SECTIONS_2);
   return /^2(?:\.\d)?(?:\.\d)?-M$/.test(found?.get('mzTab-version') ?? '') && (found?.has('mzTab-ID') ?? false);
 }
 
-function metadata(sample: FileSample, sections: RegExp): Map<string, string> | undefined {
+function metadata(sample: SniffedFileSample, sections: RegExp): Map<string, string> | undefined {
   const found = new Map<string, string>();
   for (const line of sample.wholeLines) {
     if (line.trim() === '') continue;
@@ -53,7 +53,7 @@ function metadata(sample: FileSample, sections: RegExp): Map<string, string> | u
   return found;
 }
 
-const names = (sample: FileSample) =>
+const names = (sample: SniffedFileSample) =>
   (sample.lines[0] ?? '')
     .slice(0, 1000)
     .split('\t')
@@ -72,7 +72,7 @@ const KROENIK = [
   ],
 ];
 
-export function isKroenik(sample: FileSample): boolean {
+export function isKroenik(sample: SniffedFileSample): boolean {
   const row = (sample.lines[1] ?? '').split('\t');
   return (
     areStringListsEqual(names(sample), KROENIK) &&
@@ -81,11 +81,11 @@ export function isKroenik(sample: FileSample): boolean {
   );
 }
 
-export function isPepList(sample: FileSample): boolean {
+export function isPepList(sample: SniffedFileSample): boolean {
   return areStringListsEqual(names(sample), ['m/z', 'rt(min)', 'snr', 'charge', 'intensity']);
 }
 
-export function isPsms(sample: FileSample): boolean {
+export function isPsms(sample: SniffedFileSample): boolean {
   return areStringListsEqual(names(sample), [
     'PSMId',
     'score',
@@ -99,7 +99,7 @@ export function isPsms(sample: FileSample): boolean {
 const arePositive = (fields: readonly string[]) => fields.every((field) => isNumber(field) && Number(field) >= 0);
 
 /** Whether the file is DTA2D: time, m/z and intensity columns below a header that gives their order. */
-export function isDta2d(sample: FileSample): boolean {
+export function isDta2d(sample: SniffedFileSample): boolean {
   const head = sample.startsWith('#') ? (sample.wholeLines[0] ?? '').trim() : '';
   const separator = [' ', '\t'].find((char) => head.split(char).length === 3);
   if (separator === undefined) return false;
@@ -113,7 +113,7 @@ export function isDta2d(sample: FileSample): boolean {
   return isNamed && sample.wholeLines.slice(1).every((row) => isPeak(row.trim().split(separator)));
 }
 
-export function isEdta(sample: FileSample): boolean {
+export function isEdta(sample: SniffedFileSample): boolean {
   const head = /^rt[ \t]/i.test(sample.text.slice(0, 3)) ? (sample.wholeLines[0] ?? '') : '';
   const separator = [' ', '\t'].find((char) => head.split(char).length >= 3);
   if (separator === undefined) return false;

@@ -7,7 +7,7 @@ import { type CsvDialect, guessDialect } from './csv.js';
 
 export type SampleCompression = 'gzip' | 'bzip2' | 'xz' | 'zip';
 
-export interface FileSampleParts {
+export interface SniffedFileSampleParts {
   /** The start of the file, decompressed. */
   bytes: Buffer;
   /** Whether the file continues after `bytes`. */
@@ -43,7 +43,7 @@ export interface Hdf5TopLevel {
 /** Default number of rows that a sniffer examines. */
 export const SNIFFED_ROWS_MAX = 60;
 
-export class FileSample {
+export class SniffedFileSample {
   readonly bytes: Buffer;
   readonly truncated: boolean;
   readonly packing: SampleCompression | undefined;
@@ -54,7 +54,7 @@ export class FileSample {
   readonly tables: ReadonlyMap<string, boolean> | undefined;
   private readonly parts = new Map<string, unknown>();
 
-  constructor(parts: FileSampleParts) {
+  constructor(parts: SniffedFileSampleParts) {
     this.bytes = parts.bytes;
     this.truncated = parts.truncated;
     this.packing = parts.packing;

@@ -1,9 +1,9 @@
 /** Sniffers for sequences, reads and quality scores. */
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { isDigits, isIntegerText, isNumber, splitOnWhitespace } from './values.js';
 
 /** Returns the first three lines of the first `>` record, optionally skipping leading comments. */
-function firstRecord(sample: FileSample, comments = false): readonly string[] {
+function firstRecord(sample: SniffedFileSample, comments = false): readonly string[] {
   const isData = (line: string) => line.trim() !== '' && !(comments && line.startsWith('#'));
   const start = sample.lines.findIndex(isData);
   return start >= 0 && sample.lines[start]?.trimStart().startsWith('>') ? sample.lines.slice(start, start + 3) : [];
@@ -14,7 +14,7 @@ const isBody = (line: string | undefined): line is string => {
   return text !== '' && !text.startsWith('>');
 };
 
-export function isFasta(sample: FileSample): boolean {
+export function isFasta(sample: SniffedFileSample): boolean {
   const [, sequence, third] = firstRecord(sample);
   if (!isBody(sequence)) return false;
   // Brackets or dots below the sequence indicate a secondary structure (dot-bracket format), not FASTA.
@@ -22,7 +22,7 @@ export function isFasta(sample: FileSample): boolean {
 }
 
 /** Whether the file is FASTA with a blank line after a header, or with a header that has no sequence. */
-export function isLooseFasta(sample: FileSample): boolean {
+export function isLooseFasta(sample: SniffedFileSample): boolean {
   const lines = sample.filledLines(LOOSE_LINES_MAX);
   const sequence = lines.findIndex((line) => !/^>\S/.test(line));
   return sequence > 0 && /^[A-Za-z*.?-]+$/.test(lines[sequence] ?? '');
@@ -30,22 +30,22 @@ export function isLooseFasta(sample: FileSample): boolean {
 
 const LOOSE_LINES_MAX = 20;
 
-export function isColourFasta(sample: FileSample): boolean {
+export function isColourFasta(sample: SniffedFileSample): boolean {
   const [, sequence] = firstRecord(sample, true);
   return isBody(sequence) && /^[A-Z][\d.]*$/.test(sequence.trim());
 }
 
-export function isFastg(sample: FileSample): boolean {
+export function isFastg(sample: SniffedFileSample): boolean {
   if (!sample.startsWith('#FASTG:begin')) return false;
   return isBody(firstRecord(sample, true)[1]);
 }
 
-export function isPeff(sample: FileSample): boolean {
+export function isPeff(sample: SniffedFileSample): boolean {
   return /^# PEFF \d+.\d+/.test(sample.lines[0] ?? '');
 }
 
 /** Whether the file contains SOLiD quality scores, in which all reads have the same length. */
-export function isSolidQuality(sample: FileSample): boolean {
+export function isSolidQuality(sample: SniffedFileSample): boolean {
   const start = sample.lines.findIndex((line) => !line.startsWith('#'));
   const lines = start < 0 ? [] : sample.lines.slice(start, start + 24);
   let length: number | undefined;
@@ -58,7 +58,7 @@ export function isSolidQuality(sample: FileSample): boolean {
   return length !== undefined;
 }
 
-export function is454Quality(sample: FileSample): boolean {
+export function is454Quality(sample: SniffedFileSample): boolean {
   const [, scores] = firstRecord(sample, true);
   return isBody(scores) && splitOnWhitespace(scores).every(isIntegerText);
 }
@@ -66,36 +66,36 @@ export function is454Quality(sample: FileSample): boolean {
 const READ_LINES_MAX = 1000;
 
 /** Whether the file starts with a FASTQ record whose sequence matches `bases`. */
-function isFirstRead({ wholeLines }: FileSample, bases: RegExp): boolean {
+function isFirstRead({ wholeLines }: SniffedFileSample, bases: RegExp): boolean {
   const [name = '', sequence = '', plus = ''] = wholeLines;
   return wholeLines.length >= 4 && name[0] === '@' && plus[0] === '+' && sequence !== '' && bases.test(sequence);
 }
 
-function qualities({ wholeLines }: FileSample): string[] {
+function qualities({ wholeLines }: SniffedFileSample): string[] {
   return wholeLines.slice(0, READ_LINES_MAX).filter((_, index) => index % 4 === 3);
 }
 
-export function isColourFastq(sample: FileSample): boolean {
+export function isColourFastq(sample: SniffedFileSample): boolean {
   return isFirstRead(sample, /^[NGTAC][0123.]*$/i);
 }
 
-export function isSangerFastq(sample: FileSample): boolean {
+export function isSangerFastq(sample: SniffedFileSample): boolean {
   return isFirstRead(sample, /^[NGTAC]*$/i) && qualities(sample).every((line) => /^[!-S]*$/.test(line));
 }
 
 /** Whether the file is FASTQ with scores so high that only the Sanger encoding can represent them. */
-export function isHighQualityFastq(sample: FileSample): boolean {
+export function isHighQualityFastq(sample: SniffedFileSample): boolean {
   const scores = qualities(sample);
   const isSanger = scores.every((line) => /^[!-~]*$/.test(line)) && scores.some((line) => /[j-~]/.test(line));
   return isFirstRead(sample, /^[NGTAC]*$/i) && isSanger;
 }
 
-export function isFastq(sample: FileSample): boolean {
+export function isFastq(sample: SniffedFileSample): boolean {
   return isFirstRead(sample, /^[NGTAC 0123.]*$/i);
 }
 
 /** Whether the file is FASTQ whose reads may contain U or IUPAC ambiguity codes. */
-export function isIupacFastq(sample: FileSample): boolean {
+export function isIupacFastq(sample: SniffedFileSample): boolean {
   if (!isFirstRead(sample, /^[ACGTUNRYKMSWBDHV.*-]*$/i)) return false;
   const lines = sample.wholeLines.slice(0, READ_LINES_MAX);
   return qualities(sample).every(
@@ -103,12 +103,12 @@ export function isIupacFastq(sample: FileSample): boolean {
   );
 }
 
-export function isGenbank(sample: FileSample): boolean {
+export function isGenbank(sample: SniffedFileSample): boolean {
   return sample.startsWith('LOCUS ');
 }
 
 /** Whether the file contains MEME position-specific priors. */
-export function isMemePriors(sample: FileSample): boolean {
+export function isMemePriors(sample: SniffedFileSample): boolean {
   const hasFraction = (line: string) => {
     const values = splitOnWhitespace(line);
     const first = values.findIndex((value) => !isIntegerText(value));
@@ -129,7 +129,7 @@ export function isMemePriors(sample: FileSample): boolean {
 }
 
 /** Whether the file has a sequence followed by its secondary structure in dot-bracket notation. */
-export function isDotBracket(sample: FileSample): boolean {
+export function isDotBracket(sample: SniffedFileSample): boolean {
   const [name, sequence = '', structure = ''] = sample.filledLines(3);
   if (!name?.startsWith('>') || !/^[ACGTURYKMSWBDHVN]+$/i.test(sequence)) return false;
   const count = (char: string) => structure.split(char).length;
@@ -137,7 +137,7 @@ export function isDotBracket(sample: FileSample): boolean {
   return structure.length === sequence.length && /^[().[\]{}]+$/.test(structure) && isPaired;
 }
 
-export function isPhylip(sample: FileSample): boolean {
+export function isPhylip(sample: SniffedFileSample): boolean {
   const head = (sample.lines[0] ?? '').length < 100 ? splitOnWhitespace(sample.lines[0]) : [];
   const [sequences, length] = head.map(Number);
   if (head.length !== 2 || !head.every(isDigits) || !sequences || !length) return false;
@@ -164,6 +164,6 @@ function isBlock(parts: readonly string[], length: number): boolean {
 }
 
 /** Whether the file contains AMOS assembly messages: reads, contigs or their layout. */
-export function isAmos(sample: FileSample): boolean {
+export function isAmos(sample: SniffedFileSample): boolean {
   return ['{RED', '{CTG', '{TLE'].some((message) => sample.mentions(message) && sample.lines.includes(message));
 }

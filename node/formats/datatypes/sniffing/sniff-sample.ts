@@ -4,7 +4,7 @@
  */
 import { GALAXY_SNIFF_ORDER, type SniffContentKind, type SniffRule } from './order.js';
 import { SNIFF_OVERRIDES } from './overrides.js';
-import { FileSample } from './sample.js';
+import { SniffedFileSample } from './sample.js';
 import { isTabular } from './tables.js';
 
 const RULES: readonly SniffRule[] = [
@@ -19,21 +19,21 @@ const RULES: readonly SniffRule[] = [
  * Detects the datatype of uncompressed content. If it is only `txt`, retries without the separator-only lines that
  * spreadsheets and editors leave behind.
  */
-export function sniffSample(sample: FileSample): string {
+export function sniffSample(sample: SniffedFileSample): string {
   const found = firstMatch(sample);
   const filled = found === 'txt' ? dropSeparatorLines(sample) : undefined;
   return filled === undefined ? found : firstMatch(filled);
 }
 
 /** Removes lines that contain only separators or whitespace. Undefined if there are none, or nothing else. */
-function dropSeparatorLines({ lines, text, truncated, size }: FileSample): FileSample | undefined {
+function dropSeparatorLines({ lines, text, truncated, size }: SniffedFileSample): SniffedFileSample | undefined {
   const filled = lines.filter((line) => !/^[ \t,;]+$/.test(line));
   if (filled.length === lines.length || filled.length === 0) return undefined;
   const end = /[\r\n]$/.test(text.slice(-1)) ? '\n' : '';
-  return new FileSample({ bytes: Buffer.from(filled.join('\n') + end), truncated, size });
+  return new SniffedFileSample({ bytes: Buffer.from(filled.join('\n') + end), truncated, size });
 }
 
-function firstMatch(sample: FileSample): string {
+function firstMatch(sample: SniffedFileSample): string {
   if (sample.bytes.length === 0) return 'txt';
   const found = RULES.find(([, content, test]) => appliesTo(content, sample) && test(sample))?.[0];
   // Prefer `tabular` to `tsv`, which is only used if quoted tabs make the line widths differ.
@@ -43,12 +43,12 @@ function firstMatch(sample: FileSample): string {
   return found ?? 'txt';
 }
 
-function appliesTo(content: SniffContentKind, { isBinary }: FileSample): boolean {
+function appliesTo(content: SniffContentKind, { isBinary }: SniffedFileSample): boolean {
   return content === 'any' || content === 'archive' || content === (isBinary ? 'binary' : 'text');
 }
 
 /** Detects the datatype of a file that stays compressed. Undefined if Galaxy would decompress it. */
-export function sniffCompressed(sample: FileSample): string | undefined {
+export function sniffCompressed(sample: SniffedFileSample): string | undefined {
   const suffix = sample.packing === 'gzip' ? 'gz' : sample.packing === 'bzip2' ? 'bz2' : undefined;
   for (const [extension, content, test, packings = ''] of RULES) {
     const isKept = content === 'packed' || content === 'archive';

@@ -1,18 +1,18 @@
 /** Sniffers for tables with a recognisable header, and for generic tables. */
 import { looksLikeTable, readCsvRows } from './csv.js';
-import type { FileSample } from './sample.js';
+import type { SniffedFileSample } from './sample.js';
 import { firstWord, isIntegerText, isNumber, splitOnWhitespace } from './values.js';
 
-export function isCsv(sample: FileSample): boolean {
+export function isCsv(sample: SniffedFileSample): boolean {
   return looksLikeTable(sample, ',');
 }
 
-export function isTsv(sample: FileSample): boolean {
+export function isTsv(sample: SniffedFileSample): boolean {
   return looksLikeTable(sample, '\t');
 }
 
 /** Whether the file is CSV with rows of equal width and a named, mostly numeric column. */
-export function isCsvOfNumbers(sample: FileSample): boolean {
+export function isCsvOfNumbers(sample: SniffedFileSample): boolean {
   if (sample.lines[0]?.includes('\t')) return false;
   const rows: string[][] = [];
   for (const row of readCsvRows(sample.text, { delimiter: ',', quote: '"' })) {
@@ -33,7 +33,7 @@ export function isCsvOfNumbers(sample: FileSample): boolean {
 const NUMBERED_ROWS_MAX = 1000;
 
 /** Whether the file has one number per line, with an optional heading. */
-export function isNumberList(sample: FileSample): boolean {
+export function isNumberList(sample: SniffedFileSample): boolean {
   const lines = sample.wholeLines.map((line) => line.trim()).filter((line) => line !== '');
   const [first = '', ...rest] = lines;
   const isList = rest.length > 0 && /^[^\t>@]{1,80}$/.test(first) && rest.every((line) => isNumber(line));
@@ -48,7 +48,7 @@ function arePartners(lines: readonly string[]): boolean {
 }
 
 /** Whether all lines have the same number of tabs, ignoring the first, which may be a title. */
-export function isTabular(sample: FileSample): boolean {
+export function isTabular(sample: SniffedFileSample): boolean {
   const widths = sample
     .rows({ comment: '#' })
     .slice(1)
@@ -58,19 +58,19 @@ export function isTabular(sample: FileSample): boolean {
   return first >= 2 && widths.every((width) => width === first);
 }
 
-export function isMatrixMarket(sample: FileSample): boolean {
+export function isMatrixMarket(sample: SniffedFileSample): boolean {
   return sample.startsWith('%%MatrixMarket matrix coordinate');
 }
 
 /** Whether the file is a CMAP optical genome map. */
-export function isCmap(sample: FileSample): boolean {
+export function isCmap(sample: SniffedFileSample): boolean {
   if (!sample.mentions('# CMAP File Version:')) return false;
   const version = sample.lines.findIndex((line) => line.startsWith('# CMAP File Version:'));
   return version >= 0 && sample.lines.slice(0, version).every((line) => line.startsWith('#'));
 }
 
 /** Whether the file is a connectivity table, which lists RNA bases and their pairing partners. */
-export function isConnectivityTable(sample: FileSample): boolean {
+export function isConnectivityTable(sample: SniffedFileSample): boolean {
   const [head = ''] = sample.filledLines(1);
   if (!/^\d+[\t ]/.test(head) || !/(?:ENERGY|energy|dG)[ \t][^=]*=/.test(head.slice(0, 1000))) return false;
   const length = Number(firstWord(head));
@@ -83,12 +83,12 @@ export function isConnectivityTable(sample: FileSample): boolean {
 }
 
 /** Whether the file lists the significant components of a synonymous substitution (Ks) distribution. */
-export function isKsComponents(sample: FileSample): boolean {
+export function isKsComponents(sample: SniffedFileSample): boolean {
   return sample.lines[0] === 'species\tn\tnumber_comp\tlnL\tAIC\tBIC\tmean\tvariance\tporportion';
 }
 
 /** Whether the file contains codon preference matrices for ESTScan. */
-export function isCodonMatrices(sample: FileSample): boolean {
+export function isCodonMatrices(sample: SniffedFileSample): boolean {
   if (!sample.startsWith('FORMAT')) return false;
   const lines = sample.lines.slice(0, 10_000);
   const isRow = (line: string) =>
@@ -96,21 +96,21 @@ export function isCodonMatrices(sample: FileSample): boolean {
   return lines.length > 2 && lines.every((line) => line.startsWith('FORMAT') || isRow(line));
 }
 
-export function isCytoSummary(sample: FileSample): boolean {
+export function isCytoSummary(sample: SniffedFileSample): boolean {
   return sample.startsWith('study_id\tantibodies\tfilenames');
 }
 
-export function isCytoStatistics(sample: FileSample): boolean {
+export function isCytoStatistics(sample: SniffedFileSample): boolean {
   const [head = ''] = sample.lines;
   return head.startsWith('fcs_files\tcluster_id\tlabel\tfcs_names') && head.trim().split('\t').at(-1) === 'fraction';
 }
 
-export function isQiime2Metadata(sample: FileSample): boolean {
+export function isQiime2Metadata(sample: SniffedFileSample): boolean {
   return sample.wholeLines.slice(0, 2).some((line) => line.startsWith('#q2:types'));
 }
 
 /** Whether the file is in Genome Graphs format: a header, then genomic markers with numeric values. */
-export function isGenomeGraph(sample: FileSample): boolean {
+export function isGenomeGraph(sample: SniffedFileSample): boolean {
   const rows = sample.lines.slice(1, 4).map(splitOnWhitespace);
   const isMarker = (name = '') => /^(?:chr|RH|rs|SNP_|CN|A_)/.test(name);
   return (
@@ -118,7 +118,7 @@ export function isGenomeGraph(sample: FileSample): boolean {
   );
 }
 
-export function isGenotypeMatrix(sample: FileSample): boolean {
+export function isGenotypeMatrix(sample: SniffedFileSample): boolean {
   if (!sample.startsWith('Name\t')) return false;
   const [head = '', ...rows] = sample.lines.slice(0, 12);
   const [, ...ids] = head.split('\t');
@@ -132,7 +132,7 @@ export function isGenotypeMatrix(sample: FileSample): boolean {
   });
 }
 
-export function isMarkerMap(sample: FileSample): boolean {
+export function isMarkerMap(sample: SniffedFileSample): boolean {
   if (firstWord(sample.lines[0]) !== '#Chr') return false;
   const [head, ...rows] = sample.lines.slice(0, 12).map(splitOnWhitespace);
   if (head?.length !== 5) return false;
@@ -147,7 +147,7 @@ export function isMarkerMap(sample: FileSample): boolean {
 }
 
 /** Whether the file contains marker distances for linkage analysis programs. */
-export function isLinkageData(sample: FileSample): boolean {
+export function isLinkageData(sample: SniffedFileSample): boolean {
   if (!isIntegerText(firstWord(sample.lines[0]))) return false;
   const rows = sample.lines.slice(0, 11).map(splitOnWhitespace);
   const [first = [], second, third] = rows;
@@ -164,7 +164,7 @@ export function isLinkageData(sample: FileSample): boolean {
   );
 }
 
-export function isAllegroScores(sample: FileSample): boolean {
+export function isAllegroScores(sample: SniffedFileSample): boolean {
   if (firstWord(sample.lines[0]) !== 'family') return false;
   const [head, ...rows] = sample.lines.slice(0, 12).map(splitOnWhitespace);
   if (head?.join(' ') !== 'family location LOD marker') return false;
@@ -174,5 +174,5 @@ export function isAllegroScores(sample: FileSample): boolean {
 /** Creates a sniffer for GenePix microarray layouts or results. */
 export const isGenePix =
   (type: 'GenePix ArrayList' | 'GenePix Results') =>
-  ({ lines }: FileSample): boolean =>
+  ({ lines }: SniffedFileSample): boolean =>
     (lines[0]?.split('\t')[0]?.includes('ATF') ?? false) && (lines[2]?.split('\t')[0]?.includes(type) ?? false);

@@ -1,4 +1,7 @@
-/** Names of the files in a tar archive, from their headers alone. https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html */
+/**
+ * Names of the files in a tar archive, from their headers alone.
+ * https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html
+ */
 import { TarCursor } from '../../archives/tar.js';
 import type { LimitedFileReader } from './file-window.js';
 import type { SampledArchiveMember } from './sample.js';

@@ -19,7 +19,7 @@ import {
 import { join } from 'node:path';
 import { z } from 'zod';
 import { yieldToEventLoop } from '../../clock.js';
-import { type DataFolder, folderErrors, makeFolder, writeDurably } from '../../data-folder.js';
+import { type DataFolder, dataFolderErrors, makeFolder, writeDurably } from '../../data-folder.js';
 import { describeError, isDomainError } from '../../errors.js';
 import { assertStoreIntact } from '../store.js';
 import { upgradeErrors } from './errors.js';
@@ -139,7 +139,7 @@ export async function finishPendingRollback(
   const file = folder.file(COPIES, RESTORE_MARKER);
   const copy = findRollbackCopy(folder, Number(readFileSync(file, 'latin1')));
   if (copy === undefined)
-    throw folderErrors('damaged', { file, reason: 'the rollback copy that it refers to is missing' });
+    throw dataFolderErrors('damaged', { file, reason: 'the rollback copy that it refers to is missing' });
   const store = folder.file(STORE_FOLDER_NAME);
   for (const name of listFiles(store)) rmSync(join(store, name));
   await clone(join(copy.path, STORE_FOLDER_NAME), store, progress);

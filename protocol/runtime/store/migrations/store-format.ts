@@ -4,7 +4,13 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DataFolder, FOLDER_FORMAT, folderErrors, makeFolder, writeDurably } from '../../data-folder.js';
+import {
+  DATA_FOLDER_FORMAT_VERSION,
+  DataFolder,
+  dataFolderErrors,
+  makeFolder,
+  writeDurably,
+} from '../../data-folder.js';
 import type { DataFormatVersions } from './migration.js';
 
 export const STORE_FOLDER_NAME = 'store';
@@ -22,10 +28,10 @@ export function readStoreFormat(storeFolder: string): number | undefined {
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw folderErrors('damaged', { file, reason: message }, { cause });
+    throw dataFolderErrors('damaged', { file, reason: message }, { cause });
   }
   if (!/^[1-9]\d{0,8}\n?$/.test(text))
-    throw folderErrors('damaged', { file, reason: 'it does not contain a format number' });
+    throw dataFolderErrors('damaged', { file, reason: 'it does not contain a format number' });
   return Number(text);
 }
 
@@ -41,8 +47,12 @@ export function writeStoreFormat(storeFolder: string, format: number): void {
 export function readFormatVersions(folder: DataFolder): DataFormatVersions {
   const { format } = DataFolder.open(folder.path, folder.info.kind).info;
   const store = readStoreFormat(folder.file(STORE_FOLDER_NAME)) ?? format;
-  if (store > FOLDER_FORMAT) {
-    throw folderErrors('newer', { folder: folder.file(STORE_FOLDER_NAME), found: store, format: FOLDER_FORMAT });
+  if (store > DATA_FOLDER_FORMAT_VERSION) {
+    throw dataFolderErrors('newer', {
+      folder: folder.file(STORE_FOLDER_NAME),
+      found: store,
+      format: DATA_FOLDER_FORMAT_VERSION,
+    });
   }
   return { folder: format, store };
 }

@@ -40,7 +40,7 @@ export interface UpgradeDeps {
   onProgress?: (progress: UpgradeProgress) => void;
 }
 
-export interface FormatChange {
+export interface DataFolderFormatChange {
   from: number;
   to: number;
 }
@@ -51,7 +51,7 @@ const LOG_EVERY_MS = 5000;
  * Runs all pending migrations on a data folder.
  * @throws `upgrade/…`, `folder/newer`, or store errors
  */
-export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<FormatChange> {
+export async function upgradeFolder(baseDeps: UpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder, log } = deps;
   await finishPendingRollback(folder, bytes(deps, 'restoring the rollback copy'));
@@ -104,7 +104,7 @@ async function forward(deps: Required<UpgradeDeps>, migration: Migration): Promi
  * Downgrades a data folder by one format, preserving all data.
  * @throws `upgrade/…`, or store errors
  */
-export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<FormatChange> {
+export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<DataFolderFormatChange> {
   const deps = withProgress(baseDeps);
   const { folder } = deps;
   const migration = getLastMigration(deps);
@@ -131,7 +131,7 @@ export async function undoUpgrade(baseDeps: UpgradeDeps): Promise<FormatChange> 
 export async function undoUpgradeFromCopy(
   baseDeps: UpgradeDeps,
   storeId: string,
-): Promise<FormatChange & { isRestored: boolean }> {
+): Promise<DataFolderFormatChange & { isRestored: boolean }> {
   const deps = withProgress(baseDeps);
   const { folder, stores, clock } = deps;
   const migration = getLastMigration(deps);
@@ -164,7 +164,7 @@ function getLastMigration({ folder, migrations }: UpgradeDeps): Migration {
   return migration;
 }
 
-function assertNoBlockers(folder: DataFolder, { to }: FormatChange, obstacles: readonly string[]): void {
+function assertNoBlockers(folder: DataFolder, { to }: DataFolderFormatChange, obstacles: readonly string[]): void {
   if (obstacles.length === 0) return;
   throw upgradeErrors('in-the-way', { folder: folder.path, format: to, obstacles: obstacles.join('; ') });
 }

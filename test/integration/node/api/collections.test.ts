@@ -4,16 +4,21 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import {
-  collectionTools,
+  createCollectionToolbox,
+  GENOME_DATA_TABLE_XML,
   removeCollectionTools,
-  TABLE_CONFIGURATION,
 } from '../../../fixtures/node/api/collection-tools.js';
-import { type Answer, type Body, closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import {
+  type ApiResponseBody,
+  closeTestApis,
+  openTestApi,
+  type TestApiResponse,
+} from '../../../fixtures/node/api/data-api.js';
 
 let toolbox: Toolbox;
 
 beforeAll(async () => {
-  toolbox = await collectionTools();
+  toolbox = await createCollectionToolbox();
 });
 afterEach(closeTestApis);
 afterAll(removeCollectionTools);
@@ -71,8 +76,8 @@ interface Element {
   element_type: string;
   object: { id: string; elements?: Element[]; element_count?: number };
 }
-const elementsIn = (body: Body) => body.elements as unknown as Element[];
-const elementsOf = ({ body }: Answer) => elementsIn(body);
+const elementsIn = (body: ApiResponseBody) => body.elements as unknown as Element[];
+const elementsOf = ({ body }: TestApiResponse) => elementsIn(body);
 const names = (elements: readonly Element[] | undefined) => elements?.map((one) => one.element_identifier);
 
 describe('creating collections', () => {
@@ -198,7 +203,7 @@ describe('creating collections', () => {
       content: id,
     });
     expect(copied.body).toMatchObject({ collection_type: 'list:paired', element_count: 2 });
-    const datasets = (response: Answer) =>
+    const datasets = (response: TestApiResponse) =>
       elementsOf(response).flatMap(({ object }) => (object.elements ?? []).map((one) => one.object.id));
     const original = datasets(await ana.get(`/api/dataset_collections/${id}`));
     expect(datasets(copied)).toHaveLength(4);
@@ -242,7 +247,7 @@ describe('a history copy', () => {
     const [created] = (await ana.get(`/api/histories/${copy}/contents/dataset_collections`)).body;
     const shown = await ana.get(`/api/dataset_collections/${created?.id}`);
     expect(shown.body).toMatchObject({ history_id: copy, element_count: 2, elements_states: { ok: 4 } });
-    const forward = (response: Answer) => elementsOf(response)[0]?.object.elements?.[0];
+    const forward = (response: TestApiResponse) => elementsOf(response)[0]?.object.elements?.[0];
     const original = await ana.get(`/api/dataset_collections/${id}`);
     expect(forward(shown)?.element_identifier).toBe('forward');
     expect(forward(shown)?.object.id).not.toBe(forward(original)?.object.id);
@@ -420,7 +425,7 @@ describe('running a tool over collections', () => {
     ];
     const rows = Object.fromEntries(names.map((name, n) => [name, [n, 'GATTACAGATTACA', name.repeat(10)]]));
     const rowsOf = async (id: string) =>
-      (await ana.get(`/api/dataset_collections/${id}`)).body.elements.map((one: Body) => one.columns);
+      (await ana.get(`/api/dataset_collections/${id}`)).body.elements.map((one: ApiResponseBody) => one.columns);
     const elements = names.map((name) => hda(name, dataset));
     const created = await make('sample_sheet', elements, { column_definitions, rows, copy_elements: false });
     expect(created.status, created.text.slice(0, 500)).toBe(200);
@@ -556,7 +561,7 @@ describe('the tool form', () => {
     const { ana, paste, make, history, folder, contents } = fixture;
     const tables = join(folder, 'tool-data');
     mkdirSync(tables, { recursive: true });
-    writeFileSync(join(tables, 'tool_data_table_conf.xml'), TABLE_CONFIGURATION);
+    writeFileSync(join(tables, 'tool_data_table_conf.xml'), GENOME_DATA_TABLE_XML);
     const build = async (inputs: object = {}) =>
       (await ana.post('/api/tools/choose/build', { history_id: history, inputs })).body as unknown as {
         inputs: { name: string; options: unknown; value: unknown }[];

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import { type Body, closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { type ApiResponseBody, closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
 
@@ -16,7 +16,7 @@ async function withDataset(text = TABLE) {
   const id = (await ana.paste(history, text)).body.outputs[0].id as string;
   const forms = async () => (await ana.get(`/dataset/get_edit?dataset_id=${id}`)).body;
   const field = async (name: string) =>
-    (await forms()).attribute_inputs.find((one: { name: string }) => one.name === name) as Body;
+    (await forms()).attribute_inputs.find((one: { name: string }) => one.name === name) as ApiResponseBody;
   const set = async (operation: string, form: object = {}) =>
     ana.put('/dataset/set_edit', { dataset_id: id, operation, ...form });
   const shown = async () => (await ana.get(`/api/datasets/${id}`)).body;

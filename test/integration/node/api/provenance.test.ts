@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 import { scratchFolder } from '../../../support/processes.js';
-import { itWith } from '../../../support/programs.js';
-import { tar } from '../../../support/tar.js';
+import { itWithPrograms } from '../../../support/programs.js';
+import { buildTarArchive } from '../../../support/tar.js';
 
 afterEach(closeTestApis);
 
@@ -27,7 +27,7 @@ async function importArchive(lists: Record<string, object[]>, file: Buffer = Buf
     path: `${name}_attrs.txt`,
     text: JSON.stringify(value),
   }));
-  const first = await load(tar([...members, { path: 'datasets/file', text: file }]));
+  const first = await load(buildTarArchive([...members, { path: 'datasets/file', text: file }]));
   const roundTrip = async () => load(await bytes((await ana.put(`${first.url}/exports`)).body.download_url));
   return { ...api, ...first, app: api.server.app, ana, bytes, roundTrip };
 }
@@ -146,32 +146,43 @@ it('a dataset copied through a library retains its job but hides the job’s pri
   expect(JSON.stringify(job)).not.toContain(items[0].id);
 });
 
-itWith('samtools')('an imported BAM file gets an index that gives the same results as a samtools index', async () => {
-  const { path: cwd, remove } = scratchFolder('galaxy-bam-');
-  onTestFinished(remove);
-  const samtools = (line: string, input = '') => execFileSync('samtools', line.split(' '), { cwd, input }).toString();
-  const reads = Array.from({ length: 20_000 }, (_, n) => {
-    const place =
-      n % 101 === 0 ? '4\t*\t0' : `${n % 13 === 0 ? 4 : 0}\t${n % 3 ? 'a' : 'c'}\t${1 + ((n * n * 7919) % 5e6)}`;
-    return `r${n}\t${place}\t9\t${n % 17 ? '4M' : `2M${n * 9 + 1}N2M`}\t*\t0\t0\tACGT\t*\n`;
-  });
-  const sam = [...['a', 'b', 'c', 'd'].map((name) => `@SQ\tSN:${name}\tLN:9000000\n`), ...reads].join('');
-  samtools('sort -o reads.bam -', sam);
-  samtools('index reads.bam');
-  const regions = ['b', 'c', '*', ...Array.from({ length: 30 }, (_, n) => `a:${1 + n * 180_224}-${n * 181_000 + 50}`)];
-  const queryIndex = () => [samtools('idxstats reads.bam'), samtools(`view reads.bam ${regions.join(' ')}`)];
-  const expected = queryIndex();
-  const lists = { datasets: [dataset(1, { extension: 'bam' })] };
-  const bam = readFileSync(join(cwd, 'reads.bam'));
-  const { items, bytes, roundTrip } = await importArchive(lists, bam);
-  for (const { id } of [items[0], (await roundTrip()).items[0]]) {
-    writeFileSync(join(cwd, 'reads.bam.bai'), await bytes(`/api/datasets/${id}/metadata_file?metadata_file=bam_index`));
-    expect(queryIndex()).toEqual(expected);
-  }
-  samtools('view -o unsorted.bam -', sam);
-  for (const bad of [readFileSync(join(cwd, 'unsorted.bam')), bam.subarray(0, 50_000)]) {
-    expect((await importArchive(lists, bad)).items).toMatchObject([
-      { meta_files: [], misc_info: expect.stringContaining('could not be indexed') },
-    ]);
-  }
-});
+itWithPrograms('samtools')(
+  'an imported BAM file gets an index that gives the same results as a samtools index',
+  async () => {
+    const { path: cwd, remove } = scratchFolder('galaxy-bam-');
+    onTestFinished(remove);
+    const samtools = (line: string, input = '') => execFileSync('samtools', line.split(' '), { cwd, input }).toString();
+    const reads = Array.from({ length: 20_000 }, (_, n) => {
+      const place =
+        n % 101 === 0 ? '4\t*\t0' : `${n % 13 === 0 ? 4 : 0}\t${n % 3 ? 'a' : 'c'}\t${1 + ((n * n * 7919) % 5e6)}`;
+      return `r${n}\t${place}\t9\t${n % 17 ? '4M' : `2M${n * 9 + 1}N2M`}\t*\t0\t0\tACGT\t*\n`;
+    });
+    const sam = [...['a', 'b', 'c', 'd'].map((name) => `@SQ\tSN:${name}\tLN:9000000\n`), ...reads].join('');
+    samtools('sort -o reads.bam -', sam);
+    samtools('index reads.bam');
+    const regions = [
+      'b',
+      'c',
+      '*',
+      ...Array.from({ length: 30 }, (_, n) => `a:${1 + n * 180_224}-${n * 181_000 + 50}`),
+    ];
+    const queryIndex = () => [samtools('idxstats reads.bam'), samtools(`view reads.bam ${regions.join(' ')}`)];
+    const expected = queryIndex();
+    const lists = { datasets: [dataset(1, { extension: 'bam' })] };
+    const bam = readFileSync(join(cwd, 'reads.bam'));
+    const { items, bytes, roundTrip } = await importArchive(lists, bam);
+    for (const { id } of [items[0], (await roundTrip()).items[0]]) {
+      writeFileSync(
+        join(cwd, 'reads.bam.bai'),
+        await bytes(`/api/datasets/${id}/metadata_file?metadata_file=bam_index`),
+      );
+      expect(queryIndex()).toEqual(expected);
+    }
+    samtools('view -o unsorted.bam -', sam);
+    for (const bad of [readFileSync(join(cwd, 'unsorted.bam')), bam.subarray(0, 50_000)]) {
+      expect((await importArchive(lists, bad)).items).toMatchObject([
+        { meta_files: [], misc_info: expect.stringContaining('could not be indexed') },
+      ]);
+    }
+  },
+);

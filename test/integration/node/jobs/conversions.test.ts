@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Collections } from '../../../../node/data/collections/collections.js';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
-import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { resolveHidCollisions } from '../../../../node/network/homes/hid-collisions.js';
@@ -16,7 +16,13 @@ import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { type DatasetRecord, getHistoryItemNumber, type JobRecord } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { createHandlerPool } from './real-handlers.js';
 
 const READS = '@r\nACGT\n+\nIIII\n';
@@ -55,8 +61,8 @@ const WRAPPERS = {
 
 let folder: string;
 let toolbox: Toolbox;
-let fixture: World;
-let pool: HandlerPool;
+let fixture: JobManagerFixture;
+let pool: JobHandlerPool;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'galaxy-conversions-'));
@@ -70,14 +76,14 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  fixture = await World.create();
+  fixture = await JobManagerFixture.create();
   await startNode();
 });
 
 afterEach(async () => {
   await fixture.jobs.stop();
   await pool.stop();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
 async function startNode(): Promise<void> {
@@ -94,7 +100,11 @@ async function upload(name: string, bytes: Uint8Array | string, extension = 'aut
   writeFileSync(path, bytes);
   const plain = { genomeBuild: 'phix', toPosixLines: true, spaceToTab: false, autoDecompress: true, tags: [] };
   const items = [{ name, extension, ...plain, source: { kind: 'file' as const, path } }];
-  const { outputs } = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
+  const { outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+    history: JOB_HISTORY_ID,
+    tool: '__DATA_FETCH__',
+    items,
+  });
   return outputs.output0 ?? '';
 }
 
@@ -108,10 +118,10 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; outpu
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
   const tables = { table: () => undefined };
-  const context = createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables });
+  const context = createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  const submitted = await fixture.jobs.submit(ANNA, plan.submissions, plan.implicit);
+  const submitted = await fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit);
   return submitted.map(({ job, outputs }) => ({ job, output: outputs.o ?? '' }));
 }
 
@@ -142,8 +152,8 @@ async function createList(...datasets: string[]): Promise<string> {
     unwanted: { deleted: () => {} },
   });
   const elements = datasets.map((dataset, index) => ({ identifier: `s${index}`, dataset }));
-  const options = { history: HISTORY, name: 'list', type: 'list', copyElements: true, hideSource: false };
-  return (await collections.create(ANNA, { ...options, elements })).id;
+  const options = { history: JOB_HISTORY_ID, name: 'list', type: 'list', copyElements: true, hideSource: false };
+  return (await collections.create(ANNA_ACCOUNT_ID, { ...options, elements })).id;
 }
 
 describe('a dataset in a format that the tool does not accept', () => {
@@ -163,8 +173,8 @@ describe('a dataset in a format that the tool does not accept', () => {
       visible: false,
       hid: 3,
     });
-    expect(view.nextHid(HISTORY)).toBe(4);
-    expect(resolveHidCollisions(view, [HISTORY])).toEqual([]);
+    expect(view.nextHid(JOB_HISTORY_ID)).toBe(4);
+    expect(resolveHidCollisions(view, [JOB_HISTORY_ID])).toEqual([]);
 
     expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
     // A dataset with the same content and a different name reuses the conversion.
@@ -240,7 +250,9 @@ describe('a dataset in a format that the tool does not accept', () => {
     const dataset = await uploadAndWait('reads.fastq.gz', gzipSync(READS), 'fastqsanger.gz');
     await runAndReadOutput('plain', { i: hda(dataset) });
     const [converted] = await listConversions();
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: converted?.dataset?.id ?? '' } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.purged', payload: { id: converted?.dataset?.id ?? '' } },
+    ]);
     expect(await runAndReadOutput('plain', { i: hda(dataset) })).toBe(READS);
     expect(await listConversions()).toHaveLength(2);
   });

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type { JobLimit, SchedulingPolicy } from '../../../../node/jobs/destination.js';
+import type { JobConcurrencyLimit, JobSchedulingPolicy } from '../../../../node/jobs/destination.js';
 import { FairShareQueue, type QueuedJob } from '../../../../node/jobs/queue/fair-share.js';
 import { SortedSet } from '../../../../node/jobs/queue/sorted-set.js';
 
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };
-const limit = (key: string, max: number): JobLimit => ({ key, max, say: `${max} of ${key}` });
-type JobOverrides = Partial<SchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
+const limit = (key: string, max: number): JobConcurrencyLimit => ({ key, max, say: `${max} of ${key}` });
+type JobOverrides = Partial<JobSchedulingPolicy> & Pick<QueuedJob, 'lane' | 'cost'>;
 
 class Queue extends FairShareQueue<QueuedJob> {
   private orders = 0;
@@ -231,8 +231,8 @@ describe('concurrency limits', () => {
       // The reference queue has no limits; the test filters out its blocked jobs by brute force.
       const [queue, plain] = [new Queue(), new Queue()];
       const running: QueuedJob[] = [];
-      const limitsOf = new Map<string, JobLimit[]>();
-      const isFull = ({ key, max }: JobLimit) =>
+      const limitsOf = new Map<string, JobConcurrencyLimit[]>();
+      const isFull = ({ key, max }: JobConcurrencyLimit) =>
         running.filter(({ job }) => limitsOf.get(job)?.some((one) => one.key === key)).length >= max;
       for (const [action, pick, limits, lanes] of steps) {
         const user = pick % 5;

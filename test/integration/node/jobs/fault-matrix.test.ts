@@ -7,24 +7,24 @@ import { cp } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
 import { readRunMarkers, runStateFile } from '../../../../node/jobs/handler/run-state.js';
-import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
-import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
-import { ANNA, World } from '../../../fixtures/node/jobs/world.js';
-import { looked, Running } from './running.js';
+import { ANNA_ACCOUNT_ID, JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { hasPidExited, waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
+import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
 
-const DISCOVER_RULE: DiscoverRule = {
+const DISCOVER_RULE: DatasetDiscoveryRule = {
   ...{ pattern: '(?P<designation>.+)\\.found', directory: '', format: 'txt', sortBy: 'filename', visible: true },
   ...{ recurse: false, matchRelativePath: false, assignPrimary: false, sortReverse: false, sortNumeric: false },
   fromProvidedMetadata: false,
 };
 
-let node: Running;
-let fixture: World;
+let node: HandlerPoolFixture;
+let fixture: JobManagerFixture;
 
 beforeEach(async () => {
-  node = await Running.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
+  node = await HandlerPoolFixture.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
   fixture = node.fixture;
   fixture.options = { killGraceMs: 200 };
 });
@@ -46,15 +46,15 @@ async function expectFinishesOnce({ job, output }: { job: string; output: string
 
 const readSupervisorPid = (job: string) =>
   Number(readFileSync(runStateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
-const waitForDoneMarker = (job: string) => looked(() => readRunMarkers(node.folderOf(job)).isDone);
+const waitForDoneMarker = (job: string) => pollForValue(() => readRunMarkers(node.folderOf(job)).isDone);
 
 describe('killing a job handler', () => {
   it('before the tool starts uses up an attempt, and the tool runs once', async () => {
     await node.start();
-    await looked(() => node.pool.isReady());
+    await pollForValue(() => node.pool.isReady());
     node.killHandler('SIGSTOP');
     const submitted = await fixture.submit(`echo before; ${node.held}; echo after; echo made > $out_out`);
-    await looked(() => node.pool.free() === 1);
+    await pollForValue(() => node.pool.free() === 1);
     node.killHandler();
     node.release();
     await expectFinishesOnce(submitted, 2);
@@ -67,9 +67,9 @@ describe('killing a job handler', () => {
     for (let kills = 0; kills < 4; kills++) {
       const [handler] = node.pool.pids();
       node.killHandler();
-      await looked(() => node.pool.isReady() && node.pool.pids()[0] !== handler);
+      await pollForValue(() => node.pool.isReady() && node.pool.pids()[0] !== handler);
     }
-    expect([isGone(job.pid), node.pool.free()]).toEqual([false, 1]);
+    expect([hasPidExited(job.pid), node.pool.free()]).toEqual([false, 1]);
     node.release();
     await expectFinishesOnce(job);
   });
@@ -89,7 +89,7 @@ describe('killing a job handler', () => {
     const job = await startBlockedJob('echo made > result; echo too > beside.found; touch ../outputs/stall');
     const folder = node.folderOf(job.job);
     node.release();
-    await looked(() => existsSync(`${folder}/outputs/stands`));
+    await pollForValue(() => existsSync(`${folder}/outputs/stands`));
     expect(readdirSync(`${folder}/working`)).toEqual([]);
     node.killHandler();
     await expectFinishesOnce(job);
@@ -104,9 +104,9 @@ describe('a node', () => {
     const job = await startBlockedJob();
     await node.stop(how);
     await node.start();
-    expect([isGone(job.pid), fixture.jobs.local(job.job)?.state]).toEqual([false, 'running']);
-    expect(await fixture.jobs.across.wordsOn(ANNA, [job.job])).toEqual(new Map([[job.job, 'running']]));
-    await looked(() => node.pool.free() === 1);
+    expect([hasPidExited(job.pid), fixture.jobs.local(job.job)?.state]).toEqual([false, 'running']);
+    expect(await fixture.jobs.across.wordsOn(ANNA_ACCOUNT_ID, [job.job])).toEqual(new Map([[job.job, 'running']]));
+    await pollForValue(() => node.pool.free() === 1);
     node.release();
     await expectFinishesOnce(job);
   });
@@ -132,7 +132,7 @@ describe('a node', () => {
       return Promise.reject(new Error('the process is dying'));
     };
     node.release();
-    await looked(() => isReached);
+    await pollForValue(() => isReached);
     expect(readdirSync(`${node.folderOf(job.job)}/outputs`)).toEqual([]);
     await node.stop('crash');
     await node.start();
@@ -145,7 +145,7 @@ describe('a node', () => {
     const outputs = `${node.folderOf(job.job)}/outputs`;
     node.release();
     for (let stops = 1; stops <= 3; stops++) {
-      await looked(() => existsSync(`${outputs}/stands`));
+      await pollForValue(() => existsSync(`${outputs}/stands`));
       await node.stop();
       if (stops < 3) renameSync(`${outputs}/stands`, `${outputs}/stall`);
       await node.start();
@@ -169,11 +169,11 @@ describe('a node', () => {
     await node.start();
     const { job, pid } = await startBlockedJob();
     await fixture.jobs.stop();
-    await fixture.log.append(ANNA, () => [{ type: 'job.cancelled', payload: { id: job } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'job.cancelled', payload: { id: job } }]);
     await node.stop();
     await node.start();
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted', stdout: 'before\n' });
-    await gone(pid);
+    await waitForPidExit(pid);
   });
 
   it('discards unsynced outputs after a power failure and reruns the job', async () => {
@@ -182,13 +182,13 @@ describe('a node', () => {
     node.killHandler('SIGSTOP');
     node.release();
     await waitForDoneMarker(job.job);
-    await looked(() => findRunProcesses(node.folderOf(job.job)).length === 0);
+    await pollForValue(() => findRunProcesses(node.folderOf(job.job)).length === 0);
     const file = runStateFile(node.folderOf(job.job), 'run.json');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), machineBoot: 'an earlier one' }));
     // Kill the supervisor first: if it outlived its handler, it would sync the outputs.
     const pid = readSupervisorPid(job.job);
-    if (!isGone(pid)) process.kill(pid, 'SIGKILL');
-    await gone(pid);
+    if (!hasPidExited(pid)) process.kill(pid, 'SIGKILL');
+    await waitForPidExit(pid);
     node.killHandler();
     await expectFinishesOnce(job, 2);
   });
@@ -197,7 +197,7 @@ describe('a node', () => {
     await node.start();
     const job = await startBlockedJob();
     await node.stop();
-    const copy = await World.create(fixture.node);
+    const copy = await JobManagerFixture.create(fixture.node);
     await cp(fixture.folder, copy.folder, { recursive: true, filter: (path) => !/\.run\/std/.test(path) });
     copy.executor = Object.assign(new FakeExecutor(), { follow: () => expect.unreachable() });
     await copy.open();
@@ -212,10 +212,10 @@ describe('a run whose supervisor', () => {
   it.each(['SIGKILL', 'SIGTERM'] as const)('receives %s is killed completely and retried', async (signal) => {
     await node.start();
     const job = await startBlockedJob();
-    await looked(() => readRunMarkers(node.folderOf(job.job)).group);
+    await pollForValue(() => readRunMarkers(node.folderOf(job.job)).group);
     process.kill(readSupervisorPid(job.job), signal);
     await node.started(2);
-    await gone(job.pid);
+    await waitForPidExit(job.pid);
     node.release();
     await expectFinishesOnce(job, 2);
   });
@@ -238,7 +238,7 @@ describe('a tool', () => {
     await node.start({ bounds: 'cgroup v2' });
     const hidden = node.pool.bounds().startsWith('cgroup') ? 'env -i' : '';
     const { stdout } = await runToCompletion(`sleep 1000 & echo $!; ${hidden} setsid sleep 1000 & echo $!`);
-    for (const pid of stdout.trim().split('\n')) await gone(Number(pid));
+    for (const pid of stdout.trim().split('\n')) await waitForPidExit(Number(pid));
   });
 
   it('loses no output by signalling its process group or writing to /dev/stderr', async () => {
@@ -270,7 +270,7 @@ describe('a tool', () => {
     const { job } = await fixture.submit(`trap "" TERM; echo $$ >> ${node.file('starts')}; sleep 1000`);
     const pid = await node.started();
     await node.stop();
-    await gone(pid);
+    await waitForPidExit(pid);
     await node.start();
     const message = 'The job ran longer than its time limit of 1.5 seconds and was stopped.';
     expect(await fixture.ended(job)).toMatchObject({ state: 'error', attempt: 1, message });

@@ -12,7 +12,7 @@ import type { UploadRunItem } from '../../../../node/jobs/run-spec.js';
 import { convertUploadedFile } from '../../../../node/jobs/upload/fetch.js';
 import { LineNormalizer } from '../../../../node/jobs/upload/text-lines.js';
 import type { UploadSizeOptions } from '../../../../node/jobs/upload/unpack-upload.js';
-import { zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
+import { buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 import { FakeDatatypes } from '../../../fixtures/node/jobs/fakes.js';
 
 const datatypes = createDatatypes();
@@ -160,7 +160,7 @@ describe('an uploaded file', () => {
   });
 
   it('that is a multi-file zip archive is rejected as text, and otherwise stored with a warning', async () => {
-    const zip = zipOf([
+    const zip = buildSimpleZip([
       ['a.fasta', '>a\nAC\n'],
       ['b.fasta', '>b\nAC\n'],
     ]);
@@ -219,13 +219,13 @@ describe('a real-world upload', () => {
     ['with a DOS end-of-file character', `${TABLE.replaceAll('\n', '\r\n')}\u001a`],
     [
       'alone in a zip archive',
-      zipOf([
+      buildSimpleZip([
         ['folder/', ''],
         ['folder/table.tsv', TABLE],
         ['__MACOSX/._table.tsv', 'x'],
       ]),
     ],
-    ['with a BOM inside a zip archive', zipOf([['table.tsv', `\ufeff${TABLE}`]])],
+    ['with a BOM inside a zip archive', buildSimpleZip([['table.tsv', `\ufeff${TABLE}`]])],
   ])('%s produces the same table', async (_what, bytes) => {
     const { result, text } = await processWithRealTypes(bytes);
     expect(result).toMatchObject({ state: 'ok', extension: 'tabular' });
@@ -262,7 +262,7 @@ describe('a real-world upload', () => {
     ['gzip with binary content', gzipSync(Buffer.alloc(5000)).subarray(0, -9), 'bam'],
     ['bzip2', READS_IN_BZIP2.subarray(0, -6), 'auto'],
     ['bzip2', READS_IN_BZIP2.subarray(0, -6), 'fastqsanger'],
-    ['zip', zipOf([['a', TABLE]]).subarray(0, -30), 'auto'],
+    ['zip', buildSimpleZip([['a', TABLE]]).subarray(0, -30), 'auto'],
   ])('in %s is rejected if truncated (example %#)', async (_what, bytes, extension) => {
     const { result } = await processWithRealTypes(bytes, { extension });
     expect(result).toMatchObject({ state: 'error', info: expect.stringContaining('ends too early') });
@@ -376,7 +376,7 @@ describe('a real-world upload', () => {
   });
 
   it('that is a workbook gets advice for workbooks', async () => {
-    const book = zipOf([
+    const book = buildSimpleZip([
       ['[Content_Types].xml', '<Types/>'],
       ['xl/workbook.xml', '<workbook/>'],
     ]);
@@ -388,7 +388,7 @@ describe('a real-world upload', () => {
   });
 
   it('in OpenDocument format is recognised by its mimetype entry', async () => {
-    const sheet = zipOf([
+    const sheet = buildSimpleZip([
       ['mimetype', 'application/vnd.oasis.opendocument.spreadsheet'],
       ['content.xml', '<office/>'],
     ]);

@@ -24,7 +24,7 @@ import {
   type RunSpec,
   type RunWorkload,
 } from '../../../../node/jobs/run-spec.js';
-import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
@@ -99,7 +99,7 @@ const command = (script: string, overrides: Partial<Extract<RunWorkload, { kind:
   ...overrides,
 });
 
-const rule = (pattern: string, overrides: Partial<DiscoverRule> = {}): DiscoverRule => ({
+const rule = (pattern: string, overrides: Partial<DatasetDiscoveryRule> = {}): DatasetDiscoveryRule => ({
   pattern,
   directory: '',
   recurse: false,

@@ -2,32 +2,38 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { HandlerPool, type HandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
+import { JobHandlerPool, type JobHandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
 import { findRunProcesses } from '../../../../node/jobs/handler/process-sweep.js';
 import type { UploadJobItem } from '../../../../node/jobs/job.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { compileEntry } from '../../../fixtures/compile.js';
-import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
-import { ANNA, HISTORY, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { hasPidExited, waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 
-let fixture: World;
-let pool: HandlerPool;
+let fixture: JobManagerFixture;
+let pool: JobHandlerPool;
 
 beforeEach(async () => {
-  fixture = await World.create();
+  fixture = await JobManagerFixture.create();
   await openWithHandlers();
 });
 
 afterEach(async () => {
   await fixture.jobs.stop();
   await pool.stop();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
-async function openWithHandlers(options: Partial<HandlerPoolOptions> = {}): Promise<void> {
-  pool = new HandlerPool(
+async function openWithHandlers(options: Partial<JobHandlerPoolOptions> = {}): Promise<void> {
+  pool = new JobHandlerPool(
     { clock: systemClock, log: silentLogger },
     {
       handlers: 1,
@@ -143,8 +149,8 @@ describe('a job', () => {
     const name = `x'; touch ${marker}; echo '$(touch ${marker})`;
     const source = join(fixture.folder, 'upload');
     writeFileSync(source, 'harmless\n');
-    const { outputs, job } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { outputs, job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: 'upload1',
       items: [{ ...buildUploadItem('txt'), name, source: { kind: 'file', path: source } }],
     });
@@ -161,11 +167,11 @@ describe('cancelling a running job', () => {
     const { job } = await fixture.submit('sleep 1000 & echo $! > inner; setsid sleep 1000 & echo $! > outer; wait');
     const inner = Number(await waitForWorkingFile('inner'));
     const outer = Number(await waitForWorkingFile('outer'));
-    expect([isGone(inner), isGone(outer)]).toEqual([false, false]);
-    await fixture.jobs.cancel(ANNA, job);
+    expect([hasPidExited(inner), hasPidExited(outer)]).toEqual([false, false]);
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
-    await gone(inner);
-    await gone(outer);
+    await waitForPidExit(inner);
+    await waitForPidExit(outer);
     expect(findRunProcesses(join(fixture.folder, 'jobs'))).toEqual([]);
   });
 });
@@ -189,8 +195,8 @@ describe('an upload', () => {
     const path = join(fixture.folder, file);
     if (bytes !== undefined) writeFileSync(path, bytes);
     const source = rest.source ?? ({ kind: 'file', path } as const);
-    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: [{ ...buildUploadItem('auto'), ...rest, source }],
     });
@@ -239,8 +245,8 @@ describe('an upload', () => {
   it('that cannot be read fails with the reason, without affecting other files in the request', async () => {
     const good = join(fixture.folder, 'good');
     writeFileSync(good, 'fine\n');
-    const { job } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: [
         { ...buildUploadItem('txt'), source: { kind: 'file', path: join(fixture.folder, 'missing') } },
@@ -258,19 +264,19 @@ describe('an upload', () => {
 
   it('still runs on the node that has the files after the account has moved', async () => {
     fixture.jobs.stopTaking();
-    const { job } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: [{ ...buildUploadItem('txt'), source: { kind: 'text', text: 'mine\n' } }],
     });
-    fixture.leases.set(ANNA, undefined);
-    await fixture.jobs.across.release(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     fixture.jobs.resumeTaking();
     await fixture.untilState(job, 'running');
     await fixture.idle();
     expect(fixture.jobs.undelivered).toBe(1);
-    fixture.leases.set(ANNA, 2);
-    await fixture.jobs.across.adopt(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, 2);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
     expect(await fixture.ended(job)).toMatchObject({ state: 'ok', epoch: 1, attempt: 1 });
   });
 });
@@ -281,8 +287,8 @@ describe('concurrent jobs', () => {
     await pool.stop();
     await openWithHandlers({ handlers: 2, slots: 4 });
     const submitted = await fixture.jobs.submit(
-      ANNA,
-      Array.from({ length: 40 }, (_, index) => submission(`echo ${index} > $out_out`)),
+      ANNA_ACCOUNT_ID,
+      Array.from({ length: 40 }, (_, index) => buildShellSubmission(`echo ${index} > $out_out`)),
     );
     for (const { job } of submitted) expect(await fixture.ended(job)).toMatchObject({ state: 'ok', attempt: 1 });
     const texts = await Promise.all(submitted.map(({ outputs }) => text(outputs.out ?? '')));

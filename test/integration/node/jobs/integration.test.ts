@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Collections } from '../../../../node/data/collections/collections.js';
 import { getDatasetInfo } from '../../../../node/data/datasets/item-info.js';
-import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { createToolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { planToolRun } from '../../../../node/jobs/submit/tool-run.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
@@ -14,22 +14,28 @@ import type { JsonObject } from '../../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import {
-  collectionTools,
+  createCollectionToolbox,
+  GENOME_DATA_TABLE_XML,
   removeCollectionTools,
-  TABLE_CONFIGURATION,
 } from '../../../fixtures/node/api/collection-tools.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { createHandlerPool } from './real-handlers.js';
 
 const FASTA = '>one\nACGT\n>two\nTTTT\n';
 
-let fixture: World;
-let pool: HandlerPool;
+let fixture: JobManagerFixture;
+let pool: JobHandlerPool;
 let toolbox: Toolbox;
 let tables: DataTables;
 
 beforeAll(async () => {
-  toolbox = await collectionTools({ bundled: true });
+  toolbox = await createCollectionToolbox({ bundled: true });
 });
 
 afterAll(() => {
@@ -37,7 +43,7 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  fixture = await World.create();
+  fixture = await JobManagerFixture.create();
   pool = createHandlerPool();
   fixture.executor = pool;
   tables = createDataTables({ folder: join(fixture.folder, 'tool-data') });
@@ -51,14 +57,14 @@ beforeEach(async () => {
 afterEach(async () => {
   await fixture.jobs.stop();
   await pool.stop();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
 async function upload(name: string, bytes: Uint8Array | string, extension = 'auto') {
   const path = join(fixture.folder, name);
   writeFileSync(path, bytes);
-  const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
-    history: HISTORY,
+  const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+    history: JOB_HISTORY_ID,
     tool: '__DATA_FETCH__',
     items: [
       {
@@ -86,8 +92,8 @@ const UPLOAD_DEFAULTS = {
 describe('an upload into a collection', () => {
   it('creates the collection immediately and populates it when the job finishes', async () => {
     const paths = ['a', 'b'].flatMap((sample) => ['forward', 'reverse'].map((end) => [sample, end]));
-    const { job, outputs, collections } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job, outputs, collections } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: paths.map((identifiers) => ({
         ...UPLOAD_DEFAULTS,
@@ -117,8 +123,8 @@ describe('an upload into a collection', () => {
   });
 
   it('creates all datasets immediately, even if there are more than fit in an outcome', async () => {
-    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: Array.from({ length: 130 }, (_, n) => ({
         ...UPLOAD_DEFAULTS,
@@ -131,7 +137,7 @@ describe('an upload into a collection', () => {
     expect(await fixture.ended(job)).toMatchObject({ state: 'ok' });
     expect((await fixture.view()).get('dataset', last)).toMatchObject({ name: 'file 129', hid: 130, job });
     expect((await fixture.bytes(last)).toString()).toBe('129\n');
-    expect((await fixture.view()).items(HISTORY).datasets).toHaveLength(130);
+    expect((await fixture.view()).items(JOB_HISTORY_ID).datasets).toHaveLength(130);
   });
 });
 
@@ -142,20 +148,20 @@ async function run(id: string, inputs: JsonObject): Promise<{ job: string; datas
     toolbox,
     tool,
     inputs,
-    createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables }),
+    createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables }),
   );
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  const [submitted] = await fixture.jobs.submit(ANNA, plan.submissions);
+  const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions);
   return { job: submitted?.job ?? '', dataset: Object.values(submitted?.outputs ?? {})[0] ?? '' };
 }
 
 async function runAll(id: string, inputs: JsonObject) {
   const tool = toolbox.tool(id);
   if (tool === undefined) throw new Error(`no tool ${id}`);
-  const context = createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables });
+  const context = createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables });
   const plan = planToolRun(toolbox, tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  return fixture.jobs.submit(ANNA, plan.submissions, plan.implicit);
+  return fixture.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit);
 }
 
 const idle = { local: () => undefined, touchedAt: () => 0 };
@@ -176,8 +182,8 @@ describe('the job subsystem with real handlers and tools', () => {
   it('runs a tool on a linked file, and fails if the file has changed', async () => {
     const file = join(fixture.folder, 'shared', "it's $(here).fa");
     writeFileSync(file, FASTA);
-    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: [
         {
@@ -204,7 +210,11 @@ describe('the job subsystem with real handlers and tools', () => {
   it('checks the parameters against deferred data once it is fetched', async () => {
     const source = { kind: 'url', url: `base64://${btoa('1\t2\n')}` } as const;
     const items = [{ ...UPLOAD_DEFAULTS, name: 'two columns', extension: 'tabular', source, isDeferred: true }];
-    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
+      tool: '__DATA_FETCH__',
+      items,
+    });
     await fixture.ended(job);
     const sortBy = async (column: number) =>
       fixture.ended((await run('sort1', { input: { src: 'hda', id: outputs.output0 ?? '' }, column })).job);
@@ -217,8 +227,8 @@ describe('the job subsystem with real handlers and tools', () => {
 
   it('downloads a deferred dataset once when tools need it, and leaves the dataset deferred', async () => {
     const file = join(fixture.folder, 'shared', 'genome.fa');
-    const { job, outputs } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job, outputs } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: '__DATA_FETCH__',
       items: [
         {
@@ -250,7 +260,7 @@ describe('the job subsystem with real handlers and tools', () => {
       expect((await fixture.bytes(one.dataset)).toString()).toBe(FASTA);
     }
     expect(await getState()).toBe('deferred');
-    const fetched = (await fixture.view()).items(HISTORY).datasets.filter(({ visible }) => visible === false);
+    const fetched = (await fixture.view()).items(JOB_HISTORY_ID).datasets.filter(({ visible }) => visible === false);
     // The datatype comes from the dataset's name, not from sniffing the content.
     expect(fetched.map(({ extension }) => extension)).toEqual(['fasta', 'fasta']);
   });
@@ -285,8 +295,8 @@ describe('the job subsystem with real handlers and tools', () => {
       activity: idle,
       unwanted: { deleted: () => {} },
     });
-    const list = await collections.create(ANNA, {
-      history: HISTORY,
+    const list = await collections.create(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       name: 'both',
       type: 'list',
       elements: [
@@ -323,7 +333,7 @@ describe('the job subsystem with real handlers and tools', () => {
   it('passes the fields of the selected data table row to the command', async () => {
     const folder = join(fixture.folder, 'tool-data');
     mkdirSync(folder);
-    writeFileSync(join(folder, 'tool_data_table_conf.xml'), TABLE_CONFIGURATION);
+    writeFileSync(join(folder, 'tool_data_table_conf.xml'), GENOME_DATA_TABLE_XML);
     await addDataTableRow(folder, 'my_genomes', { value: 'phage', dbkey: 'lambda', path: '/srv/lambda.fa' });
     const { dataset } = await upload('numbers', 'a\t1\nb\t2\n');
     const state = { table: { src: 'hda', id: dataset }, column: '2', build: '?' };

@@ -7,21 +7,28 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { standaloneHomeNodeClient } from '../../../../node/jobs/handover/outbox.js';
 import type { UploadJobSubmission } from '../../../../node/jobs/job.js';
 import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
-import { getRunFolderPaths, RUN_MARKER_VARIABLE, type RunSpec } from '../../../../node/jobs/run-spec.js';
+import { getRunFolderPaths, RUN_MARKER_ENV_VARIABLE, type RunSpec } from '../../../../node/jobs/run-spec.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { getDatasetContent } from '../../../../protocol/account/records.js';
 import { blobErrors } from '../../../../protocol/blobs/errors.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
-import { gone } from '../../../fixtures/node/jobs/processes.js';
-import { ANNA, BERT, HISTORY, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  BERT_ACCOUNT_ID,
+  buildShellSubmission,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 
-let fixture: World;
+let fixture: JobManagerFixture;
 
 beforeEach(async () => {
-  fixture = await (await World.create()).open();
+  fixture = await (await JobManagerFixture.create()).open();
 });
 
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 async function listQueueRecords(): Promise<string[]> {
   const keys: string[] = [];
@@ -33,7 +40,7 @@ describe('starting a job', () => {
   async function submitAndSeal() {
     fixture.fake.slotCount = 0;
     const { job } = await fixture.submit('true');
-    await fixture.log.seal(ANNA);
+    await fixture.log.seal(ANNA_ACCOUNT_ID);
     fixture.fake.grow(1);
     await fixture.until(() => (fixture.jobs.local(job)?.reason.includes('could not be recorded') ? true : undefined));
     return job;
@@ -42,7 +49,7 @@ describe('starting a job', () => {
   it('waits while the account is sealed for a handover, and proceeds if the handover is aborted', async () => {
     const job = await submitAndSeal();
     expect(fixture.fake.given).toEqual([]);
-    fixture.log.unseal(ANNA);
+    fixture.log.unseal(ANNA_ACCOUNT_ID);
     await fixture.fake.until(1);
     expect(fixture.fake.given).toMatchObject([{ job, attempt: 1 }]);
     fixture.fake.finish(job);
@@ -51,8 +58,8 @@ describe('starting a job', () => {
 
   it('is abandoned without leaving records if the account moves meanwhile', async () => {
     const job = await submitAndSeal();
-    fixture.leases.set(ANNA, undefined);
-    await fixture.jobs.across.release(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     expect(fixture.jobs.local(job)).toBeUndefined();
     expect(await listQueueRecords()).toEqual([]);
     await fixture.close();
@@ -109,7 +116,9 @@ describe('starting a job', () => {
 
 describe('submitting', () => {
   it('writes the job, its outputs with increasing hids and its queue record, and starts the job', async () => {
-    const [submitted] = await fixture.jobs.submit(ANNA, [submission('true', { outputs: ['a', 'b'] })]);
+    const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, [
+      buildShellSubmission('true', { outputs: ['a', 'b'] }),
+    ]);
     const view = await fixture.view();
     const job = view.get('job', submitted?.job ?? '');
     expect(job).toMatchObject({ tool: 'sh', params: { script: 'true' } });
@@ -125,17 +134,19 @@ describe('submitting', () => {
     await fixture.close();
     fixture.options = { queueMax: 3 };
     await fixture.open();
-    await fixture.jobs.submit(ANNA, [submission('true'), submission('true')]);
-    await expect(fixture.jobs.submit(ANNA, [submission('true'), submission('true')])).rejects.toMatchObject({
+    await fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true'), buildShellSubmission('true')]);
+    await expect(
+      fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true'), buildShellSubmission('true')]),
+    ).rejects.toMatchObject({
       code: 'jobs/queue-full',
     });
     expect([...(await fixture.view()).list('job')]).toHaveLength(2);
-    await fixture.jobs.submit(ANNA, [submission('true')]);
+    await fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true')]);
   });
 
   it("rejects the whole request if a job's parameters do not fit in a log entry", async () => {
-    const huge = submission('x'.repeat(70_000));
-    await expect(fixture.jobs.submit(ANNA, [submission('true'), huge])).rejects.toMatchObject({
+    const huge = buildShellSubmission('x'.repeat(70_000));
+    await expect(fixture.jobs.submit(ANNA_ACCOUNT_ID, [buildShellSubmission('true'), huge])).rejects.toMatchObject({
       code: 'jobs/too-large',
     });
     expect([...(await fixture.view()).list('job')]).toHaveLength(0);
@@ -145,8 +156,8 @@ describe('submitting', () => {
   it('gives each job of a large request its own hid, in order', async () => {
     fixture.jobs.stopTaking();
     const submitted = await fixture.jobs.submit(
-      ANNA,
-      Array.from({ length: 450 }, () => submission('true')),
+      ANNA_ACCOUNT_ID,
+      Array.from({ length: 450 }, () => buildShellSubmission('true')),
     );
     const view = await fixture.view();
     const hids = submitted.map(({ outputs }) => view.get('dataset', outputs.out ?? '')?.hid);
@@ -171,7 +182,7 @@ describe('submitting', () => {
     await fixture.submit('first');
     await fixture.fake.until(1);
     for (const name of ['a1', 'a2', 'a3']) await fixture.submit(name);
-    await fixture.submit('b1', { account: BERT });
+    await fixture.submit('b1', { account: BERT_ACCOUNT_ID });
     const order: unknown[] = [];
     for (let count = 1; count <= 4; count++) {
       fixture.fake.finish(fixture.fake.runs[0]?.spec.job ?? '');
@@ -204,7 +215,7 @@ describe('an outcome', () => {
   });
 
   it('reports that the tool is not installed', async () => {
-    const [submitted] = await fixture.jobs.submit(ANNA, [{ ...submission('true'), tool: 'gone' }]);
+    const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, [{ ...buildShellSubmission('true'), tool: 'gone' }]);
     const outcome = await fixture.ended(submitted?.job ?? '');
     expect(outcome).toMatchObject({
       state: 'error',
@@ -272,7 +283,7 @@ describe('on a full disk', () => {
       },
     };
     await fixture.open();
-    const { job } = await fixture.jobs.submitFetch(ANNA, upload('mine'));
+    const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, upload('mine'));
     const full = { state: 'error' as const, noRoom: true };
     for (let attempts = 1; attempts <= 5; attempts++) {
       await fixture.fake.until(attempts);
@@ -311,7 +322,7 @@ describe('with too little free space', () => {
     const jobs: string[] = [];
     const lacking = { state: 'error' as const, noRoom: true, neededBytes: 100e6 };
     for (const name of ['first', 'second']) {
-      const { job } = await fixture.jobs.submitFetch(ANNA, upload(name));
+      const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, upload(name));
       await fixture.fake.until(jobs.push(job));
       fixture.fake.finish(job, lacking);
     }
@@ -363,7 +374,7 @@ describe('waiting for inputs', () => {
     expect(fixture.jobs.local(third)?.reason).toBe(
       'waiting for dataset 2, whose job is paused. First cause: Dataset 1 failed; the job is paused until the failed input is produced by a successful rerun',
     );
-    await fixture.jobs.cancel(ANNA, second);
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, second);
     await expect
       .poll(() => fixture.jobs.local(third))
       .toMatchObject({ state: 'paused', reason: expect.stringContaining('Dataset 2 was deleted') });
@@ -373,7 +384,9 @@ describe('waiting for inputs', () => {
     const { job: first, output } = await fixture.submit('true');
     const { job: second } = await fixture.submit('cat $in', { input: output });
     await fixture.fake.until(1);
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: true } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.updated', payload: { id: output, deleted: true } },
+    ]);
     await finishWithOutput(first, output, await fixture.blobs.put(streamText('hello\n')));
     await fixture.untilState(second, 'paused');
     return { second, output };
@@ -382,14 +395,16 @@ describe('waiting for inputs', () => {
   it('pauses a job whose input was deleted, and resumes it when the input is undeleted', async () => {
     const { second, output } = await pausedByDeletion();
     expect(fixture.jobs.local(second)?.reason).toContain('undelete it');
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: false } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.updated', payload: { id: output, deleted: false } },
+    ]);
     await fixture.fake.until(2);
     expect(fixture.fake.given[1]?.job).toBe(second);
   });
 
   it('fails a paused job when its deleted input is purged', async () => {
     const { second, output } = await pausedByDeletion();
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: output } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.purged', payload: { id: output } }]);
     expect(await fixture.ended(second)).toMatchObject({
       state: 'error',
       message: 'Dataset 1 (sh: out) was deleted before the job started.',
@@ -408,7 +423,7 @@ describe('waiting for inputs', () => {
       },
     };
     await fixture.open();
-    const probe = await World.create('other');
+    const probe = await JobManagerFixture.create('other');
     await probe.open();
     const ref = await probe.blobs.put(streamText('from afar\n'));
     const { job: first, output } = await fixture.submit('true');
@@ -422,7 +437,7 @@ describe('waiting for inputs', () => {
 
   async function finishWithOutput(job: string, output: string, ref: { blob: string; size: number }): Promise<void> {
     const outcome = buildOutcome(job, { out: { ...ref } });
-    await fixture.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'job.outcome', payload: outcome as never }]);
     const view = await fixture.view();
     const record = view.get('dataset', output);
     expect(record && getDatasetContent(view, record)?.size).toBe(ref.size);
@@ -433,7 +448,7 @@ describe('cancelling', () => {
   it('removes a queued job and writes its outcome in the same step', async () => {
     fixture.fake.slotCount = 0;
     const { job, output } = await fixture.submit('true');
-    await fixture.jobs.cancel(ANNA, job, 'changed my mind');
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job, 'changed my mind');
     const view = await fixture.view();
     expect(view.get('job', job)).toMatchObject({
       cancelled: true,
@@ -451,7 +466,7 @@ describe('cancelling', () => {
   it('kills a running job, which then ends as deleted', async () => {
     const { job } = await fixture.submit('sleep 100');
     await fixture.fake.until(1);
-    await fixture.jobs.cancel(ANNA, job);
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
     expect(await fixture.ended(job)).toMatchObject({ state: 'deleted', attempt: 1 });
     expect([...(await fixture.view()).list('job')].filter(({ outcome }) => outcome)).toHaveLength(1);
   });
@@ -461,9 +476,11 @@ describe('cancelling', () => {
     await fixture.fake.until(1);
     fixture.fake.finish(job);
     await fixture.ended(job);
-    await fixture.jobs.cancel(ANNA, job);
+    await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
     expect((await fixture.view()).get('job', job)).toMatchObject({ cancelled: false, outcome: { state: 'ok' } });
-    await expect(fixture.jobs.cancel(ANNA, '00000000000000ff')).rejects.toMatchObject({ code: 'jobs/not-found' });
+    await expect(fixture.jobs.cancel(ANNA_ACCOUNT_ID, '00000000000000ff')).rejects.toMatchObject({
+      code: 'jobs/not-found',
+    });
   });
 });
 
@@ -501,11 +518,15 @@ describe('crash recovery', () => {
     await fixture.close();
     const folder = join(fixture.folder, 'jobs', '00000000000000ee-1');
     mkdirSync(folder);
-    const left = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore', env: { [RUN_MARKER_VARIABLE]: folder } });
+    const left = spawn('sleep', ['1000'], {
+      detached: true,
+      stdio: 'ignore',
+      env: { [RUN_MARKER_ENV_VARIABLE]: folder },
+    });
     await once(left, 'spawn');
     fixture.executor = new FakeExecutor();
     await fixture.open();
-    await gone(left.pid as number);
+    await waitForPidExit(left.pid as number);
     expect(existsSync(folder)).toBe(false);
   });
 
@@ -513,13 +534,13 @@ describe('crash recovery', () => {
     fixture.fake.slotCount = 0;
     const item = { name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
     const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
-    const { job } = await fixture.jobs.submitFetch(ANNA, {
-      history: HISTORY,
+    const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+      history: JOB_HISTORY_ID,
       tool: 'upload1',
       items: [{ ...item, ...flags, source: { kind: 'text', text: 'x' } }],
     });
     await fixture.crash();
-    const copy = await World.create(fixture.node);
+    const copy = await JobManagerFixture.create(fixture.node);
     await cp(fixture.folder, copy.folder, { recursive: true });
     await copy.open();
     await copy.fake.until(1);
@@ -549,11 +570,11 @@ describe('a change of home node', () => {
   it('adopts unfinished jobs, except those still running on the former home node', async () => {
     fixture.fake.slotCount = 0;
     const [first, second] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
-    await fixture.jobs.across.release(ANNA);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     expect(await listQueueRecords()).toEqual([]);
     expect(fixture.jobs.counts().queued).toBe(0);
-    fixture.leases.set(ANNA, 2);
-    await fixture.jobs.across.adopt(ANNA, new Map([[first ?? '', { peer: 'node-b' }]]));
+    fixture.leases.set(ANNA_ACCOUNT_ID, 2);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID, new Map([[first ?? '', { peer: 'node-b' }]]));
     expect(fixture.jobs.local(first)).toEqual({
       state: 'waiting',
       reason: "still running at the account's former home node",
@@ -561,7 +582,7 @@ describe('a change of home node', () => {
     fixture.fake.grow(2);
     await fixture.fake.until(1);
     expect(fixture.fake.given.map(({ job }) => job)).toEqual([second]);
-    await fixture.jobs.across.reclaim(ANNA, [first ?? ''], 'it is gone');
+    await fixture.jobs.across.reclaim(ANNA_ACCOUNT_ID, [first ?? ''], 'it is gone');
     await fixture.fake.until(2);
     fixture.fake.finish(first);
     expect(await fixture.ended(first)).toMatchObject({ state: 'ok', epoch: 2 });
@@ -570,13 +591,13 @@ describe('a change of home node', () => {
   it('remembers across a restart that a job is running on the former home node', async () => {
     fixture.fake.slotCount = 0;
     const { job } = await fixture.submit('a');
-    await fixture.jobs.across.release(ANNA);
-    await fixture.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', boot: 4 }]]));
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID, new Map([[job, { peer: 'node-b', boot: 4 }]]));
     await fixture.close();
     fixture.executor = new FakeExecutor();
     await fixture.open();
     expect(fixture.jobs.local(job)?.reason).toBe("still running at the account's former home node");
-    expect(fixture.jobs.across.elsewhere()).toMatchObject([{ account: ANNA, job, peer: 'node-b', boot: 4 }]);
+    expect(fixture.jobs.across.elsewhere()).toMatchObject([{ account: ANNA_ACCOUNT_ID, job, peer: 'node-b', boot: 4 }]);
     expect(fixture.fake.given).toEqual([]);
   });
 
@@ -584,11 +605,11 @@ describe('a change of home node', () => {
     fixture.fake.slotCount = 0;
     const [started, never] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
     const start = { id: started, attempt: 1, executor: 'node-b', startedAt: 1 };
-    await fixture.log.append(ANNA, () => [{ type: 'job.started', payload: start }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'job.started', payload: start }]);
     const old = [started, never].map((job, order) => ({
       ns: JOB_NAMESPACES.queue,
       key: job,
-      value: JSON.stringify({ account: ANNA, job, order, epoch: 1, forgiven: 0, elsewhere: true }),
+      value: JSON.stringify({ account: ANNA_ACCOUNT_ID, job, order, epoch: 1, forgiven: 0, elsewhere: true }),
     }));
     await fixture.store.commit(old);
     await fixture.close();
@@ -601,7 +622,10 @@ describe('a change of home node', () => {
 
   it('starts recovered jobs only after open(), and only for accounts that have not moved', async () => {
     fixture.fake.slotCount = 0;
-    const [moved, stayed] = [(await fixture.submit('a')).job, (await fixture.submit('b', { account: BERT })).job];
+    const [moved, stayed] = [
+      (await fixture.submit('a')).job,
+      (await fixture.submit('b', { account: BERT_ACCOUNT_ID })).job,
+    ];
     await fixture.close();
     fixture.executor = new FakeExecutor();
     fixture.options = { startsClosed: true };
@@ -611,8 +635,8 @@ describe('a change of home node', () => {
     fixture.jobs.resumeTaking();
     await fixture.untilState(moved, 'queued');
     expect(fixture.jobs.local(moved)?.reason).toContain('this node is not starting jobs at the moment');
-    fixture.leases.set(ANNA, undefined);
-    await fixture.jobs.across.release(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     expect(fixture.fake.given).toEqual([]);
     fixture.jobs.open();
     await fixture.fake.until(1);
@@ -634,7 +658,7 @@ describe('a change of home node', () => {
     const { job } = await fixture.submit('a');
     await fixture.fake.until(1);
     const outcome = { ...buildOutcome(job, {}), epoch: 1 };
-    await fixture.log.append(ANNA, () => [{ type: 'job.outcome', payload: outcome as never }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'job.outcome', payload: outcome as never }]);
     await fixture.idle();
     expect(fixture.fake.runs).toEqual([]);
     expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ executor: 'node-b', state: 'ok' });
@@ -648,8 +672,8 @@ describe('a change of home node', () => {
   it('drops a local outcome that ranks below the one in the log', async () => {
     const { job } = await fixture.submit('a');
     await fixture.fake.until(1);
-    fixture.log.onApplied(() => fixture.leases.set(ANNA, undefined));
-    await fixture.log.append(ANNA, () => {
+    fixture.log.onApplied(() => fixture.leases.set(ANNA_ACCOUNT_ID, undefined));
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => {
       // The local run finishes before the other outcome is applied, but is recorded after the account has moved.
       fixture.fake.finish(job);
       return [{ type: 'job.outcome', payload: { ...buildOutcome(job, {}), epoch: 1 } as never }];
@@ -662,20 +686,20 @@ describe('a change of home node', () => {
   it('starts no job of an account whose home is another node', async () => {
     fixture.fake.slotCount = 0;
     const { job } = await fixture.submit('a');
-    fixture.leases.set(ANNA, undefined);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
     fixture.fake.grow(1);
     await fixture.untilState(job, 'waiting');
     expect(fixture.fake.given).toEqual([]);
-    fixture.leases.set(ANNA, 2);
-    await fixture.jobs.across.adopt(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, 2);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
     await fixture.fake.until(1);
   });
 
   it('reports an outcome to the new home node until it is acknowledged, even across a restart', async () => {
     const { job } = await fixture.submit('a');
     await fixture.fake.until(1);
-    fixture.leases.set(ANNA, undefined);
-    await fixture.jobs.across.release(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     fixture.fake.finish(job, { outputs: [] });
     await fixture.idle();
     expect(fixture.jobs.undelivered).toBe(1);
@@ -699,7 +723,7 @@ describe('a change of home node', () => {
     fixture.executor = new FakeExecutor();
     await fixture.open();
     await acknowledged;
-    expect(delivered[1]).toMatchObject([ANNA, { id: job, state: 'ok', epoch: 1, attempt: 1 }]);
+    expect(delivered[1]).toMatchObject([ANNA_ACCOUNT_ID, { id: job, state: 'ok', epoch: 1, attempt: 1 }]);
     await fixture.close();
     await fixture.open();
     expect(fixture.jobs.undelivered).toBe(0);
@@ -716,18 +740,25 @@ describe('a change of home node', () => {
     fixture.log.onApplied(({ entries }) => written.push(...entries.map(({ type }) => type)));
     const { signal } = new AbortController();
     await fixture.jobs.across.acceptOutcome(
-      ANNA,
+      ANNA_ACCOUNT_ID,
       buildOutcome(job, { out: { blob: 'bsomewhere', size: 3 } }, 2),
       'node-b',
       signal,
     );
-    await fixture.jobs.across.acceptOutcome(ANNA, buildOutcome(job, {}, 2), 'node-b', signal);
-    await fixture.jobs.across.acceptOutcome(ANNA, { ...buildOutcome(job, {}, 1), state: 'error' }, 'node-b', signal);
+    await fixture.jobs.across.acceptOutcome(ANNA_ACCOUNT_ID, buildOutcome(job, {}, 2), 'node-b', signal);
+    await fixture.jobs.across.acceptOutcome(
+      ANNA_ACCOUNT_ID,
+      { ...buildOutcome(job, {}, 1), state: 'error' },
+      'node-b',
+      signal,
+    );
     expect((await fixture.view()).get('job', job)?.outcome).toMatchObject({ state: 'ok', attempt: 2 });
     expect(fetched).toEqual(['bsomewhere']);
     expect(written).toEqual(['job.outcome']);
     await fixture.idle();
-    await expect(fixture.jobs.across.acceptOutcome(ANNA, { id: job }, 'node-b', signal)).rejects.toMatchObject({
+    await expect(
+      fixture.jobs.across.acceptOutcome(ANNA_ACCOUNT_ID, { id: job }, 'node-b', signal),
+    ).rejects.toMatchObject({
       code: 'jobs/bad-outcome',
     });
   });
@@ -737,12 +768,12 @@ describe('a change of home node', () => {
     const { job } = await fixture.submit('a');
     const { signal } = new AbortController();
     await expect(
-      fixture.jobs.across.acceptOutcome(ANNA, buildOutcome(job, {}), 'node-c', signal),
+      fixture.jobs.across.acceptOutcome(ANNA_ACCOUNT_ID, buildOutcome(job, {}), 'node-c', signal),
     ).rejects.toMatchObject({
       code: 'jobs/foreign-outcome',
     });
     const later = { ...buildOutcome(job, {}), epoch: 2 };
-    await expect(fixture.jobs.across.acceptOutcome(ANNA, later, 'node-b', signal)).rejects.toMatchObject({
+    await expect(fixture.jobs.across.acceptOutcome(ANNA_ACCOUNT_ID, later, 'node-b', signal)).rejects.toMatchObject({
       code: 'jobs/later-epoch',
     });
     expect((await fixture.view()).get('job', job)?.outcome).toBeUndefined();
@@ -755,7 +786,7 @@ describe('a drain', () => {
     await fixture.fake.until(1);
     fixture.jobs.stopTaking();
     const { job: later } = await fixture.submit('b');
-    expect(fixture.jobs.running()).toMatchObject([{ account: ANNA, job, attempt: 1 }]);
+    expect(fixture.jobs.running()).toMatchObject([{ account: ANNA_ACCOUNT_ID, job, attempt: 1 }]);
     await expect(fixture.jobs.idle(AbortSignal.abort())).rejects.toMatchObject({ code: 'jobs/still-running' });
     const idle = fixture.jobs.idle(new AbortController().signal);
     fixture.fake.finish(job);
@@ -771,7 +802,7 @@ describe('a drain', () => {
     await fixture.fake.until(1);
     fixture.jobs.stopTaking({ keepUploads: true });
     await fixture.submit('b');
-    const { job: uploading } = await fixture.jobs.submitFetch(ANNA, upload('mine'));
+    const { job: uploading } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, upload('mine'));
     await fixture.fake.until(2);
     expect(fixture.fake.given.map((spec) => spec.job)).toEqual([job, uploading]);
     expect(fixture.jobs.uploadsLeft).toBe(1);
@@ -791,7 +822,7 @@ describe('a drain', () => {
 function upload(text: string): UploadJobSubmission {
   const options = { genomeBuild: '?', toPosixLines: false, spaceToTab: false, autoDecompress: false, tags: [] };
   const item = { source: { kind: 'text' as const, text }, name: text, extension: 'txt', ...options };
-  return { history: HISTORY, tool: '__DATA_FETCH__', items: [item] };
+  return { history: JOB_HISTORY_ID, tool: '__DATA_FETCH__', items: [item] };
 }
 
 async function* streamText(text: string): AsyncGenerator<Uint8Array> {

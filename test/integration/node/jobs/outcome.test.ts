@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { clipText, getJsonByteLength, shrinkOutcomeToFit } from '../../../../node/data/datasets/outcome-size.js';
 import { buildOutcomeFromRun, type RunOutcomeDetails } from '../../../../node/jobs/outputs/outcome.js';
 import type { RunResult } from '../../../../node/jobs/run-spec.js';
-import { entrySchemas, type JobOutcome } from '../../../../protocol/account/entries.js';
+import { type JobOutcome, logEntrySchemas } from '../../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const base = { id: '00000000000000c1', epoch: 1, attempt: 1, executor: 'node-a', endedAt: 5 };
@@ -49,7 +49,7 @@ describe('an outcome', () => {
       fc.property(fc.integer({ min: 1, max: 100 }), text, (count, sample) => {
         const outcome = buildOutcomeFromRun(base, buildResult(count, sample), buildDetails(count, sample));
         expect(getJsonByteLength(outcome)).toBeLessThanOrEqual(ENTRY_PAYLOAD_BYTES_MAX);
-        expect(entrySchemas['job.outcome'].safeParse(outcome).error).toBeUndefined();
+        expect(logEntrySchemas['job.outcome'].safeParse(outcome).error).toBeUndefined();
         for (let index = 0; index < count; index++) {
           expect(outcome.outputs[`output${index}`]).toMatchObject({
             state: 'ok',

@@ -4,15 +4,15 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } 
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
 import { SlurmBatchSystem, sbatchArguments } from '../../../../node/jobs/runners/slurm.js';
 import { compileEntry } from '../../../fixtures/compile.js';
-import { gone } from '../../../fixtures/node/jobs/processes.js';
-import { ANNA, type World } from '../../../fixtures/node/jobs/world.js';
+import { ANNA_ACCOUNT_ID, type JobManagerFixture } from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
-import { looked, Running } from './running.js';
+import { HandlerPoolFixture, pollForValue } from './handler-pool-fixture.js';
 
 describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', () => {
   let slurm: OneMachineSlurm;
-  let node: Running;
-  let fixture: World;
+  let node: HandlerPoolFixture;
+  let fixture: JobManagerFixture;
 
   beforeAll(async () => {
     slurm = new OneMachineSlurm();
@@ -26,7 +26,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
   });
 
   beforeEach(async () => {
-    node = await Running.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
+    node = await HandlerPoolFixture.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
     fixture = node.fixture;
   });
 
@@ -53,7 +53,7 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     await node.start({ slots: 1 });
     // A job submitted during the outage waits for the controller and reports why.
     const { job: later } = await fixture.submit('true');
-    await looked(() => fixture.jobs.local(later)?.reason.includes('Slurm is not accepting jobs at the moment'));
+    await pollForValue(() => fixture.jobs.local(later)?.reason.includes('Slurm is not accepting jobs at the moment'));
     slurm.begin('slurmctld');
     slurm.begin('slurmd');
     expect(await fixture.ended(later)).toMatchObject({ state: 'ok', attempt: 1 });
@@ -69,14 +69,14 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
     const { job: runs } = await fixture.submit(node.held);
     const pid = await node.started();
     const { job: pending } = await fixture.submit('true');
-    await looked(() => fixture.jobs.local(pending)?.reason.startsWith('waiting in Slurm as job'));
+    await pollForValue(() => fixture.jobs.local(pending)?.reason.startsWith('waiting in Slurm as job'));
     expect(fixture.jobs.local(pending)?.state).toBe('queued');
     for (const job of [pending, runs]) {
-      await fixture.jobs.cancel(ANNA, job);
+      await fixture.jobs.cancel(ANNA_ACCOUNT_ID, job);
       expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
     }
-    await gone(pid);
-    await looked(() => slurm.ask('squeue', '-h') === '');
+    await waitForPidExit(pid);
+    await pollForValue(() => slurm.ask('squeue', '-h') === '');
   });
 
   it('that exceeds its memory limit fails as out of memory', async () => {

@@ -12,8 +12,8 @@ import { LocalJobRunner } from '../../../../node/jobs/runners/local-runner.js';
 import { findSupervisorBash } from '../../../../node/jobs/runners/shells.js';
 import type { ToolCommandWorkload } from '../../../../node/jobs/runners/start.js';
 import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
-import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
-import { looked } from './running.js';
+import { hasPidExited, waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
+import { pollForValue } from './handler-pool-fixture.js';
 
 const PATH = '/usr/bin:/bin';
 
@@ -100,11 +100,11 @@ describe.each([
 
   it('kills its tool when it is killed itself, even without a handler', async () => {
     const { folder, supervisor } = await start('sleep 1000');
-    const tool = await looked(() => readRunMarkers(folder).group);
+    const tool = await pollForValue(() => readRunMarkers(folder).group);
     runner.close();
-    if (bash !== undefined) await looked(() => countChildren(supervisor) === 4);
+    if (bash !== undefined) await pollForValue(() => countChildren(supervisor) === 4);
     process.kill(supervisor, 'SIGKILL');
-    await gone(tool);
+    await waitForPidExit(tool);
   });
 });
 
@@ -120,7 +120,7 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     const [first, second] = [await run('exit 3'), await run('true')];
     expect([first.exitCode, second.exitCode, second.supervisor]).toEqual([3, 0, first.supervisor]);
     runner.close();
-    await gone(first.supervisor);
+    await waitForPidExit(first.supervisor);
   });
 
   it('inherit no variables from each other, and no variables or file descriptors from the supervisor', async () => {
@@ -145,26 +145,26 @@ describe.runIf(findSupervisorBash())('consecutive runs', () => {
     const { stdout } = await run(
       "setsid sh -c 'echo $$ >pid; exec sleep 1000' >&- 2>&- & until [ -s pid ]; do :; done; cat pid",
     );
-    await gone(Number(stdout));
+    await waitForPidExit(Number(stdout));
   });
 
   it("leave no pre-forked tool process behind when the supervisor's process group is killed", async () => {
     runner.close();
     runner = new LocalJobRunner({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
     const first = await run('true');
-    await looked(() => countChildren(first.supervisor) >= 4);
+    await pollForValue(() => countChildren(first.supervisor) >= 4);
     const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
     const pid = join(getRunFolderPaths(folder).working, 'pid');
-    const tool = await looked(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
+    const tool = await pollForValue(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
     process.kill(-supervisor, 'SIGKILL');
     await runner.release(spec, id);
-    await looked(() => isGone(tool));
+    await pollForValue(() => hasPidExited(tool));
   });
 
   it("get a new supervisor if a process holds the previous run's log open", async () => {
     const first = await run("setsid sh -c ': >apart; exec sleep 1000' & until [ -e apart ]; do :; done");
     expect(first).toMatchObject({ exitCode: 0, isDone: true });
-    await gone(first.supervisor);
+    await waitForPidExit(first.supervisor);
     expect(await run('echo next')).toMatchObject({ stdout: 'next\n' });
   });
 });

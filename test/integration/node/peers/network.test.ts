@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { HeldLeases } from '../../../../node/accounts/held-leases.js';
-import type { NetworkRecord } from '../../../../node/network/network-record.js';
+import type { JoinedNetworkRecord } from '../../../../node/network/network-record.js';
 import { NodePeerNetwork } from '../../../../node/peers/network.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
-import { directoryCalls } from '../../../../protocol/calls/directory.js';
+import { accountDirectoryCalls } from '../../../../protocol/calls/directory.js';
 import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { createSegmentAuthenticator } from '../../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../../protocol/log/store-account-log.js';
@@ -15,18 +15,18 @@ import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { createDefaultLibp2pHost } from '../../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random, randomHex } from '../../../../protocol/runtime/random.js';
-import { DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../protocol/trust/lease.js';
 import { defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
-import { NETWORK, Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
-import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
+import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
 const folders: string[] = [];
 const networks: NodePeerNetwork[] = [];
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(async () => {
   await Promise.all(networks.splice(0).map((network) => network.stop()));
@@ -43,7 +43,7 @@ interface TestMember {
 }
 
 async function startMember(
-  issuer: Papers,
+  issuer: TestCredentialIssuer,
   name: string,
   addresses: string[] = [],
   tokens: string[] = [],
@@ -61,8 +61,8 @@ async function startMember(
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
   const credential = issuer.credential(key, name, clock.now());
-  const record: NetworkRecord = {
-    network: NETWORK,
+  const record: JoinedNetworkRecord = {
+    network: TEST_NETWORK_NAME,
     coordinator,
     addresses,
     networkUrl: 'http://127.0.0.1:1',
@@ -96,7 +96,7 @@ async function startMember(
       originOf: () => undefined,
       gate: { refusal: () => undefined },
       info: { kind: 'node', format: 1, peerId: key.peerId, storeId: 'ab'.repeat(16), boot: 1, createdAt: '' },
-      lineage: await DataFolderLineage.open(store, clock, randomHex(random, 16)),
+      lineage: await DataFolderStartHistory.open(store, clock, randomHex(random, 16)),
       peersFile: join(folder, 'peers.json'),
       record,
       digest: () => ({ ...load, publicUrl: null }),
@@ -152,19 +152,19 @@ const tokenOf = (started: TestMember) => started.network.members.get(started.key
 
 describe('a node in its network', () => {
   it('discovers other nodes, synchronises member lists, and disconnects a revoked member', async () => {
-    const issuer = await Papers.create();
+    const issuer = await TestCredentialIssuer.create();
     const a = await startMember(issuer, 'Uppsala');
     const b = await startMember(issuer, 'Freiburg', [], [tokenOf(a)]);
     const c = await startMember(issuer, 'Melbourne', [], [tokenOf(a), tokenOf(b)]);
     await a.network.members.merge([tokenOf(b)]);
     await b.network.members.merge([tokenOf(c)]);
     // A does not know C yet, and learns of it from B when they connect.
-    a.network.peers.update([statusOf(b.key.peerId, { addresses: b.network.host.addresses() })]);
+    a.network.peers.update([createPeerStatus(b.key.peerId, { addresses: b.network.host.addresses() })]);
     await until(a, () => a.network.members.get(c.key.peerId) !== undefined);
     expect(a.network.host.isConnected(b.key.peerId)).toBe(true);
     c.network.peers.update([
-      statusOf(a.key.peerId, { addresses: a.network.host.addresses() }),
-      statusOf(b.key.peerId, { addresses: b.network.host.addresses() }),
+      createPeerStatus(a.key.peerId, { addresses: a.network.host.addresses() }),
+      createPeerStatus(b.key.peerId, { addresses: b.network.host.addresses() }),
     ]);
     await until(b, () => b.network.host.isConnected(c.key.peerId));
     await until(a, () => a.network.host.isConnected(c.key.peerId));
@@ -180,7 +180,7 @@ describe('a node in its network', () => {
   });
 
   it('detects a stopped and a crashed node without the coordinator', async () => {
-    const issuer = await Papers.create();
+    const issuer = await TestCredentialIssuer.create();
     const started: TestMember[] = [];
     for (const name of ['Uppsala', 'Freiburg', 'Melbourne', 'Lisbon']) {
       started.push(await startMember(issuer, name, [], started.map(tokenOf)));
@@ -189,7 +189,7 @@ describe('a node in its network', () => {
     const meet = (one: TestMember) => {
       const others = started.filter((other) => other !== one);
       one.network.peers.update(
-        others.map(({ key, network }) => statusOf(key.peerId, { addresses: network.host.addresses() })),
+        others.map(({ key, network }) => createPeerStatus(key.peerId, { addresses: network.host.addresses() })),
       );
     };
     for (const one of started) await one.network.members.merge(started.map(tokenOf));
@@ -234,14 +234,14 @@ describe('a node in its network', () => {
   });
 
   it('rejects a lease that was issued for another account or node', async () => {
-    const issuer = await Papers.create();
+    const issuer = await TestCredentialIssuer.create();
     const coordinator = await hosts.start({ key: issuer.coordinator });
     const a = await startMember(issuer, 'Uppsala');
     const account = '00000000000000a1';
     const hash = 'x'.repeat(60);
     let lease = '';
     await serveCalls({ host: coordinator, clock, log: silentLogger }, 'directory', [
-      defineRpcHandler(directoryCalls.claim, async ({ email, username, passwordHash }) => ({
+      defineRpcHandler(accountDirectoryCalls.claim, async ({ email, username, passwordHash }) => ({
         account: { account, email, username, passwordHash, home: a.key.peerId, epoch: 3 },
         lease,
         handOff: 'x',

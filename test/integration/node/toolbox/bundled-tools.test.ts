@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { lintPaths } from '../../../../node/commands/tool-admin/lint-report.js';
+import { lintToolWrappers } from '../../../../node/commands/tool-admin/lint-report.js';
 import { TestDataLocator } from '../../../../node/commands/tool-test/test-data.js';
 import { planTestInputs } from '../../../../node/commands/tool-test/test-inputs.js';
 import { asLoadedTool } from '../../../../node/toolbox/loaded.js';
@@ -8,12 +8,12 @@ import { COLLECTION_OPERATION_IDS } from '../../../../node/toolbox/operation-ids
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
-import { id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { runTool, testToolbox } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { createTestToolbox, runTool } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
-  toolbox = await testToolbox([], true);
+  toolbox = await createTestToolbox([], true);
 });
 
 const TOOLS = join(packageRoot(), 'node/toolbox/tools');
@@ -27,7 +27,7 @@ const NEEDED = [
   ...['bedtools_intersectbed', 'bedtools_mergebed', 'bedtools_sortbed', 'bedtools_genomecoveragebed'],
 ];
 
-const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
+const hda = (number: number): JsonObject => ({ src: 'hda', id: fakeDatasetId(number) });
 const table = 'b\t2\t1e2\na\t10\t5\nc\t1\t1e1\n';
 
 describe('bundled tools', () => {
@@ -72,7 +72,7 @@ describe('bundled tools', () => {
   });
 
   it('have no lint errors or warnings, except for spaces in well-known ids', async () => {
-    const { counts, findings } = await lintPaths([TOOLS]);
+    const { counts, findings } = await lintToolWrappers([TOOLS]);
     expect(counts.files).toBe(toolbox.tools().length);
     expect(findings.filter(({ level, code }) => level !== 'info' && code !== 'id-blank')).toEqual([]);
   });
@@ -195,7 +195,10 @@ describe('bundled tools', () => {
 
   it('tools with two outputs write both', async () => {
     expect((await runTool(toolbox, 'create_2', {})).outputs).toEqual({ out_file1: '1\n', out_file2: '2\n' });
-    const many = await runTool(toolbox, 'multi_data_param', { f1: [hda(1), hda(2)], f2: id(2) }, ['a\n', 'b\n']);
+    const many = await runTool(toolbox, 'multi_data_param', { f1: [hda(1), hda(2)], f2: fakeDatasetId(2) }, [
+      'a\n',
+      'b\n',
+    ]);
     expect(many.outputs).toEqual({ out1: 'a\nb\n', out2: 'b\n' });
   });
 

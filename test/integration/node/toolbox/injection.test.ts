@@ -10,22 +10,22 @@ import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
 import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import { readToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
 import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
-import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
 import {
-  contextOf,
-  errorsOf,
-  hda,
-  hdca,
-  line,
-  out,
-  problemsOf,
-  run,
-  tables,
-  type World,
+  createFixtureContext,
+  getLoadProblems,
+  getRequestErrors,
+  hdaRef,
+  hdcaRef,
+  renderTestCommand,
+  runForOutput,
+  runWrapper,
+  type ToolFixture,
+  withDataTables,
 } from '../../../fixtures/node/toolbox/constructs/construct.js';
-import { id } from '../../../fixtures/node/toolbox/fake-context.js';
+import { fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 import { temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 const HOSTILE = [
@@ -59,10 +59,10 @@ const HOSTILE = [
 const HARMLESS = /^[\w \-=.()/+*^,:?!@]*$/;
 
 /** Prints each template expression in single and double quotes, asserts that it is harmless, and returns the values. */
-async function echoQuoted(inputs: string, values: string[], given: Record<string, unknown>, fixture: World = {}) {
+async function echoQuoted(inputs: string, values: string[], given: Record<string, unknown>, fixture: ToolFixture = {}) {
   const quoted = values.map((value) => `'${value}' "${value}"`).join(' ');
   const command = `printf '%s\\n' ${quoted} > '$out'`;
-  const result = await run({ inputs, command }, given as JsonObject, fixture);
+  const result = await runWrapper({ inputs, command }, given as JsonObject, fixture);
   const lines = (result.outputs.out ?? '').split('\n').slice(0, -1);
   expect({ left: result.left, exitCode: result.exitCode, count: lines.length }).toEqual({
     left: [],
@@ -77,7 +77,7 @@ async function echoQuoted(inputs: string, values: string[], given: Record<string
 
 it('the canary detects an injection when a wrapper disables the sanitizer', async () => {
   const inputs = '<param name="v" type="text"><sanitizer sanitize="false"/></param>';
-  const result = await run({ inputs, command: "echo '$v' > '$out'" }, { v: "'; touch canary; '" });
+  const result = await runWrapper({ inputs, command: "echo '$v' > '$out'" }, { v: "'; touch canary; '" });
   expect(result.left).toEqual(['canary']);
 });
 
@@ -107,7 +107,7 @@ describe('user-supplied text', () => {
 
   it.each(HOSTILE)('%j unquoted may split into arguments, but runs no command', async (text) => {
     const command = "set -f; printf '%s\\n' x $v > '$out'";
-    const result = await run({ inputs: '<param name="v" type="text"/>', command }, { v: text });
+    const result = await runWrapper({ inputs: '<param name="v" type="text"/>', command }, { v: text });
     expect(result.left).toEqual([]);
     // Parentheses are allowed in text, as in Galaxy. Unquoted, they cause a shell syntax error and nothing runs.
     if (result.exitCode !== 0) expect(result.stderr).toContain('syntax error');
@@ -120,11 +120,13 @@ describe('user-supplied text', () => {
   it('NUL is rejected everywhere', async () => {
     for (const type of ['text', 'hidden']) {
       expect(
-        Object.values(await errorsOf({ inputs: `<param name="v" type="${type}"/>`, command: 'x' }, { v: 'a\0b' }))[0],
+        Object.values(
+          await getRequestErrors({ inputs: `<param name="v" type="${type}"/>`, command: 'x' }, { v: 'a\0b' }),
+        )[0],
       ).toContain('NUL');
     }
     const list = { inputs: '<param name="v" type="select"><option value="a">A</option></param>', command: 'x' };
-    expect(await errorsOf(list, { v: 'a\0' })).toHaveProperty('v');
+    expect(await getRequestErrors(list, { v: 'a\0' })).toHaveProperty('v');
   });
 
   it('text that looks like an option is unchanged: the wrapper must put -- before it', async () => {
@@ -151,14 +153,14 @@ describe('user-supplied text', () => {
 
   it('select, drill_down and group_tag parameters reject values that are not among their options', async () => {
     const tree = '<options><option name="A" value="a"/></options>';
-    const inputs: [string, World][] = [
+    const inputs: [string, ToolFixture][] = [
       ['<param name="v" type="select"><option value="a">A</option></param>', {}],
       ['<param name="v" type="select" multiple="true"><option value="a">A</option></param>', {}],
       [`<param name="v" type="drill_down" hierarchy="exact">${tree}</param>`, {}],
       ['<param name="in" type="data" format="txt"/><param name="v" type="group_tag" data_ref="in"/>', { data: [''] }],
       [
         '<param name="v" type="select"><options from_data_table="g"/></param>',
-        tables({ g: { columns: ['value'], rows: [['a']] } }),
+        withDataTables({ g: { columns: ['value'], rows: [['a']] } }),
       ],
       [
         '<param name="in" type="data" format="txt"/><param name="v" type="select"><options from_dataset="in"><column name="value" index="0"/></options></param>',
@@ -167,16 +169,20 @@ describe('user-supplied text', () => {
     ];
     for (const [xml, fixture] of inputs) {
       for (const text of HOSTILE) {
-        const errors = await errorsOf({ inputs: xml, command: 'x' }, { in: hda(1), v: text } as never, fixture);
+        const errors = await getRequestErrors(
+          { inputs: xml, command: 'x' },
+          { in: hdaRef(1), v: text } as never,
+          fixture,
+        );
         expect([xml, text, Object.keys(errors)]).toEqual([xml, text, ['v']]);
       }
     }
   });
 
   async function getErrors(xml: string, text: string) {
-    return errorsOf(
+    return getRequestErrors(
       { inputs: `<param name="in" type="data" format="txt"/>${xml}`, command: 'x' },
-      { in: hda(1), v: text },
+      { in: hdaRef(1), v: text },
       { data: [''] },
     );
   }
@@ -187,25 +193,27 @@ describe('text that comes from data', () => {
 
   it.each(HOSTILE)('a dataset named %j', async (name) => {
     const what = ['$in.name', '$in.element_identifier', '$in.display_name', '$in.info', '$in.name_and_ext'];
-    await echoQuoted(DATA, what, { in: hda(1) }, { data: [{ name }] });
+    await echoQuoted(DATA, what, { in: hdaRef(1) }, { data: [{ name }] });
   });
 
   it.each(HOSTILE)('a collection and its element, both named %j', async (name) => {
     const inputs = '<param name="in" type="data_collection" collection_type="list" format="data"/>';
-    const collections = { l: { name, hid: 2, type: 'list', elements: [[name, id(1)]] as [string, string][] } };
+    const collections = {
+      l: { name, hid: 2, type: 'list', elements: [[name, fakeDatasetId(1)]] as [string, string][] },
+    };
     const what = ['$in.name', '$in.element_identifier', '${list($in)[0].element_identifier}', '${list($in.keys())[0]}'];
-    await echoQuoted(inputs, what, { in: hdca('l') }, { data: ['x'], collections });
+    await echoQuoted(inputs, what, { in: hdcaRef('l') }, { data: ['x'], collections });
     // When mapped over the collection, the job sees its element's identifier. The keys from `keys()` still find
     // elements.
     await echoQuoted(
       DATA,
       ['$in.element_identifier'],
-      { in: { batch: true, values: [hdca('l')] } },
+      { in: { batch: true, values: [hdcaRef('l')] } },
       { data: ['x'], collections },
     );
-    const found = await out(
+    const found = await runForOutput(
       { inputs, command: "#for $key in $in.keys()\ncat '${in[$key]}' > '$out'\n#end for" },
-      { in: hdca('l') },
+      { in: hdcaRef('l') },
       { data: ['held'], collections },
     );
     expect(found).toBe('held');
@@ -222,19 +230,19 @@ describe('text that comes from data', () => {
       '$dbkey',
       '$chromInfo',
     ];
-    await echoQuoted(DATA, what, { in: hda(1) }, { data: [{ extension: text, metadata }] });
+    await echoQuoted(DATA, what, { in: hdaRef(1) }, { data: [{ extension: text, metadata }] });
   });
 
   it.each(HOSTILE)('a group tag named %j', async (text) => {
     const inputs = '<param name="in" type="data" format="txt"/><param name="g" type="group_tag" data_ref="in"/>';
-    const context = contextOf({ data: [''] });
-    const record = context.dataset(id(1))?.record;
+    const context = createFixtureContext({ data: [''] });
+    const record = context.dataset(fakeDatasetId(1))?.record;
     if (record) record.tags = [`group:${text}`];
-    const fixture: World = { data: [''], context: { dataset: context.dataset } };
+    const fixture: ToolFixture = { data: [''], context: { dataset: context.dataset } };
     await echoQuoted(
       inputs,
       ['$g', '${list($in.groups)[0]}', '${list($in.tags)[0]}', '$g.value_label'],
-      { in: hda(1), g: text },
+      { in: hdaRef(1), g: text },
       fixture,
     );
   });
@@ -242,15 +250,20 @@ describe('text that comes from data', () => {
   it.each(HOSTILE)('a select option %j read from a dataset', async (text) => {
     if (text.startsWith('#')) return;
     const inputs = `${DATA}<param name="v" type="select"><options from_dataset="in"><column name="value" index="0"/><column name="name" index="1"/></options></param>`;
-    const fixture: World = { data: [''], context: { lines: () => [`${text}\t${text}`] } };
-    await echoQuoted(inputs, ['$v', '$v.value', '$v.value_label', '$v.fields.name'], { in: hda(1), v: text }, fixture);
+    const fixture: ToolFixture = { data: [''], context: { lines: () => [`${text}\t${text}`] } };
+    await echoQuoted(
+      inputs,
+      ['$v', '$v.value', '$v.value_label', '$v.fields.name'],
+      { in: hdaRef(1), v: text },
+      fixture,
+    );
   });
 
   it.each(HOSTILE)('an output label built from %j', async (name) => {
     const outputs = '<data name="out" format="txt" label="$in.name on $on_string"/>';
-    const result = await run(
+    const result = await runWrapper(
       { inputs: DATA, outputs, command: "printf '%s' '$out.name' \"$out.label\" > '$out'" },
-      { in: hda(1) },
+      { in: hdaRef(1) },
       { data: [{ name }] },
     );
     expect({ left: result.left, exitCode: result.exitCode }).toEqual({ left: [], exitCode: 0 });
@@ -269,7 +282,7 @@ describe('outside the command line', () => {
       <configfiles><configfile name="conf">$v</configfile><configfile name="script">echo '$v' "$v"
 </configfile><inputs name="json"/></configfiles>`;
     const command = `printf '%s' "\\$MINE" > '$out' && cat '$conf' '$json' > /dev/null && sh '$script' > /dev/null`;
-    const result = await run({ before, inputs: '<param name="v" type="text"/>', command }, { v: text });
+    const result = await runWrapper({ before, inputs: '<param name="v" type="text"/>', command }, { v: text });
     expect({ left: result.left, exitCode: result.exitCode }).toEqual({ left: [], exitCode: 0 });
     expect(result.outputs.out).toMatch(HARMLESS);
     expect(result.prepared.configFiles[0]?.text).toBe(result.outputs.out);
@@ -293,12 +306,14 @@ describe('outside the command line', () => {
       "${'{0.__class__}'.format(1)}",
       '#extends x',
     ]) {
-      await expect(line({ command }), command).rejects.toThrow();
+      await expect(renderTestCommand({ command }), command).rejects.toThrow();
     }
     // Wrappers read environment variables with a default value, and always get that default.
-    expect(await line({ command: '#import os\n${os.environ.get("PATH", "none")} ${os.getenv("HOME", "none")}' })).toBe(
-      'none none',
-    );
+    expect(
+      await renderTestCommand({
+        command: '#import os\n${os.environ.get("PATH", "none")} ${os.getenv("HOME", "none")}',
+      }),
+    ).toBe('none none');
   });
 
   it('paths of outputs, config files and discovery folders cannot escape the working folder', async () => {
@@ -318,12 +333,12 @@ describe('outside the command line', () => {
           '<collection name="out" type="list"><discover_datasets pattern="__name__" directory="/etc"/></collection>',
       },
     ];
-    for (const one of cases) expect([one, (await problemsOf(one)).length]).toEqual([one, 1]);
+    for (const one of cases) expect([one, (await getLoadProblems(one)).length]).toEqual([one, 1]);
   });
 });
 
 describe('files left by a run', () => {
-  const rule = (more: Partial<DiscoverRule> = {}): DiscoverRule => ({
+  const rule = (more: Partial<DatasetDiscoveryRule> = {}): DatasetDiscoveryRule => ({
     ...{
       pattern: '(?P<name>.*)',
       directory: '',
@@ -485,7 +500,7 @@ describe('templates and wrappers that exhaust resources', () => {
     ['#import itertools\n${list(itertools.count())}'],
     ['${list(range(10**9))}'],
   ])('%j is stopped with a template error', async (command) => {
-    await expect(line({ command })).rejects.toMatchObject({
+    await expect(renderTestCommand({ command })).rejects.toMatchObject({
       code: 'toolbox/template',
       data: { reason: expect.any(String) },
     });

@@ -2,14 +2,14 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { defaultSanitize } from '../../../../node/toolbox/parameters/sanitizer.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { runTool, temporaryFolder, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { loadTestWrappers, runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let toolbox: Toolbox;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 beforeAll(async () => {
   folder = await temporaryFolder();
-  toolbox = await toolboxOf(folder.path, {
+  toolbox = await loadTestWrappers(folder.path, {
     't.xml': `<tool id="t" name="T" version="1">
       <command detect_errors="exit_code"><![CDATA[printf '%s|' '$text' "$text" '$open' '$letters' '\${text.value}' '\${str($input.name)}' > '$out']]></command>
       <inputs>
@@ -42,28 +42,28 @@ describe('a text parameter', () => {
     ['é😀', 'XX'],
     ['--option', '--option'],
   ])('%j reaches the command as %j', async (given, seen) => {
-    const result = await runTool(toolbox, 't', { text: given, input: { src: 'hda', id: id(1) } }, ['']);
+    const result = await runTool(toolbox, 't', { text: given, input: { src: 'hda', id: fakeDatasetId(1) } }, ['']);
     expect(result.stderr).toBe('');
     expect(result.outputs.out?.split('|').slice(0, 2)).toEqual([seen, seen]);
     expect(result.outputs.out?.split('|')[4]).toBe(seen);
   });
 
   it('uses its custom sanitizer', async () => {
-    const inputs = { open: `it's $HOME; "x"`, letters: 'a1_b-c', input: { src: 'hda', id: id(1) } };
+    const inputs = { open: `it's $HOME; "x"`, letters: 'a1_b-c', input: { src: 'hda', id: fakeDatasetId(1) } };
     const result = await runTool(toolbox, 't', inputs, ['']);
     expect(result.outputs.out?.split('|').slice(2, 4)).toEqual(['it_Q_s $HOME; "x"', 'a_bc']);
   });
 
   it('with a NUL character is rejected before the job is prepared', () => {
-    const context = fakeContext([{ id: id(1), hid: 1 }]);
-    const { jobs, errors } = toolbox.expand(toolbox.tool('t')!, { text: 'a\0b', input: id(1) }, context);
+    const context = fakeContext([{ id: fakeDatasetId(1), hid: 1 }]);
+    const { jobs, errors } = toolbox.expand(toolbox.tool('t')!, { text: 'a\0b', input: fakeDatasetId(1) }, context);
     expect(jobs).toEqual([]);
     expect(errors).toEqual({ text: 'The text contains a NUL character.' });
   });
 
   it("a dataset's name cannot break out either", async () => {
     const data = [{ text: '', name: "'; touch owned; echo '$(id)" }];
-    const result = await runTool(toolbox, 't', { input: { src: 'hda', id: id(1) } }, data);
+    const result = await runTool(toolbox, 't', { input: { src: 'hda', id: fakeDatasetId(1) } }, data);
     expect(result.outputs.out?.split('|')[5]).toBe('__sq__X touch ownedX echo __sq__X(id)');
   });
 

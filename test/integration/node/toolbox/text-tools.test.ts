@@ -7,21 +7,21 @@ import {
   migrateOutputName,
   migrateParameterPath,
 } from '../../../../node/toolbox/parameters/former.js';
-import { type JoinParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
+import { type JoinToolParameters, runJoinTool } from '../../../../node/toolbox/table-program/join.js';
 import { LineWriter } from '../../../../node/toolbox/table-program/lines.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { runTool, temporaryFolder, testToolbox } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { createTestToolbox, runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
-  toolbox = await testToolbox([], true);
+  toolbox = await createTestToolbox([], true);
 });
 
 /** Expands the table notation used in this file, where `|` is a tab and `;` is a newline. */
 const bytes = (table: string) => table.replaceAll('|', '\t').replaceAll(';', '\n');
-const hda = (number: number) => ({ src: 'hda', id: id(number) });
+const hda = (number: number) => ({ src: 'hda', id: fakeDatasetId(number) });
 const DATASETS = { input: hda(1), input1: hda(1), input2: hda(2) };
 const NUMBERS = 'b|1|0.5;a|2|1.5;b|3000000|2.5;a|1234567|3.5;c|5|2.5;a|2|0.25;B|7|1;';
 const SECOND = '#id|w|x;a|p|;a|q|r;|s|t;';
@@ -177,7 +177,7 @@ describe('text and table tools', () => {
     onTestFinished(remove);
     writeFileSync(`${folder}/1`, bytes('b;z;a;b;'));
     writeFileSync(`${folder}/2`, bytes('a|1;b|2;;b|3;c|4;b|5;'));
-    const parameters: JoinParameters = {
+    const parameters: JoinToolParameters = {
       field1: [1],
       field2: [1],
       unmatched: '-u',
@@ -193,7 +193,7 @@ describe('text and table tools', () => {
 
   it('keeps the column assignment of an interval file', () => {
     const metadata = { chromCol: 3, startCol: 1, endCol: 2 };
-    const context = fakeContext([{ id: id(1), hid: 1, extension: 'interval', metadata }]);
+    const context = fakeContext([{ id: fakeDatasetId(1), hid: 1, extension: 'interval', metadata }]);
     const { jobs } = toolbox.expand(toolOf('Filter1'), DATASETS, context);
     expect(jobs.flatMap((job) => toolbox.plan(toolOf('Filter1'), job, context))).toMatchObject([{ metadata }]);
   });

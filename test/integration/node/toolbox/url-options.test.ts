@@ -4,11 +4,11 @@ import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { getSelectChoices } from '../../../../node/toolbox/parameters/dynamic-options.js';
 import { parseInputs } from '../../../../node/toolbox/parameters/parameter-xml.js';
-import { RemoteChoices } from '../../../../node/toolbox/parameters/remote-choices.js';
+import { UrlSelectOptionsLoader } from '../../../../node/toolbox/parameters/remote-choices.js';
 import { ParameterScope } from '../../../../node/toolbox/parameters/scope.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { hereIsolate } from '../../../fixtures/node/toolbox/user-tool/here-isolate.js';
+import { createInThreadIsolate } from '../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
 
 const SORTED = 'inputs.sort().map((one) => [one, one])';
 
@@ -23,7 +23,11 @@ async function loadTwice(body: string, privateHosts: string[], expression = `$($
   const xml = `<inputs><param name="s" type="select"><options from_url="http://127.0.0.1:${(server.address() as AddressInfo).port}/">
 <postprocess_expression type="ecma5.1">${expression}</postprocess_expression></options></param></inputs>`;
   const inputs = parseInputs(parseXml(xml, 't.xml'), { sanitize: true });
-  const remote = new RemoteChoices({ clock: systemClock, isolate: hereIsolate(), privateHosts: () => privateHosts });
+  const remote = new UrlSelectOptionsLoader({
+    clock: systemClock,
+    isolate: createInThreadIsolate(),
+    privateHosts: () => privateHosts,
+  });
   await remote.load(inputs);
   await remote.load(inputs);
   const [choices] = inputs.map((input) => getSelectChoices(input, { context: undefined, scope: new ParameterScope() }));

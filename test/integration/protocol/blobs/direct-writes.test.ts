@@ -3,12 +3,12 @@ import type { FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { supportsDirectWrites } from '../../../../protocol/blobs/direct-writes.js';
-import { enospc, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { enospc, generateTestBytes, MiB, putTestBlob } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 
 const CHUNKS = 20;
 /** Content whose length is not a multiple of any disk block size. */
-const LARGE = someBytes(CHUNKS * MiB + 777);
+const LARGE = generateTestBytes(CHUNKS * MiB + 777);
 
 let net: TransferFixture;
 let home: TransferNode;
@@ -57,7 +57,7 @@ it('does not use direct writes for a folder that is not on a local disk', () => 
 
 describe.skipIf(!supportsDirectWrites(tmpdir()))('the page cache', () => {
   it('is bypassed for the full chunks of a large replica, which arrives intact and leaves no file open', async () => {
-    const { blob } = await put(home.blobs, LARGE, MiB);
+    const { blob } = await putTestBlob(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
     expect(writes).toEqual({ direct: CHUNKS, cached: 0 });
     expect(listOpenFiles(holder.fixture.folder)).toEqual([]);
@@ -65,19 +65,19 @@ describe.skipIf(!supportsDirectWrites(tmpdir()))('the page cache', () => {
   });
 
   it('is used for a blob fetched for a reader, and for a small replica', async () => {
-    const { blob } = await put(home.blobs, LARGE, MiB);
+    const { blob } = await putTestBlob(home.blobs, LARGE, MiB);
     await holder.fetcher.fetch({ id: blob, sources: [{ peer: 'home' }] });
-    await home.push('holder', [(await put(home.blobs, someBytes(3 * MiB, 2), MiB)).blob]);
+    await home.push('holder', [(await putTestBlob(home.blobs, generateTestBytes(3 * MiB, 2), MiB)).blob]);
     expect(writes).toEqual({ direct: 0, cached: CHUNKS + 3 });
   });
 
   it('is used for all writes once the file system has rejected a direct write', async () => {
     failing = { at: 3, error: Object.assign(new Error('EINVAL: invalid argument, write'), { code: 'EINVAL' }) };
-    const { blob } = await put(home.blobs, LARGE, MiB);
+    const { blob } = await putTestBlob(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
     expectIntact(blob);
-    const other = someBytes(CHUNKS * MiB, 2);
-    const next = await put(home.blobs, other, MiB);
+    const other = generateTestBytes(CHUNKS * MiB, 2);
+    const next = await putTestBlob(home.blobs, other, MiB);
     writes = { direct: 0, cached: 0 };
     await home.push('holder', [next.blob]);
     expect(writes).toEqual({ direct: 0, cached: CHUNKS });
@@ -86,7 +86,7 @@ describe.skipIf(!supportsDirectWrites(tmpdir()))('the page cache', () => {
 
   it('is still bypassed when a transfer resumes after the disk was full', async () => {
     failing = { at: 5, error: enospc() };
-    const { blob } = await put(home.blobs, LARGE, MiB);
+    const { blob } = await putTestBlob(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: false, code: 'blobs/no-space' }]);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);
     expect(writes).toEqual({ direct: CHUNKS + 1, cached: 0 });

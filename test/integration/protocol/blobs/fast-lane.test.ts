@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { encodeRequest, readConfirm, readOfferReply } from '../../../../protocol/blobs/frames.js';
+import { encodeBlobRequest, readOfferReply, readPushConfirmations } from '../../../../protocol/blobs/frames.js';
 import { fastChannelNegotiation } from '../../../../protocol/blobs/lane-messages.js';
 import { type ByteStream, FAST_CHANNEL_CONNECTIONS_MAX } from '../../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
@@ -12,23 +12,31 @@ import {
   PROTOCOLS,
 } from '../../../../protocol/wire/limits.js';
 import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
-import { content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
-import { connect, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import {
+  generateTestBytes,
+  MiB,
+  putTestBlob,
+  readManifestBytes,
+  readStreamToBuffer,
+} from '../../../fixtures/protocol/blobs/fixture.js';
+import { connect, hangTimeoutSignal } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
-import { LaneFixture, type LaneNode } from './lane-fixture.js';
+import { FastChannelFixture, type FastChannelTestNode } from './lane-fixture.js';
 
-const BYTES = someBytes(FAST_CHANNEL_BYTES_MIN + 6 * MiB + 5);
+const BYTES = generateTestBytes(FAST_CHANNEL_BYTES_MIN + 6 * MiB + 5);
 
-let net: LaneFixture;
+let net: FastChannelFixture;
 
 beforeEach(() => {
-  net = new LaneFixture();
+  net = new FastChannelFixture();
 });
 afterEach(() => net.remove());
 
 const until = (assertion: () => void) => vi.waitFor(assertion, { timeout: HANG_MS, interval: 5 });
 
-async function pair(options: { hasLane?: boolean } = {}): Promise<{ home: LaneNode; holder: LaneNode }> {
+async function pair(
+  options: { hasLane?: boolean } = {},
+): Promise<{ home: FastChannelTestNode; holder: FastChannelTestNode }> {
   const [home, holder] = [await net.node(), await net.node(options)];
   await connect(home.host, holder.host);
   return { home, holder };
@@ -36,18 +44,18 @@ async function pair(options: { hasLane?: boolean } = {}): Promise<{ home: LaneNo
 
 async function pairWithBlob(options: { hasLane?: boolean } = {}) {
   const { home, holder } = await pair(options);
-  return { home, holder, id: (await put(home.blobs, BYTES, MiB)).blob };
+  return { home, holder, id: (await putTestBlob(home.blobs, BYTES, MiB)).blob };
 }
 
-async function expectIntact(node: LaneNode, id: string): Promise<void> {
-  expect(Buffer.compare(await content(node.blobs.read(id)), BYTES)).toBe(0);
+async function expectIntact(node: FastChannelTestNode, id: string): Promise<void> {
+  expect(Buffer.compare(await readStreamToBuffer(node.blobs.read(id)), BYTES)).toBe(0);
 }
 
 /**
  * Pauses the node's writes until the fast transfer channel opens. Otherwise the fetch could finish over libp2p before a
  * slow handshake does.
  */
-function pauseWritesUntilChannel(node: LaneNode): void {
+function pauseWritesUntilChannel(node: FastChannelTestNode): void {
   let writes = 0;
   node.fixture.beforeWrite = async (bytes) => {
     if (bytes === MiB && ++writes === 5) await until(() => expect(node.lanes()?.opened.dialled).toBe(1));
@@ -83,7 +91,9 @@ describe('the fast transfer channel', () => {
 
   it('is not used for a small blob', async () => {
     const { home, holder } = await pair();
-    expect(await home.push(holder.peer, (await put(home.blobs, someBytes(MiB))).blob)).toMatchObject({ held: true });
+    expect(await home.push(holder.peer, (await putTestBlob(home.blobs, generateTestBytes(MiB))).blob)).toMatchObject({
+      held: true,
+    });
     expect(home.firewall.tries + holder.firewall.tries).toBe(0);
   });
 
@@ -154,15 +164,15 @@ describe('a fast transfer channel that breaks during a transfer', () => {
 describe('an open fast transfer channel', () => {
   it('never writes a corrupt chunk to disk', async () => {
     const { home, holder } = await pair();
-    const { blob: id, size } = await put(home.blobs, someBytes(2 * MiB));
+    const { blob: id, size } = await putTestBlob(home.blobs, generateTestBytes(2 * MiB));
     const channel = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
     const reader = new FrameReader(channel);
-    const items = [{ id, size, manifest: await manifestOf(home.blobs, id) }];
-    await writeFrame(channel, encodeRequest({ kind: 'offer', items }));
+    const items = [{ id, size, manifest: await readManifestBytes(home.blobs, id) }];
+    await writeFrame(channel, encodeBlobRequest({ kind: 'offer', items }));
     await readOfferReply(reader, [size]);
     await writeFrame(channel, BlobPiece.encode({ item: 0, chunk: 1 }));
-    await channel.write(someBytes(MiB, 2));
-    expect(await readConfirm(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
+    await channel.write(generateTestBytes(MiB, 2));
+    expect(await readPushConfirmations(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
     expect(holder.wrong).toEqual([{ peer: home.peer, id, chunk: 1 }]);
   });
 
@@ -182,7 +192,7 @@ describe('an open fast transfer channel', () => {
     const theirs = await control.receive();
     if (theirs?.type !== 'agree') throw new Error('the holder does not agree');
     const pass = { ...theirs, key: Buffer.from(theirs.key, 'hex') };
-    await home.host.lanes?.dial(holder.peer, PROTOCOLS.blob, pass, soon());
+    await home.host.lanes?.dial(holder.peer, PROTOCOLS.blob, pass, hangTimeoutSignal());
     await control.send({ type: 'dialled', ok: true });
     await until(() => expect(holder.lanes()?.open).toBe(1));
     await control.close();

@@ -1,7 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PROTOCOL_LIMITS } from '../../../../protocol/wire/limits.js';
-import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
-import { refused, TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
+import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  denyBlobAccess,
+  TransferFixture,
+  type TransferNode,
+} from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let net: TransferFixture;
@@ -16,7 +20,7 @@ afterEach(() => net.remove());
 
 async function holders(names: readonly string[], bytes: Uint8Array): Promise<string> {
   let id = '';
-  for (const name of names) id = (await put((await net.node(name)).blobs, bytes, MiB)).blob;
+  for (const name of names) id = (await putTestBlob((await net.node(name)).blobs, bytes, MiB)).blob;
   return id;
 }
 
@@ -34,31 +38,31 @@ function corrupt(peer: string, afterBytes: number): void {
 
 describe('a fetch', () => {
   it.each([0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB, 18 * MiB + 3])('downloads a blob of %i bytes', async (size) => {
-    const bytes = someBytes(size);
+    const bytes = generateTestBytes(size);
     const id = await holders(['a'], bytes);
     expect(await local.fetcher.fetch({ id, size, sources: from('a') })).toEqual({ blob: id, size });
-    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(id)), bytes)).toBe(0);
   });
 
   it('uses several sources in parallel', async () => {
-    const bytes = someBytes(24 * MiB);
+    const bytes = generateTestBytes(24 * MiB);
     const id = await holders(['a', 'b', 'c'], bytes);
     await local.fetcher.fetch({ id, sources: from('a', 'b', 'c') });
-    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(id)), bytes)).toBe(0);
     expect(new Set(net.network.streams.map(({ remotePeer }) => remotePeer))).toEqual(new Set(['a', 'b', 'c']));
   });
 
   it('drops and reports a source that sends corrupt data, and finishes with another', async () => {
-    const bytes = someBytes(5 * MiB);
+    const bytes = generateTestBytes(5 * MiB);
     const id = await holders(['liar', 'honest'], bytes);
     corrupt('liar', 2 * MiB);
     await local.fetcher.fetch({ id, sources: from('liar', 'honest') });
-    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(id)), bytes)).toBe(0);
     expect(local.wrong).toMatchObject([{ peer: 'liar', id }]);
   });
 
   it('stores nothing when all sources send corrupt data, and gives the reason for each', async () => {
-    const id = await holders(['a', 'b'], someBytes(3 * MiB));
+    const id = await holders(['a', 'b'], generateTestBytes(3 * MiB));
     corrupt('a', 0);
     corrupt('b', 0);
     const fetch = local.fetcher.fetch({ id, sources: from('a', 'b', 'nobody') });
@@ -69,7 +73,7 @@ describe('a fetch', () => {
   });
 
   it('reports a source whose manifest is that of another blob', async () => {
-    const id = await holders(['a'], someBytes(MiB + 1));
+    const id = await holders(['a'], generateTestBytes(MiB + 1));
     net.network.onTheWire('a', 'here', (bytes) => {
       if (bytes.length !== 16 + 64) return bytes;
       const changed = Uint8Array.from(bytes);
@@ -81,23 +85,23 @@ describe('a fetch', () => {
   });
 
   it('skips sources that deny access, lack the blob or cannot be reached', async () => {
-    const id = await holders(['closed', 'good'], someBytes(MiB));
+    const id = await holders(['closed', 'good'], generateTestBytes(MiB));
     const empty = await net.node('empty');
     net.network.cutOff('away');
     const closed = await net.node('shut');
-    closed.access.mayServe = () => refused('not your account');
+    closed.access.mayServe = () => denyBlobAccess('not your account');
     expect(empty.blobs.has(id)).toBe(false);
     await local.fetcher.fetch({ id, sources: from('away', 'empty', 'shut', 'good') });
     expect(local.blobs.has(id)).toBe(true);
   });
 
   it('reports why each source failed', async () => {
-    const id = await holders(['shut'], someBytes(10));
+    const id = await holders(['shut'], generateTestBytes(10));
     await net.remove();
     net = new TransferFixture();
     local = await net.node('here');
     const shut = await net.node('shut');
-    shut.access.mayServe = () => refused('not your account');
+    shut.access.mayServe = () => denyBlobAccess('not your account');
     await net.node('empty');
     const fetch = local.fetcher.fetch({ id, sources: from('shut', 'empty') });
     await expect(fetch).rejects.toThrow(/shut: .*not your account.*blobs\/not-allowed/);
@@ -105,19 +109,19 @@ describe('a fetch', () => {
   });
 
   it('fails immediately when there is no source', async () => {
-    const id = await holders(['a'], someBytes(10));
+    const id = await holders(['a'], generateTestBytes(10));
     await expect(local.fetcher.fetch({ id, sources: [] })).rejects.toThrow('no holder is known');
   });
 
   it('is shared by concurrent callers', async () => {
-    const id = await holders(['a'], someBytes(2 * MiB));
+    const id = await holders(['a'], generateTestBytes(2 * MiB));
     await Promise.all([1, 2, 3].map(() => local.fetcher.fetch({ id, sources: from('a') })));
     expect(net.network.streams).toHaveLength(1);
     await local.fetcher.fetch({ id, sources: [] });
   });
 
   it('continues when one caller aborts, and stops when the last one does', async () => {
-    const id = await holders(['a'], someBytes(2 * MiB));
+    const id = await holders(['a'], generateTestBytes(2 * MiB));
     let open = () => {};
     const gate = new Promise<void>((resolve) => {
       open = resolve;
@@ -134,7 +138,7 @@ describe('a fetch', () => {
     open();
     expect(await other).toMatchObject({ blob: id });
 
-    const next = await holders(['b'], someBytes(2 * MiB, 7));
+    const next = await holders(['b'], generateTestBytes(2 * MiB, 7));
     net.network.onTheWire('b', 'here', () => new Promise(() => {}));
     const alone = new AbortController();
     const ended = expect(local.fetcher.fetch({ id: next, sources: from('b') }, alone.signal)).rejects.toThrow('alone');
@@ -145,7 +149,7 @@ describe('a fetch', () => {
   });
 
   it('resumes after a crash with the chunks already received', async () => {
-    const bytes = someBytes(20 * MiB);
+    const bytes = generateTestBytes(20 * MiB);
     const id = await holders(['a', 'b'], bytes);
     corrupt('a', 15.5 * MiB);
     await expect(local.fetcher.fetch({ id, sources: from('a') })).rejects.toMatchObject({ code: 'blobs/unavailable' });
@@ -158,13 +162,13 @@ describe('a fetch', () => {
       return packet;
     });
     await local.fetcher.fetch({ id, sources: from('b') });
-    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(id)), bytes)).toBe(0);
     // Five chunks are missing, and four more are requested with the manifest before the fetcher knows it has them.
     expect(sent).toBeLessThan(11 * MiB);
   });
 
   it('fails with a local error when the local disk is full', async () => {
-    const id = await holders(['a', 'b'], someBytes(3 * MiB));
+    const id = await holders(['a', 'b'], generateTestBytes(3 * MiB));
     local.fixture.freeBytes = MiB;
     const fetch = local.fetcher.fetch({ id, sources: from('a', 'b') });
     await expect(fetch).rejects.toMatchObject({ code: 'blobs/no-space' });
@@ -175,7 +179,7 @@ describe('a fetch', () => {
   });
 
   it('rejects a source that declares a different size', async () => {
-    const id = await holders(['a'], someBytes(10));
+    const id = await holders(['a'], generateTestBytes(10));
     await expect(local.fetcher.fetch({ id, size: 11, sources: from('a') })).rejects.toMatchObject({
       code: 'blobs/unavailable',
     });
@@ -193,7 +197,7 @@ describe('a fetch from a source that stops responding', () => {
   });
 
   it('tries the next source after a short delay', async () => {
-    const id = await holders(['mute', 'good'], someBytes(3 * MiB));
+    const id = await holders(['mute', 'good'], generateTestBytes(3 * MiB));
     let reached = () => {};
     const isSilent = new Promise<void>((resolve) => {
       reached = resolve;
@@ -209,15 +213,15 @@ describe('a fetch from a source that stops responding', () => {
   });
 
   it('requests the outstanding chunks from another source', async () => {
-    const bytes = someBytes(24 * MiB);
+    const bytes = generateTestBytes(24 * MiB);
     const id = await holders(['mute', 'good'], bytes);
     net.network.onTheWire('mute', 'here', (packet, at) => (at > 8 * MiB ? new Promise(() => {}) : packet));
     await local.fetcher.fetch({ id, sources: from('mute', 'good') });
-    expect(Buffer.compare(await content(local.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(id)), bytes)).toBe(0);
   });
 
   it('fails after the deadline when there is no other source', async () => {
-    const id = await holders(['mute'], someBytes(3 * MiB));
+    const id = await holders(['mute'], generateTestBytes(3 * MiB));
     let reached = () => {};
     const isSilent = new Promise<void>((resolve) => {
       reached = resolve;

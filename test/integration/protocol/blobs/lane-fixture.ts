@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { CorruptDataReport } from '../../../../protocol/blobs/access.js';
 import { FastTransferChannel } from '../../../../protocol/blobs/fast-lane.js';
 import { BlobFetcher } from '../../../../protocol/blobs/fetch.js';
-import { type PushDeps, type PushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
+import { type BlobPushDeps, type BlobPushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../../protocol/blobs/serve.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { createLibp2pHost } from '../../../../protocol/runtime/p2p/libp2p-host.js';
@@ -63,9 +63,9 @@ export class Firewall {
   }
 }
 
-export type LaneNode = Awaited<ReturnType<LaneFixture['node']>>;
+export type FastChannelTestNode = Awaited<ReturnType<FastChannelFixture['node']>>;
 
-export class LaneFixture {
+export class FastChannelFixture {
   readonly clock = new ManualClock();
   private readonly cleanups: (() => Promise<void>)[] = [];
 
@@ -106,8 +106,8 @@ export class LaneFixture {
       firewall.close();
       await fixture.remove();
     });
-    const push = async (peer: string, id: string, pace?: PushDeps['pace']) => {
-      const outcomes: PushOutcome[] = [];
+    const push = async (peer: string, id: string, pace?: BlobPushDeps['pace']) => {
+      const outcomes: BlobPushOutcome[] = [];
       await pushBlobs({ ...deps, pace }, { peer, ids: [id], onOutcome: (outcome) => void outcomes.push(outcome) });
       return outcomes[0];
     };

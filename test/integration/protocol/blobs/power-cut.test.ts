@@ -4,18 +4,25 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { computeBlobId, encodeManifest } from '../../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../../protocol/runtime/blake3.js';
-import { BlobFixture, content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
-import { ForgetfulDb } from '../../../support/forgetful-db.js';
-import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
+import {
+  BlobFixture,
+  generateTestBytes,
+  MiB,
+  putTestBlob,
+  readManifestBytes,
+  readStreamToBuffer,
+} from '../../../fixtures/protocol/blobs/fixture.js';
+import { PowerLossDb } from '../../../support/forgetful-db.js';
+import { PowerLossDisk } from '../../../support/forgetful-disk.js';
 
 let fixture: BlobFixture;
-let disk: ForgetfulDisk;
-const db = new ForgetfulDb();
+let disk: PowerLossDisk;
+const db = new PowerLossDb();
 
 beforeEach(async () => {
   fixture = await BlobFixture.create();
   fixture.openDb = db.openDb;
-  disk = await ForgetfulDisk.watch(fixture.root, ['store']);
+  disk = await PowerLossDisk.watch(fixture.root, ['store']);
   await fixture.open();
 });
 
@@ -33,17 +40,17 @@ async function cutPower(): Promise<void> {
 
 describe('a blob that was acknowledged before the power was cut', () => {
   it.each([0, 10, MiB, 2.5 * MiB])('survives when it was stored with put (%d bytes)', async (size) => {
-    const bytes = someBytes(size);
-    const { blob } = await put(fixture.blobs, bytes);
+    const bytes = generateTestBytes(size);
+    const { blob } = await putTestBlob(fixture.blobs, bytes);
     await cutPower();
-    expect(Buffer.compare(await content(fixture.blobs.read(blob)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(blob)), bytes)).toBe(0);
     expect(fixture.blobs.damaged()).toEqual([]);
   });
 
   it('survives when it was adopted from a file or received in chunks', async () => {
-    const [taken, fetched] = [someBytes(3000, 2), someBytes(1.5 * MiB, 3)];
-    const { blob: other } = await put(fixture.blobs, fetched);
-    const manifest = await manifestOf(fixture.blobs, other);
+    const [taken, fetched] = [generateTestBytes(3000, 2), generateTestBytes(1.5 * MiB, 3)];
+    const { blob: other } = await putTestBlob(fixture.blobs, fetched);
+    const manifest = await readManifestBytes(fixture.blobs, other);
     await fixture.blobs.quarantine(other, 'to be fetched again');
     const partial = await fixture.blobs.partial(other, manifest);
     await partial.write(0, fetched.subarray(0, MiB));
@@ -52,12 +59,12 @@ describe('a blob that was acknowledged before the power was cut', () => {
     await writeFile(join(fixture.root, 'output'), taken);
     const { blob } = await fixture.blobs.adopt(join(fixture.root, 'output'));
     await cutPower();
-    expect(Buffer.compare(await content(fixture.blobs.read(blob)), taken)).toBe(0);
-    expect(Buffer.compare(await content(fixture.blobs.read(other)), fetched)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(blob)), taken)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(other)), fetched)).toBe(0);
   });
 
   it('survives when it was written with direct I/O, even with a power cut during the transfer', async () => {
-    const bytes = someBytes(20.5 * MiB, 4);
+    const bytes = generateTestBytes(20.5 * MiB, 4);
     const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
     const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
     const blob = computeBlobId(manifest);
@@ -73,6 +80,6 @@ describe('a blob that was acknowledged before the power was cut', () => {
     expect(missing).toEqual([18, 19, 20]);
     await partial.finish();
     await cutPower();
-    expect(Buffer.compare(await content(fixture.blobs.read(blob)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(blob)), bytes)).toBe(0);
   });
 });

@@ -9,8 +9,12 @@ import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder
 import { encodeFrame, FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
 import { BLOB_UNWRITTEN_BYTES_MAX, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
 import { BlobOfferReply, BlobPiece, BlobRequest } from '../../../../protocol/wire/messages/blob.pb.js';
-import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
-import { refused, TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
+import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  denyBlobAccess,
+  TransferFixture,
+  type TransferNode,
+} from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 let net: TransferFixture;
@@ -31,12 +35,12 @@ const listed = async (node: TransferNode) => {
   return ids;
 };
 
-const storeAtHome = async (bytes: Uint8Array) => (await put(home.blobs, bytes, MiB)).blob;
+const storeAtHome = async (bytes: Uint8Array) => (await putTestBlob(home.blobs, bytes, MiB)).blob;
 
 describe('a push', () => {
   it('transfers blobs of every size, each confirmed with the holder’s store id', async () => {
     const sizes = [0, 1, MiB - 1, MiB, MiB + 1, 3.5 * MiB];
-    const ids = await Promise.all(sizes.map((size) => storeAtHome(someBytes(size))));
+    const ids = await Promise.all(sizes.map((size) => storeAtHome(generateTestBytes(size))));
     const outcomes = await home.push('holder', ids);
     expect(outcomes.map(({ id }) => id).sort()).toEqual([...ids].sort());
     expect(outcomes.every((outcome) => outcome.held && outcome.sent && outcome.storeId === 'store-of-holder')).toBe(
@@ -44,7 +48,7 @@ describe('a push', () => {
     );
     for (const [index, id] of ids.entries()) {
       const bytes = await readFile(holder.blobs.path(id));
-      expect(Buffer.compare(bytes, someBytes(sizes[index] as number))).toBe(0);
+      expect(Buffer.compare(bytes, generateTestBytes(sizes[index] as number))).toBe(0);
     }
     expect(net.network.errors).toEqual([]);
   });
@@ -52,7 +56,7 @@ describe('a push', () => {
   it('calls the rate limiter before each small part, and fails when the limiter throws', async () => {
     const parts: number[] = [];
     home.pace = async (bytes) => void parts.push(bytes);
-    const id = await storeAtHome(someBytes(2.5 * MiB));
+    const id = await storeAtHome(generateTestBytes(2.5 * MiB));
     const [outcome] = await home.push('holder', [id]);
     expect(outcome).toMatchObject({ held: true, sent: true });
     expect(Math.max(...parts)).toBeLessThanOrEqual(64 * 1024);
@@ -60,11 +64,13 @@ describe('a push', () => {
     home.pace = async () => {
       throw new Error('stopped');
     };
-    await expect(home.push('holder', [await storeAtHome(someBytes(MiB, 2))])).rejects.toThrow('stopped');
+    await expect(home.push('holder', [await storeAtHome(generateTestBytes(MiB, 2))])).rejects.toThrow('stopped');
   });
 
   it('sends 1200 small blobs on a single stream', async () => {
-    const refs = await Promise.all(Array.from({ length: 1200 }, (_, seed) => put(home.blobs, someBytes(2048, seed))));
+    const refs = await Promise.all(
+      Array.from({ length: 1200 }, (_, seed) => putTestBlob(home.blobs, generateTestBytes(2048, seed))),
+    );
     const outcomes = await home.push(
       'holder',
       refs.map(({ blob }) => blob),
@@ -77,8 +83,10 @@ describe('a push', () => {
   });
 
   it('sends small blobs before a large one that was offered first, and many of them in one write', async () => {
-    const large = await storeAtHome(someBytes(2 * MiB));
-    const small = await Promise.all(Array.from({ length: 20 }, (_, seed) => storeAtHome(someBytes(100, seed + 2))));
+    const large = await storeAtHome(generateTestBytes(2 * MiB));
+    const small = await Promise.all(
+      Array.from({ length: 20 }, (_, seed) => storeAtHome(generateTestBytes(100, seed + 2))),
+    );
     const parts: number[] = [];
     home.pace = async (bytes) => void parts.push(bytes);
     const outcomes = await home.push('holder', [large, ...small]);
@@ -90,7 +98,7 @@ describe('a push', () => {
   });
 
   it('yields to the event loop on the holder while a full offer is checked', async () => {
-    const ids = await Promise.all(Array.from({ length: 512 }, (_, seed) => storeAtHome(someBytes(16, seed))));
+    const ids = await Promise.all(Array.from({ length: 512 }, (_, seed) => storeAtHome(generateTestBytes(16, seed))));
     let [inTurn, most] = [0, 0];
     holder.access.mayHold = () => {
       if (inTurn === 0) setImmediate(() => (inTurn = 0));
@@ -102,14 +110,14 @@ describe('a push', () => {
   });
 
   it('does not send a blob that the holder already has', async () => {
-    const id = await storeAtHome(someBytes(2 * MiB));
-    await put(holder.blobs, someBytes(2 * MiB));
+    const id = await storeAtHome(generateTestBytes(2 * MiB));
+    await putTestBlob(holder.blobs, generateTestBytes(2 * MiB));
     expect(await home.push('holder', [id])).toEqual([{ id, held: true, storeId: 'store-of-holder', sent: false }]);
   });
 
   it('reports blobs that the sender lacks and transfers the others', async () => {
-    const id = await storeAtHome(someBytes(10));
-    const missing = (await put(holder.blobs, someBytes(11))).blob;
+    const id = await storeAtHome(generateTestBytes(10));
+    const missing = (await putTestBlob(holder.blobs, generateTestBytes(11))).blob;
     const outcomes = await home.push('holder', [missing, id]);
     expect(outcomes).toContainEqual(expect.objectContaining({ id: missing, held: false, code: 'blobs/not-found' }));
     expect(outcomes).toContainEqual(expect.objectContaining({ id, held: true }));
@@ -117,8 +125,8 @@ describe('a push', () => {
 
   it('is rejected for a blob that does not fit, while smaller ones are transferred', async () => {
     holder.fixture.freeBytes = 2 * MiB;
-    const large = await storeAtHome(someBytes(3 * MiB));
-    const small = await storeAtHome(someBytes(MiB, 2));
+    const large = await storeAtHome(generateTestBytes(3 * MiB));
+    const small = await storeAtHome(generateTestBytes(MiB, 2));
     const outcomes = await home.push('holder', [large, small]);
     expect(outcomes).toContainEqual(expect.objectContaining({ id: large, held: false, code: 'blobs/no-space' }));
     expect(outcomes).toContainEqual(expect.objectContaining({ id: small, held: true }));
@@ -127,9 +135,9 @@ describe('a push', () => {
 
   it("is rejected with the reason when the holder's access policy forbids a blob", async () => {
     holder.access.mayHold = (peer, { size }) =>
-      size > 100 ? refused(`${peer} has no account here`) : { allowed: true };
-    const no = await storeAtHome(someBytes(101));
-    const yes = await storeAtHome(someBytes(100));
+      size > 100 ? denyBlobAccess(`${peer} has no account here`) : { allowed: true };
+    const no = await storeAtHome(generateTestBytes(101));
+    const yes = await storeAtHome(generateTestBytes(100));
     const outcomes = await home.push('holder', [no, yes]);
     const refusal = outcomes.find(({ id }) => id === no);
     expect(refusal).toMatchObject({ held: false, code: 'blobs/not-allowed' });
@@ -138,8 +146,8 @@ describe('a push', () => {
   });
 
   it('abandons and quarantines a blob that is corrupt on the sender, and transfers the others', async () => {
-    const rotten = await storeAtHome(someBytes(3 * MiB));
-    const good = await storeAtHome(someBytes(2 * MiB, 2));
+    const rotten = await storeAtHome(generateTestBytes(3 * MiB));
+    const good = await storeAtHome(generateTestBytes(2 * MiB, 2));
     const path = home.blobs.path(rotten);
     const bytes = await readFile(path);
     bytes[2 * MiB + 5] = (bytes[2 * MiB + 5] as number) ^ 1;
@@ -154,10 +162,10 @@ describe('a push', () => {
   });
 
   it.each([
-    ['rotted', (path: string) => chmod(path, 0o644).then(() => writeFile(path, someBytes(2048, 999)))],
+    ['rotted', (path: string) => chmod(path, 0o644).then(() => writeFile(path, generateTestBytes(2048, 999)))],
     ['vanished', (path: string) => rm(path)],
   ])('abandons one small blob that %s, and transfers the rest of the batch', async (_, damage) => {
-    const ids = await Promise.all(Array.from({ length: 70 }, (_, seed) => storeAtHome(someBytes(2048, seed))));
+    const ids = await Promise.all(Array.from({ length: 70 }, (_, seed) => storeAtHome(generateTestBytes(2048, seed))));
     const damaged = ids[40] as string;
     await damage(home.blobs.path(damaged));
     const outcomes = await home.push('holder', ids);
@@ -169,9 +177,9 @@ describe('a push', () => {
   });
 
   it('with a corrupt chunk is reported, and the chunk is not stored', async () => {
-    const bytes = someBytes(10);
-    const manifest = encodeManifest(10, blake3(someBytes(10, 99)));
-    const { blob: good } = await put(home.blobs, bytes);
+    const bytes = generateTestBytes(10);
+    const manifest = encodeManifest(10, blake3(generateTestBytes(10, 99)));
+    const { blob: good } = await putTestBlob(home.blobs, bytes);
     const { computeBlobId } = await import('../../../../protocol/blobs/manifest.js');
     const id = computeBlobId(manifest);
     const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
@@ -194,8 +202,8 @@ describe('a push', () => {
   });
 
   it('reports a write failure on the holder, and succeeds on the next attempt', async () => {
-    const first = await storeAtHome(someBytes(3 * MiB));
-    const second = await storeAtHome(someBytes(10, 2));
+    const first = await storeAtHome(generateTestBytes(3 * MiB));
+    const second = await storeAtHome(generateTestBytes(10, 2));
     let outcomesSeen = 0;
     holder.fixture.writeError = Object.assign(new Error('EIO: i/o error, write'), { code: 'EIO' });
     const outcomes = await home.push('holder', [first]);
@@ -209,7 +217,7 @@ describe('a push', () => {
   });
 
   it('resumes after an interruption, and the partial blob is never listed', async () => {
-    const bytes = someBytes(6 * MiB);
+    const bytes = generateTestBytes(6 * MiB);
     const id = await storeAtHome(bytes);
     const stop = new AbortController();
     let sent = 0;
@@ -230,11 +238,11 @@ describe('a push', () => {
     });
     expect(await home.push('holder', [id])).toMatchObject([{ held: true }]);
     expect(sentAgain).toBeLessThan(5 * MiB);
-    expect(Buffer.compare(await content(holder.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(holder.blobs.read(id)), bytes)).toBe(0);
   });
 
   it("applies backpressure when the holder's disk is slower than the network", async () => {
-    const id = await storeAtHome(someBytes(48 * MiB));
+    const id = await storeAtHome(generateTestBytes(48 * MiB));
     let sent = 0;
     let written = 0;
     let leadMax = 0;
@@ -260,7 +268,7 @@ describe('a push', () => {
   it('keeps sending small blobs while the holder syncs its disk', async () => {
     const bytesEach = 4096;
     const refs = await Promise.all(
-      Array.from({ length: 400 }, (_, seed) => put(home.blobs, someBytes(bytesEach, seed))),
+      Array.from({ length: 400 }, (_, seed) => putTestBlob(home.blobs, generateTestBytes(bytesEach, seed))),
     );
     let arrived = 0;
     let allArrived = () => {};
@@ -286,7 +294,7 @@ describe('a push', () => {
     ['its folder is synced', 100_000, 'beforeSync'],
     ['the bytes of a small blob are in the store', 2048, 'beforeCommit'],
   ] as const)('confirms nothing before %s', async (_, size, step) => {
-    const id = await storeAtHome(someBytes(size));
+    const id = await storeAtHome(generateTestBytes(size));
     let sync = () => {};
     const mayBeSynced = new Promise<void>((resolve) => {
       sync = resolve;
@@ -311,13 +319,13 @@ describe('a push', () => {
   });
 
   it('still works after the holder has aborted streams with malformed messages', async () => {
-    for (const junk of [someBytes(300), encodeFrame(someBytes(50)), encodeFrame(new Uint8Array())]) {
+    for (const junk of [generateTestBytes(300), encodeFrame(generateTestBytes(50)), encodeFrame(new Uint8Array())]) {
       const stream = await home.host.openStream('holder', PROTOCOLS.blob, new AbortController().signal);
       await stream.write(junk);
       await stream.closeWrite();
-      await expect(content(stream.source())).rejects.toThrow();
+      await expect(readStreamToBuffer(stream.source())).rejects.toThrow();
     }
-    expect(await home.push('holder', [await storeAtHome(someBytes(5))])).toMatchObject([{ held: true }]);
+    expect(await home.push('holder', [await storeAtHome(generateTestBytes(5))])).toMatchObject([{ held: true }]);
   });
 });
 
@@ -336,7 +344,7 @@ describe('a push to a holder that stops responding', () => {
         reached();
         return new Promise(() => {});
       });
-      const { blob } = await put(sender.blobs, someBytes(10));
+      const { blob } = await putTestBlob(sender.blobs, generateTestBytes(10));
       const push = expect(sender.push('mute', [blob])).rejects.toMatchObject({ code: 'blobs/stalled' });
       await isSilent;
       clock.advance(PROTOCOL_LIMITS.blob.deadlineMs);
@@ -349,12 +357,12 @@ describe('a push to a holder that stops responding', () => {
 
 describe('querying which blobs a peer holds', () => {
   it('handles any number of ids, and omits blobs that the caller may not access', async () => {
-    const ids = (await Promise.all([1, 2, 3].map((seed) => put(holder.blobs, someBytes(9, seed))))).map(
+    const ids = (await Promise.all([1, 2, 3].map((seed) => putTestBlob(holder.blobs, generateTestBytes(9, seed))))).map(
       ({ blob }) => blob,
     );
-    const absent = await storeAtHome(someBytes(1));
+    const absent = await storeAtHome(generateTestBytes(1));
     const secret = ids[2] as string;
-    holder.access.mayServe = (_, id) => (id === secret ? refused('secret') : { allowed: true });
+    holder.access.mayServe = (_, id) => (id === secret ? denyBlobAccess('secret') : { allowed: true });
     const many = Array.from({ length: 5000 }, () => absent);
     const report = await queryHeldBlobs(
       { host: home.host, clock: systemClock },

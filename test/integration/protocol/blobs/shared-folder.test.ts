@@ -6,9 +6,14 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { prepareBlobFolder } from '../../../../protocol/blobs/shared-folder.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
-import { BlobFixture, content, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  BlobFixture,
+  generateTestBytes,
+  putTestBlob,
+  readStreamToBuffer,
+} from '../../../fixtures/protocol/blobs/fixture.js';
 
-const BYTES = Buffer.from(someBytes(5000));
+const BYTES = Buffer.from(generateTestBytes(5000));
 /** A folder on a different file system from the data folder, if the machine has one. */
 const OTHER_DISK = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 let node: BlobFixture;
@@ -21,7 +26,7 @@ beforeEach(async () => {
   mount = await mkdtemp(join(OTHER_DISK, 'galaxy-share-'));
   share = join(mount, 'galaxy');
   await mkdir(share);
-  ({ blob } = await put(await node.open(), BYTES));
+  ({ blob } = await putTestBlob(await node.open(), BYTES));
 });
 
 afterEach(async () => {
@@ -38,7 +43,7 @@ async function startWith(sharedFolder: string | null): Promise<void> {
   const folder = await prepareFolder(sharedFolder);
   node.subfolder = sharedFolder === null ? undefined : folder;
   await node.restart();
-  expect(await content(node.blobs.read(blob))).toEqual(BYTES);
+  expect(await readStreamToBuffer(node.blobs.read(blob))).toEqual(BYTES);
 }
 
 it('writes nothing when no shared folder is configured', async () => {
@@ -63,12 +68,12 @@ it('adopts an output from the data folder into the shared folder', async () => {
   await startWith(share);
   await writeFile(join(node.root, 'output'), 'GATTACA');
   const adopted = await node.blobs.adopt(join(node.root, 'output'));
-  expect(String(await content(node.blobs.read(adopted.blob)))).toBe('GATTACA');
+  expect(String(await readStreamToBuffer(node.blobs.read(adopted.blob)))).toBe('GATTACA');
   expect(existsSync(join(node.root, 'output'))).toBe(false);
 });
 
 it('resumes an interrupted move without losing files', async () => {
-  await node.blobs.quarantine((await put(node.blobs, someBytes(10, 2))).blob, 'for the test');
+  await node.blobs.quarantine((await putTestBlob(node.blobs, generateTestBytes(10, 2))).blob, 'for the test');
   // Make the move fail by putting a file where its last folder must be created.
   await mkdir(join(share, 'node-a'));
   await writeFile(join(share, 'node-a', 'quarantine'), '');

@@ -3,8 +3,12 @@ import { PeerAccessPolicy, type PeerAccessPolicyDeps } from '../../../../node/pe
 import type { BlobRef } from '../../../../protocol/blobs/blob.js';
 import { fetchBlobsConcurrently } from '../../../../protocol/blobs/fetch-many.js';
 import { BlobPlacementRules, type BlobPlacementRulesDeps } from '../../../../protocol/placement/blob-rules.js';
-import { BLOB_BATCHED_BYTES_MAX, BLOB_BATCHED_STREAMS_MAX, BLOB_HEDGE_MS } from '../../../../protocol/wire/limits.js';
-import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  BLOB_FETCH_HEDGE_DELAY_MS,
+  PIPELINED_BLOB_BYTES_MAX,
+  PIPELINED_BLOB_STREAMS_MAX,
+} from '../../../../protocol/wire/limits.js';
+import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -23,7 +27,7 @@ afterEach(() => net.remove());
 
 async function holder(name: string, files: readonly Uint8Array[] = FILES) {
   const node = await net.node(name);
-  return { node, refs: await Promise.all(files.map((bytes) => put(node.blobs, bytes, MiB))) };
+  return { node, refs: await Promise.all(files.map((bytes) => putTestBlob(node.blobs, bytes, MiB))) };
 }
 
 function fetchAll(refs: readonly BlobRef[], ...peers: string[]): Promise<void> {
@@ -35,7 +39,7 @@ function fetchAll(refs: readonly BlobRef[], ...peers: string[]): Promise<void> {
 
 async function expectStored(refs: readonly BlobRef[], files: readonly Uint8Array[] = FILES): Promise<void> {
   for (const [index, { blob }] of refs.entries()) {
-    expect(Buffer.compare(await content(local.blobs.read(blob)), files[index] as Uint8Array)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(local.blobs.read(blob)), files[index] as Uint8Array)).toBe(0);
   }
 }
 
@@ -55,8 +59,8 @@ it('pipelines all requests on a few streams, and replaces a source that does not
   const opened = vi.spyOn(local.host, 'openStream');
   const fetching = fetchAll(refs, 'silent', 'good');
   await vi.waitFor(() => expect(refs.filter(({ blob }) => !sent.includes(blob))).toEqual([]), HANG_MS);
-  expect(opened).toHaveBeenCalledTimes(BLOB_BATCHED_STREAMS_MAX);
-  clock.advance(BLOB_HEDGE_MS);
+  expect(opened).toHaveBeenCalledTimes(PIPELINED_BLOB_STREAMS_MAX);
+  clock.advance(BLOB_FETCH_HEDGE_DELAY_MS);
   await fetching.finally(answer);
   await expectStored(refs);
 });
@@ -73,7 +77,9 @@ it('fetches files from the next source when one lacks or corrupts them', async (
 });
 
 it('a wrong size hint affects neither that file nor the following ones', async () => {
-  const files = [2 * MiB + 1, BLOB_BATCHED_BYTES_MAX + 1, BLOB_BATCHED_BYTES_MAX, 0, 7].map((size) => someBytes(size));
+  const files = [2 * MiB + 1, PIPELINED_BLOB_BYTES_MAX + 1, PIPELINED_BLOB_BYTES_MAX, 0, 7].map((size) =>
+    generateTestBytes(size),
+  );
   const { refs } = await holder('good', files);
   await fetchAll(
     refs.map(({ blob }) => ({ blob, size: 1 })),

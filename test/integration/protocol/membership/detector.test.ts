@@ -2,14 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PeerFailureAccusation } from '../../../../protocol/membership/announcement.js';
 import {
-  DETECTOR_TICK_MS,
+  FAILURE_DETECTOR_TICK_MS,
   FailureDetector,
   type FailureDetectorAction,
   LIVENESS_PROBE_TIMEOUT_MS,
   type MemberLivenessClaim,
 } from '../../../../protocol/membership/detector.js';
 import type { Liveness } from '../../../../protocol/membership/liveness.js';
-import { NetworkSim, peerName } from '../../../support/network-sim.js';
+import { getSimulatedPeerName, MembershipSimulator } from '../../../support/network-sim.js';
 
 const claim = (change: Partial<MemberLivenessClaim> = {}): MemberLivenessClaim => ({
   peer: 'b',
@@ -43,7 +43,7 @@ class Observer {
   /** Advances time in regular ticks. Every peer that is not in `silent` responds to probes. */
   run(ms: number): void {
     for (const end = this.now + ms; this.now < end; ) {
-      this.now += DETECTOR_TICK_MS;
+      this.now += FAILURE_DETECTOR_TICK_MS;
       const effects = this.detector.tick(this.now);
       this.done.push(...effects);
       for (const effect of effects) {
@@ -115,11 +115,11 @@ describe('the failure detector', () => {
     const deadAfter = (accusers: string[]) => {
       const observer = new Observer();
       observer.silent.add('b');
-      while (observer.liveness() === 'alive') observer.run(DETECTOR_TICK_MS);
+      while (observer.liveness() === 'alive') observer.run(FAILURE_DETECTOR_TICK_MS);
       expect(actionTypes(observer.done)).toContain('accuse');
       const since = observer.now;
       for (const by of accusers) observer.detector.accused(by, accusation());
-      while (observer.liveness() === 'suspect') observer.run(DETECTOR_TICK_MS);
+      while (observer.liveness() === 'suspect') observer.run(FAILURE_DETECTOR_TICK_MS);
       expect(observer.liveness()).toBe('dead');
       return observer.now - since;
     };
@@ -137,7 +137,7 @@ describe('the failure detector', () => {
       const since = observer.now;
       const { boot = 0, refutation = 0 } = observer.detector.get('b')?.word ?? {};
       for (const by of ['c', 'd', 'e']) observer.detector.accused(by, accusation({ boot, refutation, cause }));
-      while (observer.liveness() === 'suspect') observer.run(DETECTOR_TICK_MS);
+      while (observer.liveness() === 'suspect') observer.run(FAILURE_DETECTOR_TICK_MS);
       // Round down, because the detector declares no member dead in a tick in which it suspects its own connectivity.
       return Math.floor((observer.now - since) / LIVENESS_PROBE_TIMEOUT_MS) * LIVENESS_PROBE_TIMEOUT_MS;
     };
@@ -158,10 +158,10 @@ describe('the failure detector', () => {
     const observer = new Observer(['b']);
     for (let n = 1; n <= 9; n++) observer.detector.announced(claim({ refutation: n, sequence: 1 + n }));
     observer.silent.add('b');
-    while (!actionTypes(observer.done).includes('probe')) observer.run(DETECTOR_TICK_MS);
-    observer.run(5 * LIVENESS_PROBE_TIMEOUT_MS - DETECTOR_TICK_MS);
+    while (!actionTypes(observer.done).includes('probe')) observer.run(FAILURE_DETECTOR_TICK_MS);
+    observer.run(5 * LIVENESS_PROBE_TIMEOUT_MS - FAILURE_DETECTOR_TICK_MS);
     expect(observer.liveness()).toBe('alive');
-    observer.run(DETECTOR_TICK_MS);
+    observer.run(FAILURE_DETECTOR_TICK_MS);
     expect(observer.liveness()).toBe('suspect');
   });
 
@@ -176,7 +176,7 @@ describe('the failure detector', () => {
       return effects.filter((effect) => effect.do === 'warn').length;
     };
     const ticks = (count: number, gapMs: number) => Array.from({ length: count }, () => gapMs);
-    expect(warnings([60_000, ...ticks(20, DETECTOR_TICK_MS), 2000])).toBe(0);
+    expect(warnings([60_000, ...ticks(20, FAILURE_DETECTOR_TICK_MS), 2000])).toBe(0);
     expect(warnings(ticks(4, 500))).toBe(1);
     expect(warnings(ticks(40, 500))).toBe(9);
     expect(warnings(ticks(440, 500))).toBe(19);
@@ -237,7 +237,7 @@ describe('the failure detector', () => {
     observer.silent = new Set(['b', 'c', 'd', 'e']);
     observer.run(1000);
     observer.now += 3_600_000;
-    observer.run(DETECTOR_TICK_MS);
+    observer.run(FAILURE_DETECTOR_TICK_MS);
     expect(['b', 'c', 'd', 'e'].map((peer) => observer.liveness(peer))).toEqual(['suspect', 'alive', 'alive', 'alive']);
     expect(actionTypes(observer.done)).not.toContain('accuse');
   });
@@ -284,8 +284,12 @@ describe('the failure detector', () => {
 
 describe.each([12, 100, 1000])('a network of %i', (members) => {
   it('detects a crash, a return and a departure within seconds, at a constant cost per node', () => {
-    const sim = new NetworkSim({ members, loss: 0.01, missed: 0.01 });
-    const [crashing, leaving, joining] = [peerName(5), peerName(6), peerName(members)];
+    const sim = new MembershipSimulator({ members, loss: 0.01, missed: 0.01 });
+    const [crashing, leaving, joining] = [
+      getSimulatedPeerName(5),
+      getSimulatedPeerName(6),
+      getSimulatedPeerName(members),
+    ];
     const seenWithin = (peer: string, to: Liveness, ms: number) => {
       const since = sim.now;
       sim.run(ms);
@@ -311,8 +315,8 @@ describe('a network of 12 or 100', () => {
   it.each([12, 100])(
     'with %i members detects a broken link, and sees the member as alive once it is restored',
     (members) => {
-      const sim = new NetworkSim({ members, loss: 0.01, missed: 0.01, seed: 3 });
-      const cut = peerName(7);
+      const sim = new MembershipSimulator({ members, loss: 0.01, missed: 0.01, seed: 3 });
+      const cut = getSimulatedPeerName(7);
       sim.run(3000);
       sim.cut(cut);
       sim.run(10_000);
@@ -326,10 +330,10 @@ describe('a network of 12 or 100', () => {
   it.each([12, 100])(
     'with %i members declares none dead for being starved of CPU or paused for two seconds',
     (members) => {
-      const sim = new NetworkSim({ members, loss: 0.01, missed: 0.01, seed: 5 });
-      sim.node(peerName(3)).isStarved = true;
+      const sim = new MembershipSimulator({ members, loss: 0.01, missed: 0.01, seed: 5 });
+      sim.node(getSimulatedPeerName(3)).isStarved = true;
       for (let round = 0; round < 30; round++) {
-        sim.stop(peerName(4 + (round % (members - 4))), 2000);
+        sim.stop(getSimulatedPeerName(4 + (round % (members - 4))), 2000);
         sim.run(4000);
       }
       expect(sim.told.filter(({ to }) => to === 'dead')).toEqual([]);

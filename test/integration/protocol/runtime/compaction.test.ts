@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { deleteRows } from '../../../../protocol/runtime/store/delete-rows.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
 import { scratchFolder } from '../../../support/processes.js';
-import { tracesInFiles } from '../../../support/traces.js';
+import { findTextsInFiles } from '../../../support/traces.js';
 
 const [KEY, VALUE] = ['QZXKWJVY', 'MPTGHRLN'];
 let folder: ReturnType<typeof scratchFolder>;
@@ -34,9 +34,9 @@ it.each([1, 200])(
     for await (const [key] of store.iterate('rows')) {
       if (read.push(key) > 1) continue;
       await deleteRows(store, 'names', {});
-      expect(tracesInFiles(folder.path, [KEY]).join()).toContain('MANIFEST');
+      expect(findTextsInFiles(folder.path, [KEY]).join()).toContain('MANIFEST');
       await store.compact?.(['names']);
-      expect(tracesInFiles(folder.path, [KEY, VALUE])).toEqual([]);
+      expect(findTextsInFiles(folder.path, [KEY, VALUE])).toEqual([]);
     }
     expect([read.length, new Set(read).size]).toEqual([batches * 500, batches * 500]);
   },
@@ -49,7 +49,7 @@ it('fails while a backup reads the store, and succeeds afterwards', async () => 
   await expect(store.compact?.([])).rejects.toThrow('a backup is reading it');
   await snapshot?.close();
   await store.compact?.([]);
-  expect(tracesInFiles(folder.path, [VALUE])).toEqual([]);
+  expect(findTextsInFiles(folder.path, [VALUE])).toEqual([]);
 });
 
 it('does not make concurrent iterators skip or repeat rows', async () => {

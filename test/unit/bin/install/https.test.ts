@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { COORDINATOR_OPTION_SOURCE } from '../../../../bin/coordinator-commands/source.js';
 import { addCaddyAdminSocket, addCaddySiteImport, removeCaddySiteImport } from '../../../../bin/install/caddy.js';
-import { getHttpsRecordPath, type HttpsFlags, planHttps } from '../../../../bin/install/https-plan.js';
+import { getHttpsInstallRecordPath, type HttpsFlags, planHttpsInstall } from '../../../../bin/install/https-plan.js';
 import { parseDomain } from '../../../../bin/install/https-settings.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -63,9 +63,9 @@ describe('the plan for an existing coordinator', () => {
     const identity = { peerId: 'peer', storeId: '0'.repeat(32), createdAt: new Date(0).toISOString() };
     DataFolder.create(join(root, 'data'), { kind: 'coordinator', ...identity });
     const install = (flags: HttpsFlags) => {
-      const plan = planHttps({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_OPTION_SOURCE, flags);
+      const plan = planHttpsInstall({ kind: 'coordinator', root, folder: '/data' }, COORDINATOR_OPTION_SOURCE, flags);
       write(plan.record.configFile, JSON.stringify(plan.options));
-      write(getHttpsRecordPath('coordinator'), JSON.stringify(plan.record));
+      write(getHttpsInstallRecordPath('coordinator'), JSON.stringify(plan.record));
       return plan;
     };
     return { write, install };

@@ -7,38 +7,38 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../../protocol/runtime/package.js';
-import { LOCK, RUNTIME } from '../../../support/install/lock.js';
+import { LOCKED_PACKAGES, LOCKED_RUNTIME_PACKAGES } from '../../../support/install/lock.js';
 
 const { satisfies } = createRequire(import.meta.url)('semver') as {
   satisfies(version: string, range: string): boolean;
 };
 
 describe('the lockfile', () => {
-  const listIncompatible = (packages: typeof RUNTIME, version: string) =>
+  const listIncompatible = (packages: typeof LOCKED_RUNTIME_PACKAGES, version: string) =>
     packages.filter(([, { engines }]) => !satisfies(version, engines?.node ?? '*')).map(([path]) => path);
 
   it.each(['20.19.0', '22.0.0', '24.0.0'])('has no runtime dependency that excludes Node.js %s', (version) => {
-    expect(listIncompatible(RUNTIME, version)).toEqual([]);
+    expect(listIncompatible(LOCKED_RUNTIME_PACKAGES, version)).toEqual([]);
   });
 
   it.each(['20.19.0', '22.12.0', '24.0.0'])('has no build dependency that excludes Node.js %s', (version) => {
     // npm silently skips an optional package whose `engines` do not match.
-    const needed = Object.entries(LOCK).filter(([, { optional }]) => !optional);
+    const needed = Object.entries(LOCKED_PACKAGES).filter(([, { optional }]) => !optional);
     expect(listIncompatible(needed, version)).toEqual([]);
   });
 
   it('is the only one, and names no registry', () => {
     expect(existsSync(join(packageRoot(), 'npm-shrinkwrap.json'))).toBe(false);
-    const wrong = Object.entries(LOCK).filter(([, { resolved }]) => resolved !== undefined);
+    const wrong = Object.entries(LOCKED_PACKAGES).filter(([, { resolved }]) => resolved !== undefined);
     expect(wrong.map(([path]) => path)).toEqual([]);
   });
 
   it('pins every dependency that is not bundled to an exact version', () => {
-    const isExact = (name: string, range?: string) => LOCK[`node_modules/${name}`]?.version === range;
+    const isExact = (name: string, range?: string) => LOCKED_PACKAGES[`node_modules/${name}`]?.version === range;
     // Our own exact dependency pins a transitive range, unless it is bundled: npm then installs a second copy.
     const isPinned = (name: string) =>
-      isExact(name, LOCK['']?.dependencies?.[name]) && !LOCK[`node_modules/${name}`]?.inBundle;
-    const unpinned = Object.entries(LOCK)
+      isExact(name, LOCKED_PACKAGES['']?.dependencies?.[name]) && !LOCKED_PACKAGES[`node_modules/${name}`]?.inBundle;
+    const unpinned = Object.entries(LOCKED_PACKAGES)
       .filter(([, { dev, inBundle }]) => !dev && !inBundle)
       .flatMap(([, one]) => Object.entries({ ...one.dependencies, ...one.optionalDependencies }))
       .filter(([name, range]) => !isExact(name, range) && !isPinned(name));

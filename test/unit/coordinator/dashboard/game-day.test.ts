@@ -7,7 +7,7 @@ import type { Peer } from '../../../../coordinator/members/peer.js';
 import { GameDayDataAudit } from '../../../../coordinator/watch/audit.js';
 import { type GameDayObservations, gradeGameDay } from '../../../../coordinator/watch/grades.js';
 import { GameDayFaultInjector } from '../../../../node/peers/faults.js';
-import { FAULT_DELAY_MS, type InjectedFault } from '../../../../protocol/calls/fault.js';
+import { FAULT_INJECTION_DELAY_MS, type InjectedFault } from '../../../../protocol/calls/fault.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { allowAllPeersGate } from '../../../../protocol/trust/gater.js';
 import { ManualClock } from '../../../fixtures/coordinator/support.js';
@@ -93,7 +93,7 @@ describe('a node on a game day', () => {
     });
     const ask = async (peer: string, fault: InjectedFault) => {
       const response = await handle({ fault }, { peer, signal: new AbortController().signal });
-      clock.advance(FAULT_DELAY_MS);
+      clock.advance(FAULT_INJECTION_DELAY_MS);
       return [response, done];
     };
     return { clock, ask, gate: faults.around(allowAllPeersGate) };

@@ -2,20 +2,20 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import {
+  DASHBOARD_CLIENTS_MAX,
+  DASHBOARD_UNREAD_UPDATES_MAX,
+  DASHBOARD_UPDATE_INTERVAL_MS,
   DashboardFeed,
-  FEED_CLIENTS_MAX,
-  FEED_UPDATE_INTERVAL_MS,
-  STALLED_UPDATES_MAX,
 } from '../../../../coordinator/dashboard/feed.js';
 import {
+  createInitialPublicUrlCheck,
   createPeerRecord,
-  createUnverifiedUrlCheck,
   type Peer,
-  toPeerRow,
+  toPeerListEntry,
 } from '../../../../coordinator/members/peer.js';
 import { estimateDrainProgress } from '../../../../coordinator/watch/drain-watch.js';
-import { EventLog } from '../../../../coordinator/watch/event-log.js';
-import { LoadHistory } from '../../../../coordinator/watch/load-history.js';
+import { NetworkEventLog } from '../../../../coordinator/watch/event-log.js';
+import { NodeLoadHistory } from '../../../../coordinator/watch/load-history.js';
 import {
   OPERATOR_LINK_LIFETIME_MS,
   OPERATOR_SESSION_LIFETIME_MS,
@@ -23,7 +23,7 @@ import {
   OperatorSessions,
 } from '../../../../coordinator/watch/operator-sessions.js';
 import { TrafficFlowCounter } from '../../../../coordinator/watch/traffic-flows.js';
-import type { DashboardFeedUpdate, NodeRow } from '../../../../coordinator/watch/views.js';
+import type { DashboardFeedUpdate, DashboardNodeRow } from '../../../../coordinator/watch/views.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { ManualClock, MemoryStore } from '../../../fixtures/coordinator/support.js';
@@ -31,14 +31,14 @@ import { ManualClock, MemoryStore } from '../../../fixtures/coordinator/support.
 describe('the feed', () => {
   function createFixture() {
     const clock = new ManualClock();
-    const row = (peerId: string): NodeRow => {
+    const row = (peerId: string): DashboardNodeRow => {
       const peer = {
         record: createPeerRecord(peerId, 0),
         presence: 'alive',
         presenceReason: 'heard',
-        url: createUnverifiedUrlCheck(null),
+        url: createInitialPublicUrlCheck(null),
       };
-      return { ...toPeerRow(peer as Peer), accounts: 0, problem: null };
+      return { ...toPeerListEntry(peer as Peer), accounts: 0, problem: null };
     };
     const state = { nodes: [row('a'), row('b')], looks: 0 };
     const summary = {
@@ -69,7 +69,7 @@ describe('the feed', () => {
     const stream = open();
     expect(last(stream)).toMatchObject({ isWhole: true, nodes: state.nodes, summary: { network: 'n' } });
     state.nodes = [{ ...row('a'), running: 3, lastHeardMs: 77, isBehind: true }];
-    clock.advance(FEED_UPDATE_INTERVAL_MS);
+    clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
     expect(last(stream)).toEqual({
       now: clock.now(),
       isWhole: false,
@@ -82,25 +82,25 @@ describe('the feed', () => {
     const { clock, state, open } = createFixture();
     const [slow, stuck] = [open(1), open(1)];
     const held = stuck.writableLength;
-    clock.advance(5 * FEED_UPDATE_INTERVAL_MS);
+    clock.advance(5 * DASHBOARD_UPDATE_INTERVAL_MS);
     expect(stuck.writableLength).toBe(held);
     const drained = new Promise((resolve) => slow.once('drain', resolve));
     slow.read();
     await drained;
-    clock.advance(FEED_UPDATE_INTERVAL_MS);
+    clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
     expect(last(slow).isWhole).toBe(true);
-    clock.advance((STALLED_UPDATES_MAX + 3) * FEED_UPDATE_INTERVAL_MS);
+    clock.advance((DASHBOARD_UNREAD_UPDATES_MAX + 3) * DASHBOARD_UPDATE_INTERVAL_MS);
     expect(stuck.destroyed).toBe(true);
     slow.destroy();
-    clock.advance(FEED_UPDATE_INTERVAL_MS);
+    clock.advance(DASHBOARD_UPDATE_INTERVAL_MS);
     const { looks } = state;
-    clock.advance(10 * FEED_UPDATE_INTERVAL_MS);
+    clock.advance(10 * DASHBOARD_UPDATE_INTERVAL_MS);
     expect(state.looks).toBe(looks);
   });
 
   it('limits the number of clients', () => {
     const { feed, open } = createFixture();
-    for (let page = 0; page < FEED_CLIENTS_MAX; page++) open();
+    for (let page = 0; page < DASHBOARD_CLIENTS_MAX; page++) open();
     expect(() => feed.assertRoom()).toThrow('open in 64 browser tabs');
   });
 });
@@ -125,12 +125,12 @@ it('links and sessions expire, the oldest session is evicted, and the store hold
 
 it('the event log retains the newest events across a restart, and pages through those of a node', async () => {
   const [clock, store] = [new ManualClock(), new MemoryStore()];
-  const events = new EventLog({ store, clock, log }, { eventsMax: 10 });
+  const events = new NetworkEventLog({ store, clock, log }, { eventsMax: 10 });
   for (let at = 1; at <= 25; at++)
     events.add({ kind: 'node', tone: 'plain', text: `Event ${at}`, nodes: [`n${at % 2}`] });
   await events.stop();
   expect(store.data.size).toBe(10);
-  const again = new EventLog({ store, clock, log });
+  const again = new NetworkEventLog({ store, clock, log });
   await again.start();
   expect(again.lastId).toBe(25);
   expect(again.find({ limit: 2, node: 'n0', before: 22 })).toMatchObject({
@@ -141,7 +141,7 @@ it('the event log retains the newest events across a restart, and pages through 
 });
 
 it('the load history records the maximum per interval, leaves gaps, and drops old values', () => {
-  const loads = new LoadHistory();
+  const loads = new NodeLoadHistory();
   const start = 1_800_000_000_000;
   for (const [ms, running] of [
     [0, 5],

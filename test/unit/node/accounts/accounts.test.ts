@@ -8,8 +8,8 @@ import { accountOfApiKey, loadSecretCipher, newApiKey, SecretCipher } from '../.
 import { SignInThrottle } from '../../../../node/accounts/auth/attempts.js';
 import { Passwords } from '../../../../node/accounts/auth/passwords.js';
 import { type SessionIssuers, Sessions } from '../../../../node/accounts/auth/session.js';
-import { LocalDirectory } from '../../../../node/accounts/local-directory.js';
-import { LocalLeases } from '../../../../node/accounts/local-leases.js';
+import { StandaloneUserDirectory } from '../../../../node/accounts/local-directory.js';
+import { StandaloneLeases } from '../../../../node/accounts/local-leases.js';
 import type { LeaseSource } from '../../../../protocol/log/account-log.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
@@ -151,12 +151,12 @@ describe('failed sign-ins', () => {
 
 describe('the local directory', () => {
   let store: Store;
-  let directory: LocalDirectory;
+  let directory: StandaloneUserDirectory;
   const claim = { account: ACCOUNT, email: 'Ada@Example.org', username: 'ada', passwordHash: 'hash' };
 
   beforeEach(async () => {
     store = await openStore(join(folder, 'store'));
-    directory = new LocalDirectory({ store, peerId: 'me' });
+    directory = new StandaloneUserDirectory({ store, peerId: 'me' });
   });
   afterEach(() => store.close());
 
@@ -307,7 +307,7 @@ describe('sessions', () => {
 describe('local leases', () => {
   it('have epoch 0 and are signed by the node itself', async () => {
     const signer = await NodeKey.generate();
-    const leases = new LocalLeases({ signer, clock: new ManualClock() });
+    const leases = new StandaloneLeases({ signer, clock: new ManualClock() });
     const lease = leases.current(ACCOUNT);
     expect(checkLease(lease.token, { coordinator: undefined })).toMatchObject({
       account: ACCOUNT,

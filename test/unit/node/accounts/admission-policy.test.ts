@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import {
   getAdmissionError,
-  needsVerification,
+  needsEmailVerification,
   OPEN_ADMISSION_RULES,
 } from '../../../../node/accounts/admission/policy.js';
 
@@ -29,7 +29,8 @@ it.each([
 
 it('requires a confirmation link for unverified addresses if mail is configured', () => {
   const sources = ['user', 'provider', 'verifying-provider', 'admin'] as const;
-  const verified = (given: typeof OPEN_ADMISSION_RULES) => sources.filter((source) => needsVerification(given, source));
+  const verified = (given: typeof OPEN_ADMISSION_RULES) =>
+    sources.filter((source) => needsEmailVerification(given, source));
   const mail = { 'mail.server': '127.0.0.1:25' };
   expect(verified(rules)).toEqual([]);
   expect(verified({ ...OPEN_ADMISSION_RULES, ...mail })).toEqual(['user']);

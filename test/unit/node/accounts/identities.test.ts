@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LinkedIdentities } from '../../../../node/accounts/auth/identities.js';
-import { LocalDirectory } from '../../../../node/accounts/local-directory.js';
+import { StandaloneUserDirectory } from '../../../../node/accounts/local-directory.js';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../protocol/account/records.js';
 import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
@@ -25,7 +25,7 @@ afterEach(async () => {
 });
 
 it('an identity lookup takes one directory query, plus one for each time the identity was unlinked', async () => {
-  const directory = new LocalDirectory({ store, peerId: 'me' });
+  const directory = new StandaloneUserDirectory({ store, peerId: 'me' });
   await directory.claim({ account: ACCOUNT, email: 'nora@example.org', username: 'nora', passwordHash: 'hash' });
   let queries = 0;
   const linked = new Map<unknown, object>();

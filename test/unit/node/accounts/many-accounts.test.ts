@@ -14,16 +14,16 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { levelStoreFactory } from '../../../../protocol/runtime/store/store.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
-import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
+import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 import {
   datasetCreated,
-  hex,
   historyCreated,
-  holding,
   jobEnded,
   jobSubmitted,
+  singleFileContent,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
-import { LoadCount } from '../../../support/load-count.js';
+import { AccountLoadCounter } from '../../../support/load-count.js';
 import { scratchFolder } from '../../../support/processes.js';
 import { eventually } from '../../../support/stand-alone.js';
 
@@ -34,27 +34,34 @@ const WAITING_USER = 20;
 const INVOKING_USER = 21;
 
 const scratch = scratchFolder();
-const count = new LoadCount();
+const count = new AccountLoadCounter();
 const accounts: string[] = [];
 const keys = { admin: '', stranger: '' };
-const historyOf = (user: number) => hex(0x1000 + user);
-const jobOf = (user: number) => hex(0x2000 + user);
+const historyOf = (user: number) => toHexEntityId(0x1000 + user);
+const jobOf = (user: number) => toHexEntityId(0x2000 + user);
 let node: GalaxyNode;
 let loadedAtStart: number[];
 
 const takeLoaded = () => count.take().map((account) => accounts.indexOf(account));
 
 function createEntries(user: number): DraftEntry[] {
-  const [history, job, dataset] = [historyOf(user), jobOf(user), hex(0x3000 + user)];
+  const [history, job, dataset] = [historyOf(user), jobOf(user), toHexEntityId(0x3000 + user)];
   const submitted = jobSubmitted(job, dataset);
-  const invocation = { id: hex(0x4000), createdAt: 1, workflow: hex(1), version: hex(2), history, inputs: {} };
+  const invocation = {
+    id: toHexEntityId(0x4000),
+    createdAt: 1,
+    workflow: toHexEntityId(1),
+    version: toHexEntityId(2),
+    history,
+    inputs: {},
+  };
   return [
     historyCreated(history),
     { ...submitted, payload: { ...submitted.payload, history } },
     datasetCreated(dataset, 1, { history, job, output: 'out' }),
     ...(user === WAITING_USER
       ? []
-      : [jobEnded(job, { outputs: { out: holding(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
+      : [jobEnded(job, { outputs: { out: singleFileContent(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
     ...(user === INVOKING_USER ? [{ type: 'invocation.created', payload: invocation }] : []),
   ];
 }
@@ -69,7 +76,7 @@ beforeAll(async () => {
   await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
   const flags = {
     ...{ dataFolder, listen: '127.0.0.1:0', 'storage.minFreeBytes': 0 },
-    'client.folder': await makeClientFolder(join(scratch.path, 'client')),
+    'client.folder': await createFakeWebClient(join(scratch.path, 'client')),
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: '-', flags });
@@ -87,7 +94,7 @@ beforeAll(async () => {
   }
   await core.accounts.grantAdmin(accounts[0] as string);
   // Add a corrupt account whose key sorts first, so that every scan of the accounts encounters it.
-  await core.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: 'damaged' }]);
+  await core.store.commit([{ ns: LOG_NAMESPACE.account, key: toHexEntityId(1), value: 'damaged' }]);
   await core.lifecycle.stop();
 
   const stores = {
@@ -106,7 +113,7 @@ beforeAll(async () => {
   await node.parts.log.append(accounts[WAITING_USER] as string, () => [
     jobEnded(jobOf(WAITING_USER), { state: 'error', outputs: {} }),
   ]);
-  await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), delete: true }]);
+  await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: toHexEntityId(1), delete: true }]);
   loadedAtStart.push(...takeLoaded());
   for (const key of Object.values(keys)) await get('/api/users/current', key);
   count.take();
@@ -124,10 +131,10 @@ it('start-up loads only accounts with a job or workflow in progress', () => {
 it('another user’s item id loads only its owner’s account, and an unknown id loads none', async () => {
   for (const key of Object.values(keys)) {
     for (const kind of ['histories', 'datasets', 'jobs', 'dataset_collections', 'workflows', 'pages', 'invocations']) {
-      expect((await get(`/api/${kind}/${hex(0x404)}`, key)).status).toBe(404);
+      expect((await get(`/api/${kind}/${toHexEntityId(0x404)}`, key)).status).toBe(404);
     }
   }
-  expect((await get(`/api/invocations?job_id=${hex(0x404)}`, keys.admin)).body).toEqual([]);
+  expect((await get(`/api/invocations?job_id=${toHexEntityId(0x404)}`, keys.admin)).body).toEqual([]);
   expect(takeLoaded()).toEqual([]);
   expect((await get(`/api/histories/${historyOf(5)}`, keys.stranger)).status).toBe(403);
   expect((await get(`/api/jobs?history_id=${historyOf(6)}`, keys.admin)).body).toMatchObject([{ id: jobOf(6) }]);

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { isOwnInstitutionUser, type UserOriginInfo } from '../../../../node/accounts/own-users.js';
-import type { Credential } from '../../../../protocol/trust/credential.js';
+import type { MemberCredential } from '../../../../protocol/trust/credential.js';
 
 const nodes = [
   { peerId: 'self', name: 'Alpha', nodeNumber: 1 },
   { peerId: 'sibling', name: 'Alpha', nodeNumber: 2 },
   { peerId: 'other', name: 'Beta', nodeNumber: 3 },
-] as Credential[];
+] as MemberCredential[];
 const members = {
   list: () => nodes,
   institutionOf: (peer: string) => nodes.find(({ peerId }) => peerId === peer)?.name,

@@ -2,13 +2,13 @@ import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../../../node/options.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
-import { tar } from '../../../support/tar.js';
-import { textsInZip } from '../../../support/zip.js';
+import { buildTarArchive } from '../../../support/tar.js';
+import { readZipTexts } from '../../../support/zip.js';
 
 afterEach(closeTestApis);
 
 const createTarGz = (files: Record<string, string>) =>
-  gzipSync(tar(Object.entries(files).map(([path, text]) => ({ path, text }))));
+  gzipSync(buildTarArchive(Object.entries(files).map(([path, text]) => ({ path, text }))));
 const HISTORY = JSON.stringify({ name: 'x' });
 
 async function setUp(options: Partial<NodeOptions> = {}) {
@@ -49,7 +49,7 @@ describe('downloads', () => {
     ]) {
       const zip = await bytes(ana, url);
       expect(zip.headers).toMatchObject({ 'content-type': 'application/zip', 'x-content-type-options': 'nosniff' });
-      expect(await textsInZip(zip.bytes)).toEqual({
+      expect(await readZipTexts(zip.bytes)).toEqual({
         'pairs/s_1/forward.txt': 'one\n',
         'pairs/s_1/reverse.txt': 'two\n',
       });
@@ -69,7 +69,7 @@ describe('downloads', () => {
       expect.stringMatching(/^reads _ of ana\/4 .*\.txt$/),
     ]);
     const url = `/api/histories/${history}/contents/archive?dry_run=false&q=history_content_type&qv=dataset`;
-    expect(Object.values(await textsInZip((await bytes(ana, url)).bytes))).toEqual(['three\n']);
+    expect(Object.values(await readZipTexts((await bytes(ana, url)).bytes))).toEqual(['three\n']);
   });
 });
 
@@ -165,7 +165,7 @@ describe('history archives', () => {
     };
     const lists = { 'history_attrs.txt': HISTORY, 'datasets_attrs.txt': JSON.stringify([report]) };
     const plain = Object.entries({ ...lists, 'datasets/report.html': '<html>' });
-    await send(ana, gzipSync(tar([...plain.map(([path, text]) => ({ path, text })), ...files])));
+    await send(ana, gzipSync(buildTarArchive([...plain.map(([path, text]) => ({ path, text })), ...files])));
     const [created] = (await ana.get('/api/histories')).body;
     const copy = (await ana.post('/api/histories', { history_id: created?.id })).body.id;
     for (const history of [created?.id, copy]) {

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { type Body, closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { type ApiResponseBody, closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
 
@@ -21,7 +21,7 @@ async function withRuns() {
 
 type Ref = { src: string; id: string };
 interface Graph {
-  nodes: (Ref & Partial<Body>)[];
+  nodes: (Ref & Partial<ApiResponseBody>)[];
   edges: { source: Ref; target: Ref; type: string }[];
   truncated: object;
 }

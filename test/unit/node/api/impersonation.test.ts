@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
-import { Browser } from '../../../support/browser.js';
+import { InProcessBrowser } from '../../../support/browser.js';
 
 let api: TestApi;
 let admin: TestUser;
@@ -19,7 +19,7 @@ afterAll(closeTestApis);
 
 /** Creates a simulated browser that is signed in to the account. */
 function browser(account: string, { server, core } = api) {
-  const own = new Browser((sent) => server.app.inject(sent));
+  const own = new InProcessBrowser((sent) => server.app.inject(sent));
   own.cookies.set('galaxysession', core.accounts.sessions.issue(account).token);
   const load = (url: string, headers = {}) => own.send({ url, headers });
   const who = async () => (await load('/api/whoami')).json()?.username ?? null;

@@ -3,8 +3,12 @@ import type { WorkflowDefinition } from '../../../../node/workflows/definition.j
 import { parseGaWorkflow, serializeGaWorkflow } from '../../../../node/workflows/ga.js';
 import { EventLoopYielder } from '../../../../protocol/runtime/event-loop-yielder.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
-import { step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
-import { textsInZip } from '../../../support/zip.js';
+import {
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+} from '../../../fixtures/node/workflows/invocations/workflows.js';
+import { readZipTexts } from '../../../support/zip.js';
 
 interface CrateEntity {
   '@id': string;
@@ -18,22 +22,33 @@ let invocation: string;
 
 const tool = { id: 'cat1', version: '1.0.0' };
 const innerWorkflow: WorkflowDefinition = {
-  ...workflow(
-    step('data_input', { label: 'text' }),
-    toolStep('cat1', { input1: [0, 'output'] }, { tool, outputs: [{ output: 'out_file1', label: 'inner', uuid: '' }] }),
+  ...buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'text' }),
+    buildToolStep(
+      'cat1',
+      { input1: [0, 'output'] },
+      { tool, outputs: [{ output: 'out_file1', label: 'inner', uuid: '' }] },
+    ),
   ),
   name: 'within',
 };
 const definition: WorkflowDefinition = {
-  ...workflow(
-    step('data_input', { label: 'some lines', annotation: 'what is copied' }),
-    step('parameter_input', { label: 'how often', state: { parameter_type: 'integer', optional: true, default: 3 } }),
-    step('subworkflow', {
+  ...buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'some lines', annotation: 'what is copied' }),
+    buildWorkflowStep('parameter_input', {
+      label: 'how often',
+      state: { parameter_type: 'integer', optional: true, default: 3 },
+    }),
+    buildWorkflowStep('subworkflow', {
       label: 'all of it',
       subworkflow: innerWorkflow,
       connections: [{ input: 'text', inner: 0, from: { step: 0, output: 'output' } }],
     }),
-    toolStep('cat1', { input1: [2, 'inner'] }, { tool, outputs: [{ output: 'out_file1', label: 'twice', uuid: '' }] }),
+    buildToolStep(
+      'cat1',
+      { input1: [2, 'inner'] },
+      { tool, outputs: [{ output: 'out_file1', label: 'twice', uuid: '' }] },
+    ),
   ),
   name: 'copies / of lines',
   rest: {
@@ -98,7 +113,7 @@ function references(value: unknown): string[] {
 }
 
 it('exports an invocation as an RO-Crate that describes the workflow, the run, each job and each file', async () => {
-  const texts = await textsInZip((await download('rocrate.zip')).bytes);
+  const texts = await readZipTexts((await download('rocrate.zip')).bytes);
   const graph = graphOf(texts);
   const root = graph.get('./') as CrateEntity;
   const parts = references(root.hasPart);
@@ -138,7 +153,7 @@ it('exports an invocation as an RO-Crate that describes the workflow, the run, e
 });
 
 it('an RO-Crate without files still lists the run’s datasets', async () => {
-  const texts = await textsInZip((await download('rocrate.zip', { include_files: false })).bytes);
+  const texts = await readZipTexts((await download('rocrate.zip', { include_files: false })).bytes);
   expect(Object.keys(texts).filter((path) => path.startsWith('datasets/'))).toEqual([]);
   const run = [...graphOf(texts).values()].find(
     (entity) => entity.name === `Run of ${definition.name}` && entity.object,

@@ -9,16 +9,21 @@ import {
   type TestApi,
   type TestUser,
 } from '../../../fixtures/node/api/data-api.js';
-import { connections, step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
+import {
+  buildStepConnections,
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+} from '../../../fixtures/node/workflows/invocations/workflows.js';
 
 let api: TestApi;
 let anna: TestUser;
 let history: string;
 let dataset: string;
 
-const cat = (from: number, output: string, more = {}) => toolStep('cat1', { input1: [from, output] }, more);
-const chain = workflow(
-  step('data_input', { label: 'lines', uuid: 'u-0' }),
+const cat = (from: number, output: string, more = {}) => buildToolStep('cat1', { input1: [from, output] }, more);
+const chain = buildTestWorkflow(
+  buildWorkflowStep('data_input', { label: 'lines', uuid: 'u-0' }),
   cat(0, 'output', { uuid: 'u-1', tool: { id: 'cat1', version: '1.0.0' } }),
   cat(1, 'out_file1', {
     uuid: 'u-2',
@@ -26,9 +31,9 @@ const chain = workflow(
     outputs: [{ output: 'out_file1', label: 'twice', uuid: 'o-1' }],
   }),
 );
-const paused = workflow(
-  step('data_input', { uuid: 'p-0' }),
-  step('pause', { uuid: 'p-1', connections: connections({ input: [0, 'output'] }) }),
+const paused = buildTestWorkflow(
+  buildWorkflowStep('data_input', { uuid: 'p-0' }),
+  buildWorkflowStep('pause', { uuid: 'p-1', connections: buildStepConnections({ input: [0, 'output'] }) }),
   cat(1, 'output', { uuid: 'p-2', tool: { id: 'cat1', version: '1.0.0' } }),
 );
 
@@ -114,7 +119,7 @@ it('resolves labels to ids in the report, and renders the workflow image', async
   ];
   const [lines, first, last] = chain.steps as [WorkflowStep, WorkflowStep, WorkflowStep];
   const reported = {
-    ...workflow(lines, { ...first, label: 'second' }, { ...last, label: '<last>' }),
+    ...buildTestWorkflow(lines, { ...first, label: 'second' }, { ...last, label: '<last>' }),
     report: report.map((call) => `\`\`\`galaxy\n${call}\n\`\`\``).join('\n'),
   };
   const id = await saveWorkflow(anna, reported);
@@ -163,7 +168,7 @@ it('waits at a pause step until the owner continues', async () => {
 
 it('uses another version of a tool that is referenced by a short id', async () => {
   const old = cat(0, 'output', { tool: { id: 'cat1', version: '0.9' }, uuid: 'v-1' });
-  const id = await saveWorkflow(anna, workflow(step('data_input', { uuid: 'v-0' }), old));
+  const id = await saveWorkflow(anna, buildTestWorkflow(buildWorkflowStep('data_input', { uuid: 'v-0' }), old));
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
   const { body, status } = await anna.post(`/api/workflows/${id}/invocations`, sent);
   expect([status, body]).toMatchObject([200, { state: 'new' }]);
@@ -175,9 +180,9 @@ it('a subworkflow invocation identifies its workflow', async () => {
   const subworkflow = { ...chain, name: 'within', uuid };
   const id = await saveWorkflow(
     anna,
-    workflow(
-      step('data_input', { uuid: 's-0' }),
-      step('subworkflow', { uuid: 's-1', subworkflow, connections: [connection] }),
+    buildTestWorkflow(
+      buildWorkflowStep('data_input', { uuid: 's-0' }),
+      buildWorkflowStep('subworkflow', { uuid: 's-1', subworkflow, connections: [connection] }),
     ),
   );
   const sent = { history_id: history, inputs: { 0: { src, id: dataset } } };
@@ -224,10 +229,13 @@ it('rejects an invalid request with the reason and changes nothing', async () =>
   const nonexistent = { inputs: { 0: { src, id: 'f'.repeat(16) } } };
   const { status, body } = await anna.post(`/api/workflows/${id}/invocations`, nonexistent);
   expect([status, body.err_msg]).toEqual([404, expect.stringContaining('dataset for the input lines')]);
-  const listed = await saveWorkflow(anna, workflow(step('data_collection_input', { label: 'all', uuid: 'l-0' })));
+  const listed = await saveWorkflow(
+    anna,
+    buildTestWorkflow(buildWorkflowStep('data_collection_input', { label: 'all', uuid: 'l-0' })),
+  );
   const single = await anna.post(`/api/workflows/${listed}/invocations`, { inputs: { 0: input } });
   expect(single.body.err_msg).toContain('The input all requires a collection, but a dataset was given');
-  const missing = await saveWorkflow(anna, workflow(toolStep('nowhere', {}, { uuid: 'x' })));
+  const missing = await saveWorkflow(anna, buildTestWorkflow(buildToolStep('nowhere', {}, { uuid: 'x' })));
   expect((await anna.post(`/api/workflows/${missing}/invocations`, {})).body.err_msg).toContain('nowhere (version 1)');
   expect((await anna.get('/api/histories')).body.length).toBe(before);
 });

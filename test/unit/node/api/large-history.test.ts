@@ -4,14 +4,14 @@ import { INDEX_RECORDS_PER_BATCH } from '../../../../node/data/histories/backlog
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
-import { datasetCreated, hex, jobEnded, jobSubmitted } from '../../../fixtures/protocol/log/fixture.js';
+import { datasetCreated, jobEnded, jobSubmitted, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
 
 afterEach(closeTestApis);
 
 const ITEMS = 1200;
 const JOBS = 300;
-const datasetId = (hid: number) => hex(0x10_0000 + hid);
-const jobId = (hid: number) => hex(0x20_0000 + (hid % JOBS));
+const datasetId = (hid: number) => toHexEntityId(0x10_0000 + hid);
+const jobId = (hid: number) => toHexEntityId(0x20_0000 + (hid % JOBS));
 const WITH_STATS = { accept: 'application/vnd.galaxy.history.contents.stats+json' };
 
 /** Creates a large history and a browser signed in as its owner. The first job is unfinished; all others failed. */
@@ -119,7 +119,15 @@ it('lists a large, recently changed collection without its elements unless they 
       kind: 'dataset',
       id: datasetId(at + 1),
     }));
-    const payload = { id: hex(hid), history, hid, name: 'list', collectionType: 'list', elements, createdAt: 1 };
+    const payload = {
+      id: toHexEntityId(hid),
+      history,
+      hid,
+      name: 'list',
+      collectionType: 'list',
+      elements,
+      createdAt: 1,
+    };
     return { type: 'collection.created', payload };
   };
   await api.core.log.append(account, () => [list(2000, 100), list(2001, 101)]);
@@ -128,5 +136,5 @@ it('lists a large, recently changed collection without its elements unless they 
     return body.map(({ elements }) => elements?.length);
   };
   expect(await lengths('')).toEqual([100, undefined]);
-  expect(await lengths(`&details=${hex(2001)}`)).toEqual([100, 101]);
+  expect(await lengths(`&details=${toHexEntityId(2001)}`)).toEqual([100, 101]);
 });

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ImageNames } from '../../../../node/toolbox/requirements/image-names.js';
+import { ContainerImageTagIndex } from '../../../../node/toolbox/requirements/image-names.js';
 import { RequirementResolver } from '../../../../node/toolbox/requirements/requirements.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
 import { openToolApi } from './tool-api.js';
@@ -167,7 +167,7 @@ it('an administrator sees the cached image that matches a tool’s packages', as
     `<tool id="it" name="it" version="1" profile="23.0"><requirements><requirement type="package" version="2">absent</requirement>
     </requirements><command>true</command><inputs/><outputs/></tool>`,
   );
-  const inFolder = new ImageNames();
+  const inFolder = new ContainerImageTagIndex();
   inFolder.add('absent:2--0');
   const programs = new RequirementResolver(
     { clock: { monotonic: () => 0 }, stock: { inFolder, inEngine: undefined, environments: undefined, problems: [] } },

@@ -1,6 +1,6 @@
 /** Tests notification delivery, permissions, preferences and broadcasts. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { Mail, mailErrors } from '../../../../node/accounts/mail/mail.js';
+import { mailErrors, OutgoingMailQueue } from '../../../../node/accounts/mail/mail.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 let api: TestApi;
@@ -79,7 +79,7 @@ it('follows the user’s delivery preferences, but always delivers urgent notifi
 });
 
 it('delivers to all recipients even when the mail queue is full', async () => {
-  vi.spyOn(Mail.prototype, 'send').mockRejectedValueOnce(mailErrors('full', { max: 1 }));
+  vi.spyOn(OutgoingMailQueue.prototype, 'send').mockRejectedValueOnce(mailErrors('full', { max: 1 }));
   const urgent = message('Flood', { variant: 'urgent' });
   const sent = await notify({ user_ids: [ben.account, admin.account] }, urgent);
   expect(sent.body).toMatchObject({ total_notifications_sent: 2 });

@@ -3,19 +3,29 @@ import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import type { Directory } from '../../../../node/accounts/directory.js';
+import type { UserDirectory } from '../../../../node/accounts/directory.js';
 import { closeTestApis, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
-import { Browser, ORIGIN } from '../../../support/browser.js';
-import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../../../support/openid-provider.js';
+import { InProcessBrowser, TEST_BROWSER_ORIGIN } from '../../../support/browser.js';
+import {
+  OPENID_TEST_CLIENT,
+  type OpenIdProviderServer,
+  startOpenIdProvider,
+} from '../../../support/openid-provider.js';
 
 let provider: OpenIdProviderServer;
 let api: TestApi;
 const secretFile = join(tmpdir(), `galaxy-openid-secret-${process.pid}`);
 
 beforeAll(async () => {
-  provider = await openIdProvider();
-  await writeFile(secretFile, CLIENT.secret);
-  const institute = { id: 'institute', label: 'Institute', issuer: provider.issuer, clientId: CLIENT.id, secretFile };
+  provider = await startOpenIdProvider();
+  await writeFile(secretFile, OPENID_TEST_CLIENT.secret);
+  const institute = {
+    id: 'institute',
+    label: 'Institute',
+    issuer: provider.issuer,
+    clientId: OPENID_TEST_CLIENT.id,
+    secretFile,
+  };
   api = await openTestApi({ 'openid.providers': [{ ...institute, scopes: 'openid email profile' }] });
 });
 beforeEach(() => {
@@ -28,7 +38,7 @@ afterAll(async () => {
 });
 
 function browser(session?: string, node = api) {
-  const own = new Browser((sent) => node.server.app.inject(sent));
+  const own = new InProcessBrowser((sent) => node.server.app.inject(sent));
   if (session !== undefined) own.cookies.set('galaxysession', session);
   const send = (method: 'GET' | 'POST' | 'DELETE', url: string) => own.send({ method, url });
   /** Visits the provider and returns the callback URL that the provider redirects to. */
@@ -161,13 +171,13 @@ it('verifies an ID token again when another node forwards it', async () => {
 
 it('does not redirect through the network while the network’s address is down', async () => {
   let isDown = false;
-  const options = { 'openid.providers': api.core.options['openid.providers'], publicUrl: ORIGIN };
+  const options = { 'openid.providers': api.core.options['openid.providers'], publicUrl: TEST_BROWSER_ORIGIN };
   const member = await openTestApi(options, undefined, undefined, [], {
     networkUrl: () => 'https://network.example',
     isNetworkUrlDown: async () => isDown,
     signer: api.core.key,
   });
-  vi.spyOn(member.core.localDirectory as Directory, 'handOff').mockResolvedValue('token');
+  vi.spyOn(member.core.localDirectory as UserDirectory, 'handOff').mockResolvedValue('token');
   const { account } = await member.user('ida');
   provider.user = { sub: 'i-1', email: 'ida@example.org' };
   await browser(member.core.accounts.sessions.issue(account).token, member).signIn();

@@ -59,7 +59,8 @@ it.each([
 ])('$path escapes $fields, and accepts the escaped text in an update', async ({ path, fields, rest }) => {
   const ada = await (await openTestApi()).user('ada');
   const filled = (text: string) => Object.fromEntries(fields.map((field) => [field, text]));
-  // The escaped form exceeds the length limit of a name or title, so an update succeeds only if it restores the original.
+  // The escaped form exceeds the length limit of a name or title, so an update succeeds only if it restores the
+  // original.
   const active = filled(ACTIVE + '&'.repeat(220));
   const escaped = filled(ESCAPED + '&amp;'.repeat(220));
   const { id } = (await ada.post(path, { ...rest, ...active })).body;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { entityId, parse, parseEach } from '../../../../node/api/http/validation.js';
+import { entityId, parseRequestInput, parseRequestList } from '../../../../node/api/http/validation.js';
 import { STEPS_PER_YIELD } from '../../../../protocol/runtime/event-loop-yielder.js';
 
 const item = z.object({ id: entityId, count: z.coerce.number() });
@@ -18,7 +18,7 @@ describe('a long list in a request', () => {
       most = Math.max(most, ++inTurn);
       return true;
     });
-    const items = await parseEach(counting, good(1000), 'items').finally(() => clearImmediate(next));
+    const items = await parseRequestList(counting, good(1000), 'items').finally(() => clearImmediate(next));
     expect(items.map(({ count }) => count)).toEqual([...Array(1000).keys()]);
     expect(most).toBe(STEPS_PER_YIELD);
   });
@@ -29,11 +29,11 @@ describe('a long list in a request', () => {
     [{ id: 'xyz', count: 1 }, 'xyz'],
   ])('with the item %j is rejected with the same error as synchronous validation', async (bad, message) => {
     const items = [...good(250), bad, ...good(10)];
-    const syncError = await (async () => parse(z.object({ items: z.array(item) }), { items }))().catch(
+    const syncError = await (async () => parseRequestInput(z.object({ items: z.array(item) }), { items }))().catch(
       (error) => error,
     );
     expect(syncError.message).toContain(message);
-    await expect(parseEach(item, items, 'items')).rejects.toMatchObject({
+    await expect(parseRequestList(item, items, 'items')).rejects.toMatchObject({
       code: syncError.code,
       message: syncError.message,
     });

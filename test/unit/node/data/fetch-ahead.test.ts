@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import {
+  createArchivePrefetcher,
   FETCH_AHEAD_BYTES_MAX,
   FETCH_AHEAD_FILES_MAX,
-  fetchAhead,
 } from '../../../../node/data/datasets/fetch-ahead.js';
 import type { ToolContext } from '../../../../node/toolbox/tool.js';
 import { DatasetValueReader } from '../../../../node/workflows/invocations/step-values.js';
@@ -16,7 +16,7 @@ it.each([
   const reader = new AbortController();
   let fetches = 0;
   const fetch = () => Promise.reject(new Error(`fetch ${++fetches} failed`));
-  const reach = fetchAhead({ missing: (file) => file, fetch }, files, reader.signal);
+  const reach = createArchivePrefetcher({ missing: (file) => file, fetch }, files, reader.signal);
   const fetchesAt = async (index: number) => {
     reach(index);
     await yieldToEventLoop();

@@ -9,24 +9,31 @@ import { DatasetValueReader } from '../../../../node/workflows/invocations/step-
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
-import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 it('an upload that is accepted during a merge survives a restart', async () => {
-  const fixture = await World.create();
+  const fixture = await JobManagerFixture.create();
   fixture.fake.slotCount = 0;
   await fixture.open();
   const append = fixture.log.append.bind(fixture.log);
   vi.spyOn(fixture.log, 'append').mockImplementationOnce(async (...args) => {
     const appended = await append(...args);
-    await fixture.jobs.across.adopt(ANNA);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
     return appended;
   });
   const unchanged = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
   const item = { ...unchanged, name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
   const items = [{ ...item, source: { kind: 'text' as const, text: 'reads\n' } }];
-  const { job } = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: 'upload1', items });
+  const { job } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, { history: JOB_HISTORY_ID, tool: 'upload1', items });
   await fixture.close();
   fixture.executor = new FakeExecutor();
   await fixture.open();
@@ -35,8 +42,10 @@ it('an upload that is accepted during a merge survives a restart', async () => {
 });
 
 it("a data manager job for another node's tables is paused", async () => {
-  const fixture = await (await World.create()).open();
-  const [submitted] = await fixture.jobs.submit(ANNA, [{ ...submission(''), state: { __tables_of__: 'node-b' } }]);
+  const fixture = await (await JobManagerFixture.create()).open();
+  const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, [
+    { ...buildShellSubmission(''), state: { __tables_of__: 'node-b' } },
+  ]);
   expect(fixture.jobs.local(submitted?.job ?? '')).toMatchObject({
     state: 'paused',
     reason: expect.stringContaining('another node'),
@@ -44,12 +53,12 @@ it("a data manager job for another node's tables is paused", async () => {
 });
 
 it('an unfinished job with reference data blocks a downgrade to 0.2.0', async () => {
-  const fixture = await (await World.create()).open();
+  const fixture = await (await JobManagerFixture.create()).open();
   const obstacles = () => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(fixture.store);
   const { job } = await fixture.submit('map');
   expect(await obstacles()).toEqual([]);
   const references = [{ table: 'all_fasta', key: 'hg38', digest: 'abc' }];
-  await fixture.log.append(ANNA, () => [createDraftEntry('job.pinned', { id: job, references })]);
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [createDraftEntry('job.pinned', { id: job, references })]);
   expect(await obstacles()).toEqual([expect.stringContaining('1 unfinished job whose reference data')]);
 });
 
@@ -62,7 +71,7 @@ function flipByte(path: string): void {
 }
 
 async function createDamagedInput(size: number, damage: (path: string) => void, hasHolder = true) {
-  const fixture = await World.create();
+  const fixture = await JobManagerFixture.create();
   const bytes = Buffer.alloc(size, 'ACGT');
   const put = () => fixture.blobs.put(Readable.from([bytes]));
   const bringBlob = async () => void (await put());
@@ -71,8 +80,17 @@ async function createDamagedInput(size: number, damage: (path: string) => void, 
   const [{ blob }, id] = [await put(), nextId()];
   const files = [{ role: 'primary' as const, path: '', blob, size }];
   const content = { state: 'ok' as const, extension: 'txt', files, size, peek: '', blurb: '', info: '', metadata: {} };
-  const dataset = { id, history: HISTORY, hid: 1, uuid: '', createdAt: 1, name: 'reads', extension: 'txt', content };
-  await fixture.log.append(ANNA, () => [createDraftEntry('dataset.created', dataset)]);
+  const dataset = {
+    id,
+    history: JOB_HISTORY_ID,
+    hid: 1,
+    uuid: '',
+    createdAt: 1,
+    name: 'reads',
+    extension: 'txt',
+    content,
+  };
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [createDraftEntry('dataset.created', dataset)]);
   damage(fixture.blobs.path(blob));
   return { fixture, id, blob, bytes, bringBlob };
 }
@@ -98,7 +116,7 @@ describe.each([
   it('is fetched again for a download', async () => {
     const { fixture, blob, bytes, bringBlob } = await createDamagedInput(size, damage);
     const files = new DatasetFiles({ clock: systemClock, blobs: fixture.blobs, bringBlob });
-    const read = await files.open({ id: blob, size }, { account: ANNA, name: 'reads', ms: 60_000 });
+    const read = await files.open({ id: blob, size }, { account: ANNA_ACCOUNT_ID, name: 'reads', ms: 60_000 });
     expect((await buffer(read())).equals(bytes)).toBe(true);
   });
 });
@@ -122,8 +140,8 @@ it('a job whose damaged input has no other holder waits with a notice, and runs 
   await fixture.fake.until(1);
 });
 
-const createContext = async (fixture: World) =>
-  createToolContext(await fixture.view(), HISTORY, { blobs: fixture.blobs, tables: { table: () => undefined } });
+const createContext = async (fixture: JobManagerFixture) =>
+  createToolContext(await fixture.view(), JOB_HISTORY_ID, { blobs: fixture.blobs, tables: { table: () => undefined } });
 
 it.each([flipByte, rmSync])(
   'a damaged file is fetched again for a parameter of a workflow step (%#)',

@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { ContainerSpec } from '../../../../node/jobs/run-spec.js';
 import { containerCommand } from '../../../../node/jobs/runners/container.js';
-import { buildEntryScript, buildEnvironmentScript, type SandboxedRun } from '../../../../node/jobs/runners/enclosed.js';
+import {
+  buildEnvironmentScript,
+  buildSandboxEntryScript,
+  type SandboxedRun,
+} from '../../../../node/jobs/runners/enclosed.js';
 import { sandboxCommand } from '../../../../node/jobs/runners/sandbox.js';
 import { canDisableUserNamespaces } from '../../../../node/jobs/runners/sandbox-program.js';
 
@@ -274,7 +278,7 @@ describe('the scripts that run inside a container or sandbox', () => {
   });
 
   it('write a start marker, then exec the tool unless running as process 1', () => {
-    expect(buildEntryScript({ entered: '/j/e', environment: "/j/it's", script: '/j/s' })).toBe(
+    expect(buildSandboxEntryScript({ entered: '/j/e', environment: "/j/it's", script: '/j/s' })).toBe(
       [
         ": >'/j/e' || exit 125",
         ". '/j/it'\\''s' || exit 125",

@@ -3,14 +3,20 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
-import { ANNA, BERT, HISTORY, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  BERT_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 
-afterEach(() => removeWorlds());
+afterEach(() => removeJobFixtures());
 
 const runners = { local: { load: 'galaxy.jobs.runners.local:LocalJobRunner' } };
 
-async function openWithJobConf(conf: object, slots = 2): Promise<World> {
-  const fixture = await World.create();
+async function openWithJobConf(conf: object, slots = 2): Promise<JobManagerFixture> {
+  const fixture = await JobManagerFixture.create();
   const jobConf = join(fixture.folder, 'job_conf.yml');
   writeFileSync(jobConf, JSON.stringify({ runners, ...conf }));
   fixture.deps.routing = await loadRouting({ jobConf, tpv: [] }, { cores: 1, memoryMb: null, walltimeMs: null });
@@ -60,7 +66,7 @@ describe('a job under routing rules', () => {
       limits: [{ type: 'environment_user_concurrent_jobs', id: 'small', value: 1 }],
     });
     const [first, second] = [(await fixture.submit('a')).job, (await fixture.submit('b')).job];
-    const { job: others } = await fixture.submit('c', { account: BERT });
+    const { job: others } = await fixture.submit('c', { account: BERT_ACCOUNT_ID });
     await fixture.fake.until(2);
     expect(fixture.fake.given.map(({ job }) => job)).toEqual([first, others]);
     expect(fixture.jobs.local(second)?.reason).toMatch(/may run 1 job/);
@@ -81,7 +87,7 @@ describe('a job under routing rules', () => {
       source: { kind: 'text', text: 'x' } as const,
     };
     const items = [{ ...item, toPosixLines: false, spaceToTab: false, autoDecompress: false }];
-    const upload = await fixture.jobs.submitFetch(ANNA, { history: HISTORY, tool: 'upload1', items });
+    const upload = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, { history: JOB_HISTORY_ID, tool: 'upload1', items });
     await fixture.fake.until(1);
     fixture.fake.finish(upload.job);
     fixture.fake.grow(2);
@@ -91,11 +97,11 @@ describe('a job under routing rules', () => {
 });
 
 it('a queued job has an estimated start time only after a run has finished', async () => {
-  const fixture = await World.create();
+  const fixture = await JobManagerFixture.create();
   fixture.fake.slotCount = 1;
   await fixture.open();
   const jobs: string[] = [];
-  for (const name of ['a', 'b', 'c', 'd']) jobs.push((await fixture.submit(name, { account: ANNA })).job);
+  for (const name of ['a', 'b', 'c', 'd']) jobs.push((await fixture.submit(name, { account: ANNA_ACCOUNT_ID })).job);
   const [first = '', , , last = ''] = jobs;
   await fixture.fake.until(1);
   expect(fixture.jobs.prospect(last)).toEqual({ position: 3, waitMs: undefined });

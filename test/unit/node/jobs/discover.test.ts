@@ -6,7 +6,7 @@ import { createDatatypes } from '../../../../node/formats/datatypes/datatype-reg
 import { discoverDatasets } from '../../../../node/jobs/outputs/discover.js';
 import type { ToolProvidedMetadata } from '../../../../node/jobs/outputs/provided-metadata.js';
 import { getRunFolderPaths } from '../../../../node/jobs/run-spec.js';
-import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
 
 let folder: string;
 
@@ -24,7 +24,7 @@ const writeWorkingFiles = (...paths: string[]) => {
   }
 };
 
-const rule = (pattern: string, overrides: Partial<DiscoverRule> = {}): DiscoverRule => ({
+const rule = (pattern: string, overrides: Partial<DatasetDiscoveryRule> = {}): DatasetDiscoveryRule => ({
   pattern,
   directory: '',
   recurse: false,
@@ -41,14 +41,18 @@ const rule = (pattern: string, overrides: Partial<DiscoverRule> = {}): DiscoverR
 
 const deps = { datatypes: createDatatypes() };
 const none: ToolProvidedMetadata = new Map();
-const output = (name: string, id: string, ...rules: DiscoverRule[]) => ({
+const output = (name: string, id: string, ...rules: DatasetDiscoveryRule[]) => ({
   name,
   file: join(getRunFolderPaths(folder).outputs, `dataset_${id}.dat`),
   extension: 'txt',
   label: name.toUpperCase(),
   discover: rules,
 });
-const list = (collectionType: string, ...rules: DiscoverRule[]) => ({ name: 'c', collectionType, discover: rules });
+const list = (collectionType: string, ...rules: DatasetDiscoveryRule[]) => ({
+  name: 'c',
+  collectionType,
+  discover: rules,
+});
 const discoverForOutputs = (...outputs: ReturnType<typeof output>[]) =>
   discoverDatasets(deps, folder, { outputs, collections: [] }, none);
 const discoverForCollections = (...collections: ReturnType<typeof list>[]) =>

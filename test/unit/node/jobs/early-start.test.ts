@@ -1,17 +1,22 @@
 /** Tests that a job that can start immediately needs only one commit, and does not overtake earlier jobs. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
-import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 
-let fixture: World;
+let fixture: JobManagerFixture;
 
 beforeEach(async () => {
-  fixture = await World.create();
+  fixture = await JobManagerFixture.create();
   fixture.options.queueMax = 4;
   await fixture.open();
 });
 
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 const attempts = async (job: string) => Object.keys((await fixture.view()).get('job', job)?.attempts ?? {});
 
@@ -38,7 +43,11 @@ describe('the start of a job', () => {
   it('is recorded in the submission batch, for as many jobs as there are free slots', async () => {
     const batches: string[][] = [];
     fixture.log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
-    await fixture.jobs.submit(ANNA, [submission('1'), submission('2'), submission('3')]);
+    await fixture.jobs.submit(ANNA_ACCOUNT_ID, [
+      buildShellSubmission('1'),
+      buildShellSubmission('2'),
+      buildShellSubmission('3'),
+    ]);
     await fixture.fake.until(2);
     expect(batches.map((types) => types.filter((type) => type === 'job.started').length)).toEqual([2]);
   });
@@ -92,8 +101,8 @@ describe('the start of a job', () => {
       { queued: 0, running: 0, slots: 2 },
     ]);
     await fixture.jobs.submit(
-      ANNA,
-      ['1', '2', '3', '4'].map((script) => submission(script)),
+      ANNA_ACCOUNT_ID,
+      ['1', '2', '3', '4'].map((script) => buildShellSubmission(script)),
     );
     await fixture.fake.until(2);
     await expect(fixture.submit('5')).rejects.toMatchObject({ code: 'jobs/queue-full' });

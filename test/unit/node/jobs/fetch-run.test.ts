@@ -15,7 +15,7 @@ import {
 } from '../../../../node/jobs/run-spec.js';
 import { runUploadJob } from '../../../../node/jobs/upload/fetch-run.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
-import { tarOf, zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
+import { buildSimpleTar, buildSimpleZip } from '../../../fixtures/node/commands/tool-test/archives.js';
 
 const datatypes = createDatatypes();
 /** A clock that skips short waits such as retry delays, but leaves the one-day download timeout intact. */
@@ -282,7 +282,7 @@ it('extracts an archive into a collection that follows its folders, or into the 
   ] as const;
   const archive = { kind: 'archive', dropsRoot: true } as const;
   const nested = [{ name: 'c', collectionType: 'list:list' }];
-  for (const bytes of [zipOf(entries), tarOf(entries), gzipSync(tarOf(entries))]) {
+  for (const bytes of [buildSimpleZip(entries), buildSimpleTar(entries), gzipSync(buildSimpleTar(entries))]) {
     const item = { bytes, archive, place: { collection: 'c', identifiers: [] } };
     const { result, texts, left } = await run([item], { collections: nested });
     expect(result.elements?.c?.map(({ identifiers }) => identifiers)).toEqual([
@@ -291,13 +291,13 @@ it('extracts an archive into a collection that follows its folders, or into the 
     ]);
     expect([texts, left]).toEqual([['one\n', 'two\n'], []]);
   }
-  const single = await run([{ bytes: zipOf(entries), archive, place: { identifiers: [] } }]);
+  const single = await run([{ bytes: buildSimpleZip(entries), archive, place: { identifiers: [] } }]);
   expect(single.result.found).toMatchObject([
     { name: '1.txt', visible: true },
     { name: '2.txt', visible: true },
   ]);
   const flat = [{ name: 'c', collectionType: 'list' }];
-  const misfit = { bytes: zipOf(entries), archive, place: { collection: 'c', identifiers: [] } };
+  const misfit = { bytes: buildSimpleZip(entries), archive, place: { collection: 'c', identifiers: [] } };
   expect((await run([misfit], { collections: flat })).result).toMatchObject({
     state: 'error',
     message: 'The collection cannot be created: "a/1.txt" has 2 levels, but a list collection has 1.',
@@ -309,10 +309,12 @@ it('rejects archives that have unsafe paths, or are truncated or too large', asy
     const item = { bytes, archive: { kind: 'archive', dropsRoot: true } as const, place: { identifiers: [] } };
     return (await run([item], { limits: { fetchBytesMax } })).result;
   };
-  expect((await extract(tarOf([['../../x', 'out']]))).message).toContain('points outside the archive');
+  expect((await extract(buildSimpleTar([['../../x', 'out']]))).message).toContain('points outside the archive');
   expect((await extract('just text\n')).message).toContain('not a zip, tar, tar.gz or tar.bz2 archive');
-  expect((await extract(tarOf([['a', 'x'.repeat(5000)]]).subarray(0, 2000))).message).toContain('file is incomplete');
-  expect((await extract(zipOf([['a', 'x'.repeat(5000)]]), 3000)).message).toContain(
+  expect((await extract(buildSimpleTar([['a', 'x'.repeat(5000)]]).subarray(0, 2000))).message).toContain(
+    'file is incomplete',
+  );
+  expect((await extract(buildSimpleZip([['a', 'x'.repeat(5000)]]), 3000)).message).toContain(
     "exceeds this node's upload size limit",
   );
 });
@@ -321,7 +323,7 @@ it('extracts extra files from an archive, preserving its folders', async () => {
   const file = join(folder, 'extra.zip');
   writeFileSync(
     file,
-    zipOf([
+    buildSimpleZip([
       ['index/a/1', 'one'],
       ['index/2', 'two'],
     ]),
@@ -339,7 +341,7 @@ it('extracts extra files from an archive, preserving its folders', async () => {
 it('verifies a BagIt archive against its manifest and imports only the payload', async () => {
   const md5 = createHash('md5').update('one\n').digest('hex');
   const bag = (hash: string) =>
-    zipOf([
+    buildSimpleZip([
       ['bag/bagit.txt', 'BagIt-Version: 1.0\n'],
       ['bag/manifest-md5.txt', `${hash}  data/1.txt\n`],
       ['bag/data/1.txt', 'one\n'],

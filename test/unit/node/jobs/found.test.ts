@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { deriveNestedCollectionId } from '../../../../node/data/collections/collection-drafts.js';
-import { trimDiscoveredList } from '../../../../node/jobs/outputs/fitted-list.js';
+import { trimDiscoveredOutputList } from '../../../../node/jobs/outputs/fitted-list.js';
 import {
-  buildDiscoveredEntries,
-  DISCOVERED_LIST_BYTES_MAX,
+  buildDiscoveredOutputEntries,
+  DISCOVERED_OUTPUT_LIST_BYTES_MAX,
   type DiscoveredOutputList,
   discoveredDatasetId,
-  readDiscoveredList,
+  readDiscoveredOutputList,
 } from '../../../../node/jobs/outputs/found.js';
 import { storeRunOutputs } from '../../../../node/jobs/outputs/store-outputs.js';
 import type { DiscoveredFileResult, RunOutputResult, RunResult, RunSpec } from '../../../../node/jobs/run-spec.js';
@@ -42,10 +42,10 @@ function account(records: Record<string, object> = {}): AccountView {
   return view as unknown as AccountView;
 }
 
-describe('buildDiscoveredEntries', () => {
+describe('buildDiscoveredOutputEntries', () => {
   it("uses deterministic ids and the history's next hids", () => {
     const list = { ...empty, datasets: [found('out/a'), { ...found('out/b'), visible: false, genomeBuild: 'hg38' }] };
-    const drafts = buildDiscoveredEntries(account(), outcome, list);
+    const drafts = buildDiscoveredOutputEntries(account(), outcome, list);
     expect(drafts.map(({ type }) => type)).toEqual(['dataset.created', 'dataset.created']);
     expect(drafts[0]?.payload).toMatchObject({
       id: discoveredDatasetId(JOB, 'out/a'),
@@ -55,13 +55,16 @@ describe('buildDiscoveredEntries', () => {
       made: { epoch: 2, attempt: 3 },
     });
     expect(drafts[1]?.payload).toMatchObject({ hid: 8, visible: false, genomeBuild: 'hg38' });
-    expect(buildDiscoveredEntries(account(), outcome, list)).toEqual(drafts);
+    expect(buildDiscoveredOutputEntries(account(), outcome, list)).toEqual(drafts);
   });
 
   it("preserves the user's edits when the outcome is applied again", () => {
     const id = discoveredDatasetId(JOB, 'out/a');
     const known = { id, hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false };
-    const [draft] = buildDiscoveredEntries(account({ [id]: known }), outcome, { ...empty, datasets: [found('out/a')] });
+    const [draft] = buildDiscoveredOutputEntries(account({ [id]: known }), outcome, {
+      ...empty,
+      datasets: [found('out/a')],
+    });
     expect(draft?.payload).toMatchObject({ hid: 4, name: 'my name', extension: 'bed', createdAt: 9, visible: false });
   });
 
@@ -72,7 +75,7 @@ describe('buildDiscoveredEntries', () => {
       blob: blob('b'),
       size: 1,
     }));
-    const drafts = buildDiscoveredEntries(account(), outcome, {
+    const drafts = buildDiscoveredOutputEntries(account(), outcome, {
       ...empty,
       datasets: [{ ...found('out/a'), content: { ...content, files } }],
       files: { out: files },
@@ -97,7 +100,7 @@ describe('buildDiscoveredEntries', () => {
       ],
     };
     const record = { id: 'c1', collectionType: 'list:paired', hid: 5 };
-    const drafts = buildDiscoveredEntries(account({ c1: record }), outcome, { ...empty, collections });
+    const drafts = buildDiscoveredOutputEntries(account({ c1: record }), outcome, { ...empty, collections });
     const inner = deriveNestedCollectionId('c1', 's1');
     expect(drafts.map(({ type, payload }) => [type, payload.id])).toEqual([
       ['collection.created', inner],
@@ -106,19 +109,19 @@ describe('buildDiscoveredEntries', () => {
     ]);
     expect(drafts[0]?.payload).toMatchObject({ collectionType: 'paired', parent: 'c1', name: 's1' });
     expect(drafts[2]?.payload.elements).toEqual([{ identifier: 's1', kind: 'collection', id: inner }]);
-    const [none] = buildDiscoveredEntries(account({ c1: record }), outcome, { ...empty, collections: { c: [] } });
+    const [none] = buildDiscoveredOutputEntries(account({ c1: record }), outcome, { ...empty, collections: { c: [] } });
     expect(none).toMatchObject({ type: 'collection.elements', payload: { id: 'c1', part: 0, elements: [] } });
   });
 
   it('returns no entries for a missing job or an outcome without a list', () => {
-    expect(buildDiscoveredEntries(account(), { ...outcome, id: 'x' }, { ...empty, datasets: [found('a')] })).toEqual(
-      [],
-    );
-    expect(buildDiscoveredEntries(account(), outcome, undefined)).toEqual([]);
+    expect(
+      buildDiscoveredOutputEntries(account(), { ...outcome, id: 'x' }, { ...empty, datasets: [found('a')] }),
+    ).toEqual([]);
+    expect(buildDiscoveredOutputEntries(account(), outcome, undefined)).toEqual([]);
   });
 });
 
-describe('trimDiscoveredList', () => {
+describe('trimDiscoveredOutputList', () => {
   const long = (key: string, details: Partial<typeof content>) => ({
     ...found(key),
     content: { ...content, ...details },
@@ -133,7 +136,7 @@ describe('trimDiscoveredList', () => {
     [4000, 0, 1000],
     [2000, 0, 0],
   ])('drops peeks, then metadata, to fit %i bytes: %i and %i characters remain', (max, peek, columns) => {
-    const { datasets } = trimDiscoveredList(list, max);
+    const { datasets } = trimDiscoveredOutputList(list, max);
     expect(datasets.map(({ content: one }) => [one.peek.length, String(one.metadata.columns ?? '').length])).toEqual([
       [peek, columns],
       [peek, columns],
@@ -142,7 +145,7 @@ describe('trimDiscoveredList', () => {
   });
 
   it('throws if even the essential fields do not fit', () => {
-    expect(() => trimDiscoveredList(list, 500)).toThrow(
+    expect(() => trimDiscoveredOutputList(list, 500)).toThrow(
       /^the list of the tool's output files is too large \(\d+ bytes; the limit is 500\)/,
     );
   });
@@ -158,9 +161,9 @@ describe('trimDiscoveredList', () => {
     const details = { peek: escaped.repeat(4), info: escaped, blurb: escaped, createdFrom: escaped };
     const metadata = { columns: '\u20ac'.repeat(16_000) };
     const one = { ...long('a', { ...details, metadata, files: [...content.files, ...files] }), name: escaped };
-    const fitted = trimDiscoveredList({ ...empty, datasets: [one] });
+    const fitted = trimDiscoveredOutputList({ ...empty, datasets: [one] });
     expect(fitted.datasets[0]?.content).toMatchObject({ peek: '', metadata: {}, info: escaped });
-    const drafts = buildDiscoveredEntries(account(), outcome, fitted);
+    const drafts = buildDiscoveredOutputEntries(account(), outcome, fitted);
     expect(drafts.map(({ type }) => type)).toEqual([
       'dataset.created',
       'dataset.files',
@@ -172,7 +175,7 @@ describe('trimDiscoveredList', () => {
   });
 });
 
-describe('readDiscoveredList', () => {
+describe('readDiscoveredOutputList', () => {
   const blobs = (text: string) => ({
     async *read() {
       yield Buffer.from(text);
@@ -182,19 +185,21 @@ describe('readDiscoveredList', () => {
 
   it('reads a valid list', async () => {
     const list = { ...empty, datasets: [found('out/a')] };
-    expect(await readDiscoveredList(blobs(JSON.stringify(list)), named)).toEqual(list);
-    expect(await readDiscoveredList(blobs(''), {})).toBeUndefined();
+    expect(await readDiscoveredOutputList(blobs(JSON.stringify(list)), named)).toEqual(list);
+    expect(await readDiscoveredOutputList(blobs(''), {})).toBeUndefined();
   });
 
   it.each(['no JSON', '{}', '{"version": 2}', JSON.stringify({ ...empty, datasets: [{ key: '' }] })])(
     'rejects %s as a bad outcome',
     async (text) => {
-      await expect(readDiscoveredList(blobs(text), named)).rejects.toMatchObject({ code: 'jobs/bad-outcome' });
+      await expect(readDiscoveredOutputList(blobs(text), named)).rejects.toMatchObject({ code: 'jobs/bad-outcome' });
     },
   );
 
   it('rejects a list whose declared size is too large', async () => {
-    await expect(readDiscoveredList(blobs('{}'), { found: { blob: blob('l'), size: 2 ** 40 } })).rejects.toMatchObject({
+    await expect(
+      readDiscoveredOutputList(blobs('{}'), { found: { blob: blob('l'), size: 2 ** 40 } }),
+    ).rejects.toMatchObject({
       code: 'jobs/bad-outcome',
     });
   });
@@ -321,8 +326,8 @@ describe('storeRunOutputs', () => {
   it('supports a discovered dataset with over a thousand extra files', async () => {
     const extra = Array.from({ length: 1500 }, (_, index) => ({ path: `f${index}`, file: `/run/outputs/x/${index}` }));
     const { found: list } = await storeRunOutputs(deps, spec, result([], { found: [{ ...part, extra }] }));
-    const storedList = await readDiscoveredList(putList(), { found: list });
-    const drafts = buildDiscoveredEntries(account(), outcome, storedList);
+    const storedList = await readDiscoveredOutputList(putList(), { found: list });
+    const drafts = buildDiscoveredOutputEntries(account(), outcome, storedList);
     const files = drafts.flatMap(({ payload }) => {
       expect(Buffer.byteLength(JSON.stringify(payload))).toBeLessThan(64 * 1024);
       return (payload.files ?? (payload.content as JsonObject).files) as JsonObject[];
@@ -337,7 +342,7 @@ describe('storeRunOutputs', () => {
     }));
     const { found: list, adopted: stored } = await storeRunOutputs(deps, spec, result([{ extra }]));
     expect(stored.get('out')?.more).toEqual([]);
-    expect((await readDiscoveredList(putList(), { found: list }))?.files.out).toHaveLength(20);
+    expect((await readDiscoveredOutputList(putList(), { found: list }))?.files.out).toHaveLength(20);
   });
 
   it('trims peeks and metadata to fit thousands of datasets in the list', async () => {
@@ -349,8 +354,8 @@ describe('storeRunOutputs', () => {
       metadata,
     }));
     const { found: list } = await storeRunOutputs(deps, spec, result([], { found: many }));
-    expect(list?.size).toBeLessThanOrEqual(DISCOVERED_LIST_BYTES_MAX);
-    const storedList = await readDiscoveredList(putList(), { found: list });
+    expect(list?.size).toBeLessThanOrEqual(DISCOVERED_OUTPUT_LIST_BYTES_MAX);
+    const storedList = await readDiscoveredOutputList(putList(), { found: list });
     expect(storedList?.datasets).toHaveLength(5000);
     expect(storedList?.datasets[4999]?.content).toMatchObject({ peek: '', size: 3 });
   });

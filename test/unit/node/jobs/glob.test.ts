@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { compileSegmentGlob } from '../../../../node/jobs/outputs/glob.js';
+import { compilePathSegmentGlob } from '../../../../node/jobs/outputs/glob.js';
 
-describe('compileSegmentGlob', () => {
+describe('compilePathSegmentGlob', () => {
   it.each<[pattern: string, fits: string[], fitsNot: string[]]>([
     ['*', ['', 'a', 'a.b'], []],
     ['*.fq', ['.fq', 'a.fq', 'a.fq.fq'], ['a.fqx', 'afq']],
@@ -17,12 +17,12 @@ describe('compileSegmentGlob', () => {
     ['a.b(c)+', ['a.b(c)+'], ['axb(c)+', 'a.bcc']],
     ['\\*', ['\\', '\\a'], ['*']],
   ])('%s', (pattern, matches, mismatches) => {
-    expect(matches.filter((name) => !compileSegmentGlob(pattern)(name))).toEqual([]);
-    expect(mismatches.filter((name) => compileSegmentGlob(pattern)(name))).toEqual([]);
+    expect(matches.filter((name) => !compilePathSegmentGlob(pattern)(name))).toEqual([]);
+    expect(mismatches.filter((name) => compilePathSegmentGlob(pattern)(name))).toEqual([]);
   });
 
   it('stays fast with many wildcards', () => {
-    expect(compileSegmentGlob(`${'*a'.repeat(100)}b`)('a'.repeat(255))).toBe(false);
-    expect(compileSegmentGlob(`${'*a'.repeat(100)}*`)('a'.repeat(255))).toBe(true);
+    expect(compilePathSegmentGlob(`${'*a'.repeat(100)}b`)('a'.repeat(255))).toBe(false);
+    expect(compilePathSegmentGlob(`${'*a'.repeat(100)}*`)('a'.repeat(255))).toBe(true);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type LocalProcessOptions, runLocalProcess } from '../../../../node/jobs/runners/local.js';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
-import { gone } from '../../../fixtures/node/jobs/processes.js';
+import { waitForPidExit } from '../../../fixtures/node/jobs/processes.js';
 
 let folder: string;
 
@@ -78,7 +78,7 @@ describe('a local run', () => {
     expect(end.exitCode).toBe(0);
     const pid = Number(readFileSync(join(folder, 'stdout'), 'utf8'));
     expect(pid).toBeGreaterThan(1);
-    await gone(pid);
+    await waitForPidExit(pid);
   });
 
   it('that cannot start reports the reason', async () => {

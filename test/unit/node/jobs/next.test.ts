@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { RunFailureReason } from '../../../../node/jobs/destination.js';
 import {
-  type DispatchEvent,
   type DispatchedJobState,
   decideNextDispatchStep,
+  type JobDispatchEvent,
   mustRecordJobStart,
 } from '../../../../node/jobs/dispatch/next.js';
 import type { SlotLoan } from '../../../../node/jobs/lending/loan.js';
@@ -16,14 +16,14 @@ const job = (overrides: Partial<DispatchedJobState> = {}): DispatchedJobState =>
   ...overrides,
 });
 
-const TAKEN: DispatchEvent = { is: 'taken', isKnown: true, mayRun: true };
-const NOTED: DispatchEvent = { is: 'noted', start: 'recorded' };
-const FINISHED: DispatchEvent = { is: 'finished', result: { state: 'ok' } };
-const ENDING: DispatchEvent = { is: 'ending', as: 'unable', why: 'its tool is missing' };
-const LOST: DispatchEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
+const TAKEN: JobDispatchEvent = { is: 'taken', isKnown: true, mayRun: true };
+const NOTED: JobDispatchEvent = { is: 'noted', start: 'recorded' };
+const FINISHED: JobDispatchEvent = { is: 'finished', result: { state: 'ok' } };
+const ENDING: JobDispatchEvent = { is: 'ending', as: 'unable', why: 'its tool is missing' };
+const LOST: JobDispatchEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
 
 describe('the next dispatch step', () => {
-  it.each<[DispatchEvent, object]>([
+  it.each<[JobDispatchEvent, object]>([
     [TAKEN, { do: 'prepare', attempt: 2 }],
     [{ is: 'not taken' }, { do: 'again' }],
     [ENDING, { do: 'end', as: 'unable', why: 'its tool is missing' }],

@@ -10,7 +10,7 @@ import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import type { JobOutcome } from '../../../../protocol/account/entries.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeLeases } from '../../../fixtures/node/jobs/fakes.js';
-import { ANNA } from '../../../fixtures/node/jobs/world.js';
+import { ANNA_ACCOUNT_ID } from '../../../fixtures/node/jobs/job-manager-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
@@ -39,7 +39,7 @@ async function startOutbox(store = new MemoryStore(), clock = new ManualClock())
     return keys;
   };
   const post = async (job: string) => {
-    await outbox.post(ANNA, outcome(job, clock.now()), []);
+    await outbox.post(ANNA_ACCOUNT_ID, outcome(job, clock.now()), []);
     await nextTick();
     expect(outbox.size).toBe(0);
   };
@@ -77,13 +77,13 @@ it('retains a delivered outcome and protects its outputs for a day', async () =>
   await post('a');
   clock.advance(OUTCOME_RETENTION_MS);
   expect([...outbox.startsOfRuns()]).toEqual([began]);
-  expect(outbox.brings(ANNA, ['a', 'b'])).toEqual(new Set(['a']));
+  expect(outbox.brings(ANNA_ACCOUNT_ID, ['a', 'b'])).toEqual(new Set(['a']));
   await nextTick();
   expect(delivered).toEqual(['a', 'a']);
   clock.advance(OUTCOME_RETENTION_MS + 1);
   expect([...outbox.startsOfRuns()]).toEqual([]);
   const again = await startOutbox(store, clock);
-  expect(again.outbox.brings(ANNA, ['a'])).toEqual(new Set());
+  expect(again.outbox.brings(ANNA_ACCOUNT_ID, ['a'])).toEqual(new Set());
   expect(again.delivered).toEqual([]);
   await again.post('b');
   expect(await rows()).toEqual(['b-1']);
@@ -94,14 +94,14 @@ it('evicts the oldest delivered outcomes at the limit, without delaying new ones
   for (let at = 0; at < RETAINED_OUTCOMES_MAX + 2; at++) await post(numbered(at));
   expect(delivered).toHaveLength(RETAINED_OUTCOMES_MAX + 2);
   expect(await rows()).toHaveLength(RETAINED_OUTCOMES_MAX);
-  expect(outbox.brings(ANNA, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
+  expect(outbox.brings(ANNA_ACCOUNT_ID, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
 });
 
 it("reads an outcome's list of files once for all requests, and again only after a failure", async () => {
   const { outbox, clock, blobs } = await startOutbox();
   const out = ['x', 'y'].map((blob) => ({ role: 'extra', path: blob, blob, size: 1 }));
   const list = Buffer.from(JSON.stringify({ version: 1, datasets: [], collections: {}, files: { out }, said: {} }));
-  await outbox.post(ANNA, { ...outcome('a', clock.now()), found: { blob: 'list', size: list.length } }, []);
+  await outbox.post(ANNA_ACCOUNT_ID, { ...outcome('a', clock.now()), found: { blob: 'list', size: list.length } }, []);
   let reads = 0;
   blobs.read = async function* () {
     if (++reads === 1) throw new Error('too many open files');
@@ -109,6 +109,6 @@ it("reads an outcome's list of files once for all requests, and again only after
   };
   const producers = (blob: string) => Readable.from(outbox.producersOf(blob)).toArray();
   expect(await producers('x')).toEqual([]);
-  expect(await Promise.all(['x', 'y', 'z'].map(producers))).toEqual([[ANNA], [ANNA], []]);
+  expect(await Promise.all(['x', 'y', 'z'].map(producers))).toEqual([[ANNA_ACCOUNT_ID], [ANNA_ACCOUNT_ID], []]);
   expect(reads).toBe(2);
 });

@@ -2,22 +2,27 @@
 import { readFile } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
-import { ANNA, HISTORY, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
-import { ForgetfulDb } from '../../../support/forgetful-db.js';
-import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
+import { PowerLossDb } from '../../../support/forgetful-db.js';
+import { PowerLossDisk } from '../../../support/forgetful-disk.js';
 
-let disk: ForgetfulDisk | undefined;
+let disk: PowerLossDisk | undefined;
 
 afterEach(async () => {
   disk?.release();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
 it('an accepted upload, an accepted job and an outcome survive a power cut', async () => {
-  const fixture = await World.create();
-  const db = new ForgetfulDb();
+  const fixture = await JobManagerFixture.create();
+  const db = new PowerLossDb();
   fixture.openDb = db.openDb;
-  disk = await ForgetfulDisk.watch(fixture.folder, ['store']);
+  disk = await PowerLossDisk.watch(fixture.folder, ['store']);
   await fixture.open();
   const { job: ended } = await fixture.submit('ended');
   await fixture.fake.until(1);
@@ -27,8 +32,8 @@ it('an accepted upload, an accepted job and an outcome survive a power cut', asy
   const { job: waiting } = await fixture.submit('waiting');
   const item = { name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
   const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
-  const { job: upload } = await fixture.jobs.submitFetch(ANNA, {
-    history: HISTORY,
+  const { job: upload } = await fixture.jobs.submitFetch(ANNA_ACCOUNT_ID, {
+    history: JOB_HISTORY_ID,
     tool: 'upload1',
     items: [{ ...item, ...flags, source: { kind: 'text', text: 'the pasted text' } }],
   });

@@ -3,15 +3,20 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { JobSubmission } from '../../../../node/jobs/job.js';
 import { getJobRemapOption } from '../../../../node/jobs/submit/replacement.js';
-import { ANNA, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 
-let fixture: World;
+let fixture: JobManagerFixture;
 
 beforeEach(async () => {
-  fixture = await (await World.create()).open();
+  fixture = await (await JobManagerFixture.create()).open();
 });
 
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 const details = { peek: '', blurb: '', info: '', metadata: {} };
 const failing = {
@@ -21,18 +26,18 @@ const failing = {
   outputs: [{ name: 'out', state: 'error' as const, extension: 'txt', ...details }],
 };
 
-async function finishJob(job: string, result: Parameters<World['fake']['finish']>[1] = {}) {
+async function finishJob(job: string, result: Parameters<JobManagerFixture['fake']['finish']>[1] = {}) {
   await fixture.untilState(job, 'running');
   fixture.fake.finish(job, result);
   await fixture.ended(job);
 }
 
 async function submitReplacement(one: JobSubmission, replaces: string) {
-  const [created] = await fixture.jobs.submit(ANNA, [one], [], { replaces });
+  const [created] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, [one], [], { replaces });
   return { job: created?.job ?? '', output: created?.outputs.out ?? '' };
 }
 
-async function failedJob(...options: Parameters<World['submit']>) {
+async function failedJob(...options: Parameters<JobManagerFixture['submit']>) {
   const created = await fixture.submit(...options);
   await finishJob(created.job, failing);
   return created;
@@ -48,9 +53,11 @@ describe('a run that replaces a failed one', () => {
     const before = await fixture.view();
     expect(getJobRemapOption(before, before.get('job', failed.job) as never)).toBe(true);
     const [hid, name] = [before.get('dataset', failed.output)?.hid, 'mine'];
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: failed.output, name } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.updated', payload: { id: failed.output, name } },
+    ]);
 
-    const again = await submitReplacement(submission('true'), failed.job);
+    const again = await submitReplacement(buildShellSubmission('true'), failed.job);
     expect(again.output).toBe(failed.output);
     await fixture.untilState(next.job, 'waiting');
     expect((await fixture.view()).get('dataset', failed.output)).toMatchObject({ hid, name, job: again.job });
@@ -66,13 +73,17 @@ describe('a run that replaces a failed one', () => {
   it("takes the failed run's position in its collection", async () => {
     const identifiers = [['a'], ['b']];
     const implicit = { output: 'out', label: 'all', collectionType: 'list', hidden: false, identifiers };
-    const created = await fixture.jobs.submit(ANNA, [submission('false'), submission('true')], [implicit]);
+    const created = await fixture.jobs.submit(
+      ANNA_ACCOUNT_ID,
+      [buildShellSubmission('false'), buildShellSubmission('true')],
+      [implicit],
+    );
     const [first] = created;
     await finishJob(first?.job ?? '', failing);
     const view = await fixture.view();
     const failed = view.get('job', first?.job ?? '');
     expect(failed && getJobRemapOption(view, failed)).toBe('job_produced_collection_elements');
-    const again = await submitReplacement(submission('true'), first?.job ?? '');
+    const again = await submitReplacement(buildShellSubmission('true'), first?.job ?? '');
     const after = await fixture.view();
     const list = after.get('collection', first?.implicit?.out ?? '');
     expect(list?.elements[0]).toMatchObject({ identifier: 'a', id: again.output });
@@ -82,22 +93,26 @@ describe('a run that replaces a failed one', () => {
   it('is rejected for a job that did not fail, a different tool, or several jobs', async () => {
     const running = await fixture.submit('true');
     const expectRejected = (one: JobSubmission, job: string) => expect(submitReplacement(one, job)).rejects;
-    await expectRejected(submission('true'), running.job).toThrow('it has not finished');
+    await expectRejected(buildShellSubmission('true'), running.job).toThrow('it has not finished');
     await finishJob(running.job);
-    await expectRejected(submission('true'), running.job).toThrow('it succeeded');
-    await expectRejected(submission('true'), 'f'.repeat(16)).toThrow('there is no such job');
+    await expectRejected(buildShellSubmission('true'), running.job).toThrow('it succeeded');
+    await expectRejected(buildShellSubmission('true'), 'f'.repeat(16)).toThrow('there is no such job');
     const failed = await failedJob('false');
-    await expectRejected({ ...submission('true'), tool: 'other' }, failed.job).toThrow('it ran the tool sh, not other');
-    const many = [submission('true'), submission('true')];
-    await expect(fixture.jobs.submit(ANNA, many, [], { replaces: failed.job })).rejects.toThrow('would create 2 jobs');
+    await expectRejected({ ...buildShellSubmission('true'), tool: 'other' }, failed.job).toThrow(
+      'it ran the tool sh, not other',
+    );
+    const many = [buildShellSubmission('true'), buildShellSubmission('true')];
+    await expect(fixture.jobs.submit(ANNA_ACCOUNT_ID, many, [], { replaces: failed.job })).rejects.toThrow(
+      'would create 2 jobs',
+    );
     await fixture.idle();
     expect(fixture.jobs.counts()).toMatchObject({ queued: 0, running: 0 });
   });
 
   it('creates a new dataset if the old one was purged', async () => {
     const failed = await failedJob('false');
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: failed.output } }]);
-    const again = await submitReplacement(submission('true'), failed.job);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.purged', payload: { id: failed.output } }]);
+    const again = await submitReplacement(buildShellSubmission('true'), failed.job);
     expect(again.output).not.toBe(failed.output);
     expect((await fixture.view()).get('dataset', again.output)).toMatchObject({ hid: 2 });
   });

@@ -6,31 +6,39 @@ import { type DiscoveredOutputList, discoveredDatasetId } from '../../../../node
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../protocol/account/entries.js';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import { type CollectionRecord, type JobRecord, listNeededBlobs } from '../../../../protocol/account/records.js';
-import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../fixtures/node/jobs/job-manager-fixture.js';
 
 /** Two nodes that both act as the home node, as during a partition. The tests use one blob store for both. */
-let former: World;
-let home: World;
+let former: JobManagerFixture;
+let home: JobManagerFixture;
 
 beforeEach(async () => {
-  [former, home] = [await World.create('former'), await World.create('home')];
-  home.leases.set(ANNA, 2);
+  [former, home] = [await JobManagerFixture.create('former'), await JobManagerFixture.create('home')];
+  home.leases.set(ANNA_ACCOUNT_ID, 2);
   for (const fixture of [former, home]) {
     fixture.fake.slotCount = 0;
     await fixture.open();
   }
 });
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 const put = (text: string) => home.blobs.put(Readable.from([Buffer.from(text)]));
-const write = (fixture: World, ...drafts: DraftEntry[]) => fixture.log.append(ANNA, () => drafts);
+const write = (fixture: JobManagerFixture, ...drafts: DraftEntry[]) =>
+  fixture.log.append(ANNA_ACCOUNT_ID, () => drafts);
 const readText = async (dataset = '') => (await home.bytes(dataset)).toString();
 const getJob = async (job: string) => (await home.view()).get('job', job) as JobRecord;
 const datasets = async () => [...(await home.view()).list('dataset')].sort((a, b) => a.hid - b.hid);
 const waitForResolution = (job: string) => home.until(async () => (await getJob(job)).keptResults);
 
 async function merge(): Promise<void> {
-  const run = await former.log.read({ account: ANNA, epoch: 1, writer: former.log.writer }, 1, 2 ** 20);
+  const run = await former.log.read({ account: ANNA_ACCOUNT_ID, epoch: 1, writer: former.log.writer }, 1, 2 ** 20);
   if (run) await home.log.receive(run);
 }
 
@@ -40,7 +48,7 @@ async function storeContent(text: string): Promise<DatasetContent> {
 }
 
 async function buildOutcome(
-  fixture: World,
+  fixture: JobManagerFixture,
   id: string,
   text: string,
   overrides: Partial<JobOutcome> = {},
@@ -52,14 +60,20 @@ async function buildOutcome(
 }
 
 async function finishJob(
-  fixture: World,
+  fixture: JobManagerFixture,
   job: string,
   text: string,
   overrides: Partial<JobOutcome> = {},
   list?: DiscoveredOutputList,
 ) {
   const found = list && (await put(JSON.stringify(list)));
-  await appendOutcome(fixture.log, ANNA, await buildOutcome(fixture, job, text, { ...overrides, found }), list, []);
+  await appendOutcome(
+    fixture.log,
+    ANNA_ACCOUNT_ID,
+    await buildOutcome(fixture, job, text, { ...overrides, found }),
+    list,
+    [],
+  );
 }
 
 async function runOnBothNodes(first: string, second: string, overrides: Partial<JobOutcome> = {}) {
@@ -71,10 +85,15 @@ async function runOnBothNodes(first: string, second: string, overrides: Partial<
 }
 
 /** Creates a finished job that read the given item. `read` maps each input dataset to its text at that time. */
-async function runReaderJob(fixture: World, kind: 'dataset' | 'collection', id: string, read?: Record<string, string>) {
+async function runReaderJob(
+  fixture: JobManagerFixture,
+  kind: 'dataset' | 'collection',
+  id: string,
+  read?: Record<string, string>,
+) {
   const state = { input: { src: kind === 'dataset' ? 'hda' : 'hdca', id } };
-  const [submitted] = await fixture.jobs.submit(ANNA, [
-    { ...submission(''), state, inputs: { input: [{ kind, id }] } },
+  const [submitted] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, [
+    { ...buildShellSubmission(''), state, inputs: { input: [{ kind, id }] } },
   ]);
   const blobs = await Promise.all(Object.entries(read ?? {}).map(async ([one, text]) => [one, (await put(text)).blob]));
   await finishJob(fixture, submitted?.job ?? '', 'summary', read ? { inputBlobs: Object.fromEntries(blobs) } : {});
@@ -98,7 +117,7 @@ const list = (id: string, elements: string[], job?: string) =>
   createDraftEntry('collection.created', {
     id,
     job,
-    history: HISTORY,
+    history: JOB_HISTORY_ID,
     hid: 50,
     name: 'list',
     collectionType: 'list',
@@ -110,7 +129,7 @@ describe('a successful and a failed run of one job', () => {
   it('a later failure never replaces a successful result', async () => {
     const { job, output } = await runOnBothNodes('good', 'broken', { state: 'error' });
     // Without a lease no conflict resolution runs, so applying the entries alone must decide, as on a 0.2.0 node.
-    home.leases.set(ANNA, undefined);
+    home.leases.set(ANNA_ACCOUNT_ID, undefined);
     await merge();
     expect([(await getJob(job)).outcome?.state, await readText(output)]).toEqual(['ok', 'good']);
   });
@@ -121,8 +140,10 @@ describe('a successful and a failed run of one job', () => {
       const { job, output } = await former.submit('map');
       await merge();
       await finishJob(former, job, 'good');
-      await (phase === 'queued' ? home.jobs.cancel(ANNA, job) : finishJob(home, job, '', { state: 'deleted' }));
-      home.leases.set(ANNA, undefined);
+      await (phase === 'queued'
+        ? home.jobs.cancel(ANNA_ACCOUNT_ID, job)
+        : finishJob(home, job, '', { state: 'deleted' }));
+      home.leases.set(ANNA_ACCOUNT_ID, undefined);
       await merge();
       expect([(await getJob(job)).outcome?.state, await readText(output)]).toEqual(['ok', 'good']);
     },
@@ -130,7 +151,7 @@ describe('a successful and a failed run of one job', () => {
 
   it('a run that is reported after its job was cancelled changes nothing', async () => {
     const { job } = await home.submit('map');
-    await home.jobs.cancel(ANNA, job);
+    await home.jobs.cancel(ANNA_ACCOUNT_ID, job);
     await finishJob(home, job, 'late');
     expect((await getJob(job)).outcome?.state).toBe('deleted');
   });
@@ -161,12 +182,12 @@ describe('a successful and a failed run of one job', () => {
 describe('two successful runs of one job', () => {
   it('differing results are both saved with the same permissions, and the user is notified', async () => {
     const { job, output } = await runOnBothNodes('first', 'second');
-    await write(home, createDraftEntry('dataset.updated', { id: output, access: [ANNA] }));
+    await write(home, createDraftEntry('dataset.updated', { id: output, access: [ANNA_ACCOUNT_ID] }));
     await merge();
     await waitForResolution(job);
     const [shown, other] = await datasets();
     expect([await readText(shown?.id), await readText(other?.id)]).toEqual(['second', 'first']);
-    expect(other).toMatchObject({ hid: 2, name: 'sh: out (other run)', access: [ANNA] });
+    expect(other).toMatchObject({ hid: 2, name: 'sh: out (other run)', access: [ANNA_ACCOUNT_ID] });
     expect((await getJob(other?.job ?? '')).outcome).toMatchObject({ stdout: 'wrote first', executor: 'former' });
     expect([...(await home.view()).list('notification')]).toMatchObject([{ variant: 'warning' }]);
 
@@ -191,13 +212,13 @@ describe('two successful runs of one job', () => {
 
   it('a node retains the conflicting content, and resolves the conflict when it becomes the home node', async () => {
     const { job } = await runOnBothNodes('first', 'second');
-    home.leases.set(ANNA, undefined);
+    home.leases.set(ANNA_ACCOUNT_ID, undefined);
     await merge();
     await home.close();
     await home.open();
     expect([...listNeededBlobs(await home.view())]).toContainEqual(await put('first'));
-    home.leases.set(ANNA, 3);
-    await home.jobs.across.adopt(ANNA);
+    home.leases.set(ANNA_ACCOUNT_ID, 3);
+    await home.jobs.across.adopt(ANNA_ACCOUNT_ID);
     await waitForResolution(job);
     expect(await datasets()).toHaveLength(2);
   });
@@ -228,12 +249,12 @@ describe('a downstream job', () => {
     await write(former, list(id, [output]));
     const state = { input: { src: 'hdca', id }, which: { which_dataset: 'first' } };
     const inputs = { input: [{ kind: 'collection' as const, id }] };
-    const [submitted] = await former.jobs.submit(ANNA, [
-      { ...submission('', { outputs: ['output'] }), tool: '__EXTRACT_DATASET__', state, inputs },
+    const [submitted] = await former.jobs.submit(ANNA_ACCOUNT_ID, [
+      { ...buildShellSubmission('', { outputs: ['output'] }), tool: '__EXTRACT_DATASET__', state, inputs },
     ]);
     const extracted = submitted?.outputs.output ?? '';
     await merge();
-    await home.jobs.across.adopt(ANNA);
+    await home.jobs.across.adopt(ANNA_ACCOUNT_ID);
     await finishJob(former, job, 'first');
     await finishJob(home, job, 'second');
     for (const fixture of [former, home]) await fixture.ended(submitted?.job ?? '');
@@ -261,7 +282,7 @@ describe('a downstream job', () => {
     const fields = {
       tool: 'sh',
       toolVersion: '1',
-      history: HISTORY,
+      history: JOB_HISTORY_ID,
       params: {},
       inputs: {},
       outputs: {},

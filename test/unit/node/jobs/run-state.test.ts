@@ -11,15 +11,15 @@ import {
 } from '../../../../node/jobs/handler/run-state.js';
 import type { RunSpec, RunWorkload } from '../../../../node/jobs/run-spec.js';
 import { uniqueRunName } from '../../../../node/jobs/runners/run-name.js';
-import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
-import { POINT } from './interactive/spec.js';
+import type { DatasetDiscoveryRule } from '../../../../node/toolbox/tool.js';
+import { TEST_ENTRY_POINT } from './interactive/spec.js';
 
 const root = mkdtempSync(join(tmpdir(), 'run-state-'));
 const folder = join(root, 'j-1');
 mkdirSync(runStateFolder(folder));
 afterAll(() => rmSync(root, { recursive: true }));
 
-const rule: Required<DiscoverRule> = {
+const rule: Required<DatasetDiscoveryRule> = {
   fixedFormat: 'bed',
   ...{ pattern: '.*', directory: '', format: 'txt', genomeBuild: 'hg38', sortBy: 'name', sortReverse: false },
   ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
@@ -36,7 +36,7 @@ const work: Required<Extract<RunWorkload, { kind: 'command' }>> = {
   command: {
     ...{ script: 'true', commandLine: 'true', versionScript: 'echo 1', home: 'shared', confine: 'sandbox' },
     ...{ configFiles: [{ path: '/c', text: '' }], environment: {}, providedMetadataFile: 'galaxy.json' },
-    entryPoints: [POINT],
+    entryPoints: [TEST_ENTRY_POINT],
     failureRules: [
       { when: 'exit-code', from: -1, to: 1e20, level: 'fatal_oom', description: '' },
       { when: 'output', source: 'both', pattern: '.', level: 'log', description: '' },

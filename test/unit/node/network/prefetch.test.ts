@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import {
-  PREFETCH_AGE_MS,
   PREFETCH_FILE_BYTES_MAX,
-  PREFETCH_RESERVE_BYTES,
+  PREFETCH_FREE_DISK_BYTES_MIN,
+  PREFETCH_HISTORY_AGE_MS_MAX,
   RecentFilePrefetcher,
 } from '../../../../node/network/homes/prefetch.js';
 import { ReplicationRateLimiter } from '../../../../node/network/replication/rate-limiter.js';
@@ -48,7 +48,10 @@ function setUp(given: Partial<typeof DEFAULTS>) {
   const prefetch = new RecentFilePrefetcher(
     {
       log: { view: async () => view },
-      blobs: { has: () => false, usage: () => ({ blobs: 0, bytes: 0, freeBytes: PREFETCH_RESERVE_BYTES + spare }) },
+      blobs: {
+        has: () => false,
+        usage: () => ({ blobs: 0, bytes: 0, freeBytes: PREFETCH_FREE_DISK_BYTES_MIN + spare }),
+      },
       fetch: async ({ blob }) => void fetched.push(blob),
       allowance,
       tombstones: { has: (account) => erased.has(account), onChange: (listener) => erasures.add(listener) },
@@ -66,7 +69,7 @@ it.each<[string, Partial<typeof DEFAULTS>, string[]]>([
   ['stays within its budget', { bytesMax: 25 }, ['new', 'middle']],
   ['leaves the reserve of the disk free', { spare: 15 }, ['new']],
   ['obeys the repair rate limit', { rate: 1 }, ['new']],
-  ['skips a history without recent changes', { ageMs: PREFETCH_AGE_MS + 1 }, []],
+  ['skips a history without recent changes', { ageMs: PREFETCH_HISTORY_AGE_MS_MAX + 1 }, []],
   ['does nothing while replication is paused', { isPaused: true }, []],
   ['stops when the account leaves', { leaves: true }, []],
 ])('prefetching %s', async (_title, given, expected) => {

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { standaloneNetworkClient } from '../../../../node/network/network-client.js';
-import { Shutdown, type ShutdownDeps } from '../../../../node/network/shutdown.js';
+import { NodeShutdownController, type NodeShutdownControllerDeps } from '../../../../node/network/shutdown.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -9,8 +9,8 @@ it.each(['responds', 'hangs'])(
   'a drained node waits for a slow drain command, and then exits if the command %s',
   async (how) => {
     const clock = new ManualClock();
-    const drain = { state: 'drained', done: Promise.resolve({ safe: true }) } as ShutdownDeps['drain'];
-    const shutdown = new Shutdown(
+    const drain = { state: 'drained', done: Promise.resolve({ safe: true }) } as NodeShutdownControllerDeps['drain'];
+    const shutdown = new NodeShutdownController(
       { drain, neighbours: { now: standaloneNetworkClient }, lifecycle: { stop: async () => {} }, clock },
       { awayMs: () => 0, onTerminate: () => null, folderDefault: undefined },
     );

@@ -1,16 +1,16 @@
 import { afterEach, expect, it } from 'vitest';
 import { accountErrors } from '../../../../node/accounts/errors.js';
-import { AccountCalls } from '../../../../node/peers/account-calls.js';
-import type { LandingContent } from '../../../../protocol/account/kinds/landing.js';
+import { AccountRpcEndpoint } from '../../../../node/peers/account-calls.js';
+import type { LandingRequestContent } from '../../../../protocol/account/kinds/landing.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
 const ANNA = '00000000000000a1';
 const LANDING_UUID = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
-const LANDING: LandingContent = { runs: 'tool', target: 'cat1', state: { queries: [] } };
-const hosts = new Hosts();
+const LANDING: LandingRequestContent = { runs: 'tool', target: 'cat1', state: { queries: [] } };
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
@@ -20,7 +20,7 @@ it('password resets are forwarded to the home node, and a landing request is fou
   const actions: string[][] = [];
   let isHome = true;
   const calls = (host: typeof home) =>
-    new AccountCalls({
+    new AccountRpcEndpoint({
       host,
       passwords: {
         mailTo: async (account) => void actions.push(['mail', account]),

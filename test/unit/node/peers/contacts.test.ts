@@ -2,18 +2,18 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   type DialableMember,
   dialOnDemand,
-  type LostContact,
+  type LostPeerConnection,
   PeerConnectionManager,
 } from '../../../../node/peers/contacts.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import type { ByteStream, Host } from '../../../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { raceWithAbortSignal } from '../../../../protocol/runtime/waiting/deadline.js';
-import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const peers = Array.from({ length: 300 }, (_, index) => `peer${Math.imul(index + 1, 0x9e3779b1) >>> 0}`);
 
-class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'peerId' | 'openStream'> {
+class FakeHost implements Pick<P2pHost, 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'peerId' | 'openStream'> {
   readonly peerId = 'self';
   readonly connected = new Set<string>();
   readonly dialled: string[] = [];
@@ -73,21 +73,21 @@ describe('a node among three hundred', () => {
         host,
         clock,
         members,
-        random: evenRandom,
+        random: constantRandom,
         log: silentLogger,
         domain: () => 'own',
         onChange: () => changes++,
       },
     });
     await contacts.start();
-    await driveUntil(clock, () => host.connected.size === 50);
+    await advanceClockUntil(clock, () => host.connected.size === 50);
   });
   afterEach(() => contacts.stop());
 
   it('maintains fifty connections, dials other members on demand, and closes those connections when idle', async () => {
     const other = nonContact();
     expect(contacts.canReach(other)).toBe(true);
-    const reaching = dialOnDemand(host as unknown as Host, () => contacts);
+    const reaching = dialOnDemand(host as unknown as P2pHost, () => contacts);
     const stream = await reaching.openStream(other, '/galaxy/blob/1', signal);
     expect(host.connected.has(other)).toBe(true);
     clock.advance(600_000);
@@ -111,16 +111,16 @@ describe('a node among three hundred', () => {
   });
 
   it('reports a lost contact once, and whether the connection was refused', async () => {
-    const lost: LostContact[] = [];
+    const lost: LostPeerConnection[] = [];
     contacts.onLost((one) => lost.push(one));
     const contact = anyContact();
     host.turn(contact, false);
-    await driveUntil(clock, () => host.connected.has(contact));
+    await advanceClockUntil(clock, () => host.connected.has(contact));
     expect(lost).toEqual([]);
     host.down.add(contact);
     host.turn(contact, false);
     const before = host.dialled.length;
-    await driveUntil(clock, () => host.dialled.length > before + 3);
+    await advanceClockUntil(clock, () => host.dialled.length > before + 3);
     expect(lost).toEqual([{ peer: contact, isRefused: true }]);
     expect(contacts.canReach(contact)).toBe(false);
     // Another member is added as a replacement contact.
@@ -153,18 +153,18 @@ describe('a node among three hundred', () => {
     const other = nonContact();
     host.silent.add(other);
     await expect(contacts.reach(other, AbortSignal.abort(new Error('impatient')))).rejects.toThrow('impatient');
-    await driveUntil(clock, () => !contacts.canReach(other));
+    await advanceClockUntil(clock, () => !contacts.canReach(other));
   });
 
   it('detects a dead contact immediately while dials to thirty offline machines are pending', async () => {
-    const lost: LostContact[] = [];
+    const lost: LostPeerConnection[] = [];
     contacts.onLost((one) => lost.push(one));
     const all = [...contacts.contacts];
     const dead = all.at(-1) as string;
     host.down.add(dead);
     for (const peer of all.slice(0, 30)) host.silent.add(peer);
     for (const peer of [...host.silent, dead]) host.turn(peer, false);
-    await driveUntil(clock, () => lost.length > 0);
+    await advanceClockUntil(clock, () => lost.length > 0);
     expect(lost).toEqual([{ peer: dead, isRefused: true }]);
   });
 });

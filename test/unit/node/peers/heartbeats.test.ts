@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Heartbeats } from '../../../../node/peers/heartbeats.js';
+import { LegacyGossipHeartbeats } from '../../../../node/peers/heartbeats.js';
 import { decodeHeartbeat, encodeHeartbeat, heartbeatTopic } from '../../../../protocol/membership/heartbeat.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import type { MemberList } from '../../../../protocol/trust/members.js';
-import { NETWORK, Papers } from '../../../fixtures/node/peers/fixture.js';
+import { TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-type Subscribed = Parameters<Host['subscribe']>;
+type Subscribed = Parameters<P2pHost['subscribe']>;
 
 /** A fake gossip host that records published messages, and lets the test deliver messages from other peers. */
-class FakeGossip implements Pick<Host, 'subscribe' | 'publish' | 'peerId'> {
+class FakeGossip implements Pick<P2pHost, 'subscribe' | 'publish' | 'peerId'> {
   subscribed: Subscribed | undefined;
   readonly published: Uint8Array[] = [];
   failing = false;
@@ -41,10 +41,10 @@ describe('heartbeats', () => {
   let clock: ManualClock;
   let gossip: FakeGossip;
   let members: MemberList;
-  let issuer: Papers;
+  let issuer: TestCredentialIssuer;
   let own: NodeKey;
   let other: NodeKey;
-  let heartbeats: Heartbeats;
+  let heartbeats: LegacyGossipHeartbeats;
 
   const state = () => ({
     boot: 3,
@@ -65,20 +65,20 @@ describe('heartbeats', () => {
 
   beforeEach(async () => {
     clock = new ManualClock();
-    issuer = await Papers.create();
+    issuer = await TestCredentialIssuer.create();
     [own, other] = [await NodeKey.generate(), await NodeKey.generate()];
     members = await issuer.list(...[own, other].map((key, n) => issuer.credential(key, `node ${n}`, clock.now())));
     gossip = new FakeGossip(own.peerId);
-    heartbeats = new Heartbeats(
+    heartbeats = new LegacyGossipHeartbeats(
       { host: gossip, members, clock, log: silentLogger, digest: state },
-      { network: NETWORK },
+      { network: TEST_NETWORK_NAME },
     );
     await heartbeats.start();
   });
   afterEach(() => heartbeats.stop());
 
   it("publish the node's status every two seconds with increasing sequence numbers, until stopped", async () => {
-    expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(NETWORK));
+    expect(gossip.subscribed?.[0]).toBe(heartbeatTopic(TEST_NETWORK_NAME));
     clock.advance(10_000);
     await turn();
     const published = gossip.published.map(decodeHeartbeat);
@@ -98,13 +98,13 @@ describe('heartbeats', () => {
     await heartbeats.stop();
     gossip = new FakeGossip(own.peerId);
     const older: number[] = [];
-    heartbeats = new Heartbeats(
+    heartbeats = new LegacyGossipHeartbeats(
       {
         ...{ host: gossip, members, clock, log: silentLogger },
         digest: () => ({ ...state(), announces: true }),
         onOlder: ({ sequence }) => older.push(sequence),
       },
-      { network: NETWORK, onlyForOlder: true },
+      { network: TEST_NETWORK_NAME, onlyForOlder: true },
     );
     await heartbeats.start();
     const newer = { ...state(), announces: true, peerId: other.peerId, sequence: 1, sentAt: clock.now() };

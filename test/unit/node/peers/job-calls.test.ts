@@ -1,16 +1,16 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { jobErrors } from '../../../../node/jobs/errors.js';
 import type { RemoteJob, RemoteJobStatus } from '../../../../node/jobs/handover/remote-runs.js';
-import { JobCalls } from '../../../../node/peers/job-calls.js';
+import { JobHandoverRpcEndpoint } from '../../../../node/peers/job-calls.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 
 const ANNA = '00000000000000a1';
 const BERT = '00000000000000a2';
 const [FIRST, SECOND, THIRD] = ['00000000000000c1', '00000000000000c2', '00000000000000c3'];
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
@@ -34,7 +34,7 @@ async function nodes() {
   };
   let homeOf: string | undefined = home.peerId;
   const calls = (host: typeof home) =>
-    new JobCalls({ host, across, homeOf: async () => homeOf, clock: systemClock, log: silentLogger });
+    new JobHandoverRpcEndpoint({ host, across, homeOf: async () => homeOf, clock: systemClock, log: silentLogger });
   await calls(home).serve();
   await calls(executor).serve();
   return { home, executor, calls, received, setHome: (peer: string | undefined) => (homeOf = peer) };

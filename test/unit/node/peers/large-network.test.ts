@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { OneNode } from '../../../bench/members/one-node.js';
+import { MembershipBenchNode } from '../../../bench/members/one-node.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 describe('a node among two hundred, without the coordinator', () => {
   const scratch = scratchFolder();
-  let node: OneNode;
+  let node: MembershipBenchNode;
   beforeEach(async () => {
-    node = await OneNode.start(200, join(scratch.path, 'peers.json'));
+    node = await MembershipBenchNode.start(200, join(scratch.path, 'peers.json'));
   });
   afterEach(() => node.stop());
   afterAll(() => scratch.remove());

@@ -7,7 +7,7 @@ import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { BackgroundTasks } from '../../../../protocol/runtime/lifecycle.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
-import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { generateTestBytes, MiB, putTestBlob, readStreamToBuffer } from '../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -18,7 +18,7 @@ const net = new TransferFixture(clock);
 afterEach(() => net.remove());
 
 it('a large blob is fetched from all its holders in parallel, and a stalled holder does not block it', async () => {
-  const bytes = someBytes(13 * MiB);
+  const bytes = generateTestBytes(13 * MiB);
   const names = ['slow', 'b', 'c'];
   const { host, blobs } = await net.node('here');
   let id = '';
@@ -28,7 +28,7 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
     onAllSending = resolve;
   });
   for (const name of names) {
-    id = (await put((await net.node(name)).blobs, bytes, MiB)).blob;
+    id = (await putTestBlob((await net.node(name)).blobs, bytes, MiB)).blob;
     // Block chunks until every holder is sending one, and block those of the slow holder forever.
     net.network.onTheWire(name, 'here', async (packet) => {
       if (packet.length < 10_000) return packet;
@@ -60,7 +60,7 @@ it('a large blob is fetched from all its holders in parallel, and a stalled hold
     };
     find();
   });
-  expect(Buffer.compare(await content(blobs.read(id)), bytes)).toBe(0);
+  expect(Buffer.compare(await readStreamToBuffer(blobs.read(id)), bytes)).toBe(0);
   await lane.stop();
   await background.stop();
 });

@@ -6,20 +6,20 @@ import type { PeerStatus } from '../../../../protocol/calls/register.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { REPOSITORY_FAILURE_DOMAIN } from '../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
-import { Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
+import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
+import { createPeerStatus, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
 const started: PeerBook[] = [];
 let count = 0;
-let issuer: Papers;
+let issuer: TestCredentialIssuer;
 let me: NodeKey;
 let others: NodeKey[];
 
 beforeAll(async () => {
-  issuer = await Papers.create();
+  issuer = await TestCredentialIssuer.create();
   me = await NodeKey.generate();
   others = await Promise.all([1, 2, 3].map(() => NodeKey.generate()));
 });
@@ -74,7 +74,7 @@ async function open(options: { folder?: string; clock?: ManualClock } = {}) {
   const log: Logger = { ...silentLogger, warn: (_data, message) => warnings.push(message) };
   const host = new FakeHost();
   const file = join(folder, 'peers.json');
-  const book = new PeerBook({ host, members, file, clock, random: evenRandom, log });
+  const book = new PeerBook({ host, members, file, clock, random: constantRandom, log });
   started.push(book);
   await book.start();
   return { book, host, file, folder, clock, members, warnings };
@@ -85,10 +85,10 @@ const inFile = (file: string) => (JSON.parse(readFileSync(file, 'utf8')) as { pe
 describe('the peer book', () => {
   it('reconnects to peers after a restart without the coordinator', async () => {
     const first = await open();
-    first.book.update([statusOf(peer(0)), statusOf(peer(1), { state: 'draining' })]);
+    first.book.update([createPeerStatus(peer(0)), createPeerStatus(peer(1), { state: 'draining' })]);
     await first.book.stop();
     const { book, host, clock, warnings } = await open({ folder: first.folder });
-    await driveUntil(clock, () => host.connected.size === 2);
+    await advanceClockUntil(clock, () => host.connected.size === 2);
     expect(warnings).toEqual([]);
     const byPeer = new Map(book.list().map((holder) => [holder.peer, holder]));
     expect(byPeer.get(peer(0))).toMatchObject({ domain: 'institution 0', serving: true, freeBytes: 900 });
@@ -103,16 +103,16 @@ describe('the peer book', () => {
 
   it('is saved as readable JSON with owner-only permissions, and is not rewritten for load changes', async () => {
     const { book, file } = await open();
-    book.update([statusOf(peer(0))]);
+    book.update([createPeerStatus(peer(0))]);
     expect(statSync(file).mode & 0o777).toBe(0o600);
     expect(readFileSync(file, 'utf8').split('\n').length).toBeGreaterThan(10);
     const before = statSync(file).ino;
-    for (let i = 0; i < 20; i++) book.update([statusOf(peer(0), { running: i, freeBytes: 900 - i })]);
+    for (let i = 0; i < 20; i++) book.update([createPeerStatus(peer(0), { running: i, freeBytes: 900 - i })]);
     expect(statSync(file).ino).toBe(before);
-    book.update([statusOf(peer(0), { state: 'draining' })]);
+    book.update([createPeerStatus(peer(0), { state: 'draining' })]);
     expect(inFile(file)[0]?.state).toBe('draining');
     // The latest free space of each peer is saved at shutdown.
-    book.update([statusOf(peer(0), { state: 'draining', freeBytes: 123 })]);
+    book.update([createPeerStatus(peer(0), { state: 'draining', freeBytes: 123 })]);
     await book.stop();
     expect(inFile(file)[0]?.freeBytes).toBe(123);
   });
@@ -123,8 +123,8 @@ describe('the peer book', () => {
     expect((await open({ folder })).warnings).toEqual([]);
     const damaged = [
       '{"peers": [',
-      JSON.stringify({ peers: [{ ...statusOf(peer(0)), state: 'cheerful' }] }),
-      JSON.stringify({ peers: [{ ...statusOf(peer(0)), addresses: ['x'.repeat(100_000)] }] }),
+      JSON.stringify({ peers: [{ ...createPeerStatus(peer(0)), state: 'cheerful' }] }),
+      JSON.stringify({ peers: [{ ...createPeerStatus(peer(0)), addresses: ['x'.repeat(100_000)] }] }),
       '[]',
     ];
     for (const text of damaged) {
@@ -136,18 +136,18 @@ describe('the peer book', () => {
       expect(readFileSync(file, 'utf8')).toBe(text);
     }
     const { book } = await open({ folder });
-    book.update([statusOf(peer(0))]);
+    book.update([createPeerStatus(peer(0))]);
     expect(inFile(file)).toHaveLength(1);
   });
 
   it('recreates a deleted file, and continues if the file cannot be written', async () => {
     const { book, file, folder, warnings } = await open();
-    book.update([statusOf(peer(0))]);
+    book.update([createPeerStatus(peer(0))]);
     rmSync(file);
-    book.update([statusOf(peer(0)), statusOf(peer(1))]);
+    book.update([createPeerStatus(peer(0)), createPeerStatus(peer(1))]);
     expect(inFile(file)).toHaveLength(2);
     rmSync(folder, { recursive: true });
-    book.update([statusOf(peer(2))]);
+    book.update([createPeerStatus(peer(2))]);
     expect(warnings).toEqual(['the list of peers could not be saved']);
     expect(book.statuses()).toHaveLength(3);
     expect(existsSync(file)).toBe(false);
@@ -157,10 +157,15 @@ describe('the peer book', () => {
     const { book, host, clock, members } = await open();
     const nonMember = await NodeKey.generate();
     await members.merge([issuer.revocation(others[1] as NodeKey, clock.now())]);
-    book.update([statusOf(me.peerId), statusOf(peer(0)), statusOf(peer(1)), statusOf(nonMember.peerId)]);
-    await driveUntil(clock, () => host.connected.size === 1);
+    book.update([
+      createPeerStatus(me.peerId),
+      createPeerStatus(peer(0)),
+      createPeerStatus(peer(1)),
+      createPeerStatus(nonMember.peerId),
+    ]);
+    await advanceClockUntil(clock, () => host.connected.size === 1);
     clock.advance(60_000);
-    await driveUntil(clock, () => true);
+    await advanceClockUntil(clock, () => true);
     expect(new Set(host.dialled.map((dial) => dial.peer))).toEqual(new Set([peer(0)]));
     expect(book.list().some((holder) => holder.peer === nonMember.peerId || holder.peer === peer(1))).toBe(false);
   });
@@ -168,7 +173,7 @@ describe('the peer book', () => {
   it("redials with backoff, and immediately when a peer's address changes", async () => {
     const { book, host, clock } = await open();
     host.unreachable.add(peer(0));
-    book.update([statusOf(peer(0))]);
+    book.update([createPeerStatus(peer(0))]);
     for (let i = 0; i < 240; i++) {
       clock.advance(500);
       await new Promise((resolve) => setImmediate(resolve));
@@ -177,17 +182,17 @@ describe('the peer book', () => {
     expect(host.dialled.length).toBeLessThan(25);
     host.unreachable.clear();
     const attempts = host.dialled.length;
-    book.update([statusOf(peer(0), { addresses: ['/ip4/127.0.0.1/tcp/5001'] })]);
-    await driveUntil(clock, () => host.connected.size === 1, 1);
+    book.update([createPeerStatus(peer(0), { addresses: ['/ip4/127.0.0.1/tcp/5001'] })]);
+    await advanceClockUntil(clock, () => host.connected.size === 1, 1);
     expect(host.dialled.slice(attempts)).toEqual([{ peer: peer(0), addresses: ['/ip4/127.0.0.1/tcp/5001'] }]);
   });
 
   it('connects again after a connection was lost', async () => {
     const { book, host, clock } = await open();
-    book.update([statusOf(peer(0))]);
-    await driveUntil(clock, () => host.connected.size === 1);
+    book.update([createPeerStatus(peer(0))]);
+    await advanceClockUntil(clock, () => host.connected.size === 1);
     host.turn(peer(0), false);
-    await driveUntil(clock, () => host.connected.size === 1);
+    await advanceClockUntil(clock, () => host.connected.size === 1);
     expect(host.dialled).toHaveLength(2);
   });
 });

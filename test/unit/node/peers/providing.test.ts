@@ -8,7 +8,7 @@ import {
 import type { BlobRef } from '../../../../protocol/blobs/blob.js';
 import { yieldToEventLoop } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { driveUntil } from '../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 function createFixture(sizes: Record<string, number>, homed: string[] = []) {
@@ -69,7 +69,7 @@ describe('provider records', () => {
     const large = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`large${index}`, 1000]));
     const { clock, provided, providing, maxConcurrent } = createFixture({ ...large, small: 5 });
     await providing.start();
-    await driveUntil(clock, () => provided.length === 20);
+    await advanceClockUntil(clock, () => provided.length === 20);
     expect(provided).not.toContain('small');
     expect(maxConcurrent()).toBeLessThanOrEqual(4);
     await providing.stop();
@@ -78,25 +78,25 @@ describe('provider records', () => {
   it('are published immediately for a new blob, and republished when a contact connects and twice a day', async () => {
     const { clock, provided, providing, add, meet } = createFixture({ old: 1000 });
     await providing.start();
-    await driveUntil(clock, () => provided.length === 1);
+    await advanceClockUntil(clock, () => provided.length === 1);
     add('new', 1000);
     add('tiny', 1);
-    await driveUntil(clock, () => provided.length === 2, 1);
+    await advanceClockUntil(clock, () => provided.length === 2, 1);
     for (let i = 0; i < 10; i++) meet();
-    await driveUntil(clock, () => provided.length === 4);
+    await advanceClockUntil(clock, () => provided.length === 4);
     meet(false);
     meet(true, 'only for a file');
     clock.advance(60_000);
-    await driveUntil(clock, () => true);
+    await advanceClockUntil(clock, () => true);
     expect(provided).toEqual(['old', 'new', 'old', 'new']);
-    await driveUntil(clock, () => provided.length === 6, 600_000);
+    await advanceClockUntil(clock, () => provided.length === 6, 600_000);
     await providing.stop();
   });
 
   it("announce each account's home node under a key that cannot collide with a blob", async () => {
     const { clock, provided, providing } = createFixture({ old: 1000 }, ['00000000000000a1']);
     await providing.start();
-    await driveUntil(clock, () => provided.length === 2);
+    await advanceClockUntil(clock, () => provided.length === 2);
     expect(provided).toEqual([getAccountDhtKey('00000000000000a1'), 'old']);
     await providing.stop();
   });
@@ -111,7 +111,7 @@ describe('provider records', () => {
     }
     state.failing = false;
     meet();
-    await driveUntil(clock, () => provided.length === 1);
+    await advanceClockUntil(clock, () => provided.length === 1);
     await providing.stop();
   });
 });
@@ -131,7 +131,7 @@ describe('the records of many accounts', () => {
   async function startPublishing(sizes: Record<string, number> = {}) {
     const fixture = createFixture(sizes, homed);
     await fixture.providing.start();
-    await driveUntil(fixture.clock, () => fixture.provided.length > 0, 100);
+    await advanceClockUntil(fixture.clock, () => fixture.provided.length > 0, 100);
     await runPendingWork();
     return fixture;
   }
@@ -159,7 +159,7 @@ describe('the records of many accounts', () => {
 
   it('are all published before the next round starts, even while peers continue to connect', async () => {
     const { clock, provided, providing, meet } = await startPublishing();
-    await driveUntil(clock, () => {
+    await advanceClockUntil(clock, () => {
       meet();
       return provided.length >= 2 * keys.length;
     });

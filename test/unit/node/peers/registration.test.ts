@@ -4,23 +4,27 @@ import { CoordinatorRegistration, type CoordinatorRegistrationDeps } from '../..
 import {
   type CoordinatorToNodeMessage,
   HELLO_BOOT_HISTORY_MAX,
-  type HelloMessage,
+  type NodeRegistrationHelloMessage,
   type NodeToCoordinatorMessage,
-  registerChannel,
+  nodeRegistrationChannel,
 } from '../../../../protocol/calls/register.js';
-import { registerErrors } from '../../../../protocol/calls/register-errors.js';
+import { nodeRegistrationErrors } from '../../../../protocol/calls/register-errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { hostErrors } from '../../../../protocol/runtime/p2p/host-errors.js';
-import { DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory } from '../../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { type MessageChannel, serveChannel } from '../../../../protocol/wire/channel.js';
-import { drive, driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
-import { NETWORK, Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
+import {
+  advanceClockUntil,
+  advanceUntilSettled,
+  constantRandom,
+} from '../../../fixtures/node/network/drain/fixture.js';
+import { createPeerStatus, TEST_NETWORK_NAME, TestCredentialIssuer } from '../../../fixtures/node/peers/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
-type Channel = MessageChannel<typeof registerChannel.down, typeof registerChannel.up>;
+type Channel = MessageChannel<typeof nodeRegistrationChannel.down, typeof nodeRegistrationChannel.up>;
 
 const DIGEST = {
   state: 'serving' as const,
@@ -36,10 +40,10 @@ const DIGEST = {
 
 let running: CoordinatorRegistration[] = [];
 let key: NodeKey;
-let issuer: Papers;
+let issuer: TestCredentialIssuer;
 beforeEach(async () => {
   key = await NodeKey.generate();
-  issuer = await Papers.create();
+  issuer = await TestCredentialIssuer.create();
 });
 afterEach(async () => {
   for (const one of running) await one.stop();
@@ -103,7 +107,9 @@ async function createFixture(change: Partial<CoordinatorRegistrationDeps> = {}) 
   const network = new MemoryNetwork();
   const coordinator = new FakeCoordinator(clock);
   const peer = issuer.coordinator.peerId;
-  await serveChannel({ host: network.host(peer), clock }, registerChannel, (channel) => coordinator.converse(channel));
+  await serveChannel({ host: network.host(peer), clock }, nodeRegistrationChannel, (channel) =>
+    coordinator.converse(channel),
+  );
   const members = await issuer.list();
   const token = issuer.credential(key, 'own', clock.now());
   const events: string[] = [];
@@ -112,7 +118,7 @@ async function createFixture(change: Partial<CoordinatorRegistrationDeps> = {}) 
       host: network.host(key.peerId),
       members,
       clock,
-      random: evenRandom,
+      random: constantRandom,
       log: silentLogger,
       coordinator: peer,
       addresses: () => [],
@@ -162,7 +168,7 @@ describe('registration', () => {
   it('sends a hello, and then a digest every second with increasing sequence numbers', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     await live(5000);
     const [hello, ...digests] = coordinator.received;
     expect(hello).toMatchObject({ kind: 'hello', boot: 1, members: { members: 0 } });
@@ -178,7 +184,7 @@ describe('registration', () => {
     const hello = () => ({ ...start, ...offered, version: '0.3.0', oldest: '0.2.0' });
     const { clock, registration, events } = await createFixture({ hello });
     await registration.start();
-    await expect(drive(clock, registration.whenRegistered(never()))).rejects.toThrow(
+    await expect(advanceUntilSettled(clock, registration.whenRegistered(never()))).rejects.toThrow(
       'The coordinator runs version 0.1.0; this node requires 0.2.0 or later.',
     );
     expect(events).not.toContain('welcome');
@@ -188,11 +194,11 @@ describe('registration', () => {
     const { clock, coordinator, registration, live } = await createFixture();
     registration.news();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     await live(1000);
     const before = coordinator.digests();
     for (let i = 0; i < 50; i++) registration.news();
-    await driveUntil(clock, () => coordinator.digests() > before, 10);
+    await advanceClockUntil(clock, () => coordinator.digests() > before, 10);
     expect(coordinator.digests()).toBe(before + 1);
     registration.news();
     await registration.stop();
@@ -211,14 +217,14 @@ describe('registration', () => {
         }),
     });
     await registration.start();
-    await driveUntil(clock, () => coordinator.lines.length === 1, 1);
+    await advanceClockUntil(clock, () => coordinator.lines.length === 1, 1);
     await live(20_000);
     expect(coordinator.digests()).toBeGreaterThanOrEqual(15);
-    await coordinator.line.send({ kind: 'peers', peers: [statusOf(issuer.coordinator.peerId)] });
-    await driveUntil(clock, () => events.includes('peers 1'), 1);
+    await coordinator.line.send({ kind: 'peers', peers: [createPeerStatus(issuer.coordinator.peerId)] });
+    await advanceClockUntil(clock, () => events.includes('peers 1'), 1);
     expect(registration.registered).toBe(false);
     finish();
-    await drive(clock, registration.whenRegistered(never()), 1);
+    await advanceUntilSettled(clock, registration.whenRegistered(never()), 1);
     expect(coordinator.lines).toHaveLength(1);
   });
 
@@ -233,11 +239,13 @@ describe('registration', () => {
       },
     });
     const there = issuer.coordinator.peerId;
-    await serveChannel({ host: network.host(there), clock }, registerChannel, (line) => coordinator.converse(line));
+    await serveChannel({ host: network.host(there), clock }, nodeRegistrationChannel, (line) =>
+      coordinator.converse(line),
+    );
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     expect(disconnected).toEqual([]);
-    await driveUntil(clock, () => !registration.registered);
+    await advanceClockUntil(clock, () => !registration.registered);
     expect(disconnected).toEqual([there]);
   });
 
@@ -249,13 +257,13 @@ describe('registration', () => {
       },
     });
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     expect(coordinator.lines).toHaveLength(3);
   });
 
   it('reports a rejection to waiting callers, retries slowly, and clears the rejection on success', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
-    const skew = registerErrors('clock-skew', { seconds: 90, max: 60 });
+    const skew = nodeRegistrationErrors('clock-skew', { seconds: 90, max: 60 });
     coordinator.answer = () => ({
       kind: 'refused',
       code: skew.code,
@@ -265,7 +273,10 @@ describe('registration', () => {
     await registration.start();
     const waiting = registration.whenRegistered(never());
     waiting.catch(() => {});
-    await expect(drive(clock, waiting)).rejects.toMatchObject({ code: 'register/clock-skew', data: { seconds: 90 } });
+    await expect(advanceUntilSettled(clock, waiting)).rejects.toMatchObject({
+      code: 'register/clock-skew',
+      data: { seconds: 90 },
+    });
     await registration.tried;
     expect(registration.refusal?.message).toContain('90 s');
     await expect(registration.whenRegistered(never())).rejects.toMatchObject({ code: 'register/clock-skew' });
@@ -274,7 +285,7 @@ describe('registration', () => {
     expect(coordinator.received.length - hellos).toBeGreaterThanOrEqual(2);
     expect(coordinator.received.length - hellos).toBeLessThanOrEqual(4);
     coordinator.answer = undefined;
-    await driveUntil(clock, () => registration.registered);
+    await advanceClockUntil(clock, () => registration.registered);
     expect(registration.refusal).toBeUndefined();
   });
 
@@ -284,8 +295,8 @@ describe('registration', () => {
     const clock = new ManualClock();
     const disk = new MemoryStore();
     for (let start = 1; start <= 30; start++)
-      await (await DataFolderLineage.open(disk, clock, nonceOf(start))).announce();
-    const lineage = await DataFolderLineage.open(disk, clock, nonceOf(31));
+      await (await DataFolderStartHistory.open(disk, clock, nonceOf(start))).announce();
+    const lineage = await DataFolderStartHistory.open(disk, clock, nonceOf(31));
     const {
       clock: time,
       coordinator,
@@ -305,7 +316,7 @@ describe('registration', () => {
       }),
     });
     coordinator.answer = () => {
-      const hello = coordinator.received.at(-1) as HelloMessage;
+      const hello = coordinator.received.at(-1) as NodeRegistrationHelloMessage;
       const last = { boot: 2, bootNonce: nonceOf(2), storeId: hello.storeId, mark: 0 };
       const admission = decideNodeAdmission(
         { peerId: key.peerId, nowMs: 0, ...hello },
@@ -317,7 +328,7 @@ describe('registration', () => {
       return { kind: 'refused', code: `register/${admission.code}`, data, message: 'restored' };
     };
     await registration.start();
-    await driveUntil(time, () => registration.registered);
+    await advanceClockUntil(time, () => registration.registered);
     expect(events).toEqual(['welcome', 'registered']);
     expect(coordinator.received.filter(({ kind }) => kind === 'hello')).toHaveLength(2);
   });
@@ -331,7 +342,7 @@ describe('registration', () => {
       message: 'copy',
     });
     await registration.start();
-    await driveUntil(clock, () => events.includes('clone register/old-boot'));
+    await advanceClockUntil(clock, () => events.includes('clone register/old-boot'));
     expect(registration.registered).toBe(false);
     await registration.tried;
     // A clone must not start serving, because its entries would compete with those of the original.
@@ -361,11 +372,11 @@ describe('registration', () => {
       },
     });
     await registration.start();
-    await driveUntil(clock, () => registration.refusal !== undefined);
+    await advanceClockUntil(clock, () => registration.refusal !== undefined);
     expect(asked).toBe(1);
     expect(registration.refusal?.code).toBe('host/refused');
     revocation = issuer.revocation(key, clock.now());
-    await driveUntil(clock, () => registration.refusal?.code === 'registration/revoked');
+    await advanceClockUntil(clock, () => registration.refusal?.code === 'registration/revoked');
     expect(asked).toBe(2);
     expect(registration.refusal?.message).toBe('This node was revoked from the network: left.');
   });
@@ -395,26 +406,26 @@ describe('registration', () => {
       },
     });
     await registration.start();
-    await driveUntil(clock, () => registration.refusal?.code === 'registration/revoked');
+    await advanceClockUntil(clock, () => registration.refusal?.code === 'registration/revoked');
     expect([attempts, asked]).toEqual([5, 3]);
   });
 
   it('detects a revocation while it is registered', async () => {
     const { clock, coordinator, registration, events } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     coordinator.answer = () => ({ kind: 'refused', code: 'register/revoked', data: {}, message: 'revoked' });
     await coordinator.line.send({ kind: 'refused', code: 'register/revoked', data: {}, message: 'revoked' });
-    await driveUntil(clock, () => registration.refusal !== undefined, 1);
+    await advanceClockUntil(clock, () => registration.refusal !== undefined, 1);
     expect(registration.refusal?.code).toBe('register/revoked');
-    await driveUntil(clock, () => !registration.registered, 1);
+    await advanceClockUntil(clock, () => !registration.registered, 1);
     expect(events).toContain('not registered');
   });
 
   it('treats a silent coordinator as lost, and registers again when it responds', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     await live(10_000);
     expect(coordinator.lines).toHaveLength(1);
     for (let i = 0; i < 60 && registration.registered; i++) {
@@ -422,14 +433,14 @@ describe('registration', () => {
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(registration.registered).toBe(false);
-    await driveUntil(clock, () => registration.registered);
+    await advanceClockUntil(clock, () => registration.registered);
     expect(coordinator.lines.length).toBeGreaterThan(1);
   });
 
   it('does not blame the coordinator for a stall of its own process', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     await live(2000);
     // Simulate a suspended machine, which has not yet read the messages that arrived meanwhile.
     const monotonic = clock.monotonic.bind(clock);
@@ -443,7 +454,7 @@ describe('registration', () => {
   it('is unaffected by a change of the wall clock', async () => {
     const { clock, coordinator, registration, live } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     const now = clock.now.bind(clock);
     clock.now = () => now() + 3_600_000;
     await live(5000);
@@ -453,18 +464,18 @@ describe('registration', () => {
   it('reconnects automatically to a restarted coordinator', async () => {
     const { clock, network, coordinator, registration, events } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     let isDown = true;
     coordinator.answer = () => (isDown ? undefined : coordinator.welcome());
     for (const stream of network.streams) stream.abort(new Error('the coordinator went down'));
-    await driveUntil(clock, () => !registration.registered, 1);
+    await advanceClockUntil(clock, () => !registration.registered, 1);
     for (let i = 0; i < 100; i++) {
       clock.advance(250);
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(registration.registered).toBe(false);
     isDown = false;
-    await driveUntil(clock, () => registration.registered);
+    await advanceClockUntil(clock, () => registration.registered);
     expect(events.filter((event) => event === 'welcome')).toHaveLength(2);
   });
 
@@ -487,7 +498,7 @@ describe('registration', () => {
       },
     });
     await registration.start();
-    await driveUntil(clock, () => coordinator.digests() > 2);
+    await advanceClockUntil(clock, () => coordinator.digests() > 2);
     expect(registration.registered).toBe(true);
   });
 });
@@ -500,7 +511,11 @@ describe('a message from the coordinator', () => {
   });
 
   it('with a command is acknowledged on success, or with an error code on failure', async () => {
-    const outcomes: (Error | undefined)[] = [undefined, registerErrors('revoked'), new Error('ENOENT: a fault')];
+    const outcomes: (Error | undefined)[] = [
+      undefined,
+      nodeRegistrationErrors('revoked'),
+      new Error('ENOENT: a fault'),
+    ];
     const { clock, coordinator, registration } = await createFixture({
       onCommand: async () => {
         const error = outcomes.shift();
@@ -508,10 +523,10 @@ describe('a message from the coordinator', () => {
       },
     });
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     for (const id of [1, 2, 3]) {
       await coordinator.line.send(seal(id));
-      await driveUntil(clock, () => coordinator.done().length === id, 1);
+      await advanceClockUntil(clock, () => coordinator.done().length === id, 1);
     }
     expect(coordinator.done()).toEqual([
       { kind: 'done', command: 1 },
@@ -531,25 +546,25 @@ describe('a message from the coordinator', () => {
           : Promise.resolve(),
     });
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
     await coordinator.line.send(seal(1));
     await coordinator.line.send({ ...seal(2), do: { ...seal(2).do, epoch: 3 } });
-    await driveUntil(clock, () => coordinator.done().length === 1, 1);
+    await advanceClockUntil(clock, () => coordinator.done().length === 1, 1);
     const before = coordinator.digests();
     await live(5000);
     expect(coordinator.digests() - before).toBeGreaterThanOrEqual(4);
     finish();
-    await driveUntil(clock, () => coordinator.done().length === 2, 1);
+    await advanceClockUntil(clock, () => coordinator.done().length === 2, 1);
   });
 
   it('delivers the member list and the result of the public URL check', async () => {
     const { clock, coordinator, registration, members, events } = await createFixture();
     await registration.start();
-    await drive(clock, registration.whenRegistered(never()));
-    const token = issuer.credential(key, NETWORK, clock.now());
+    await advanceUntilSettled(clock, registration.whenRegistered(never()));
+    const token = issuer.credential(key, TEST_NETWORK_NAME, clock.now());
     const version = members.version();
     await coordinator.line.send({ kind: 'members', version, tokens: [token] });
     await coordinator.line.send({ kind: 'reachable', url: { ok: true, reason: 'it answers' } });
-    await driveUntil(clock, () => members.get(key.peerId) !== undefined && events.includes('reachable true'), 1);
+    await advanceClockUntil(clock, () => members.get(key.peerId) !== undefined && events.includes('reachable true'), 1);
   });
 });

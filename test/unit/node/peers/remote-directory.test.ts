@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { RemoteDirectory } from '../../../../node/peers/remote-directory.js';
-import { directoryCalls } from '../../../../protocol/calls/directory.js';
-import { directoryErrors } from '../../../../protocol/calls/directory-errors.js';
+import { AccountDirectoryClient } from '../../../../node/peers/remote-directory.js';
+import { accountDirectoryCalls } from '../../../../protocol/calls/directory.js';
+import { accountDirectoryErrors } from '../../../../protocol/calls/directory-errors.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { defineRpcHandler, type RpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
@@ -14,7 +14,7 @@ async function createFixture(...calls: RpcHandler[]) {
   const network = new MemoryNetwork();
   await serveCalls({ host: network.host('coordinator'), clock: systemClock, log: silentLogger }, 'directory', calls);
   const host = network.host('node');
-  const directory = new RemoteDirectory({ host, coordinator: 'coordinator', onLease: async () => {} });
+  const directory = new AccountDirectoryClient({ host, coordinator: 'coordinator', onLease: async () => {} });
   return { network, host, directory };
 }
 
@@ -27,7 +27,7 @@ async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {
 describe('the network’s directory', () => {
   it('reports one error code when it is disconnected, unreachable or fails internally', async () => {
     const { network, host, directory } = await createFixture(
-      defineRpcHandler(directoryCalls.byId, async () => {
+      defineRpcHandler(accountDirectoryCalls.byId, async () => {
         throw new Error('a fault of its own');
       }),
     );
@@ -40,10 +40,10 @@ describe('the network’s directory', () => {
 
   it("passes on the coordinator's rejections unchanged", async () => {
     const { host, directory } = await createFixture(
-      defineRpcHandler(directoryCalls.claim, async () => {
-        throw directoryErrors('email-taken');
+      defineRpcHandler(accountDirectoryCalls.claim, async () => {
+        throw accountDirectoryErrors('email-taken');
       }),
-      defineRpcHandler(directoryCalls.byId, async () => ({ account: null })),
+      defineRpcHandler(accountDirectoryCalls.byId, async () => ({ account: null })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const claim = { account: hex(1), email: 'a@b.se', username: 'abc', passwordHash: 'x' };
@@ -54,7 +54,7 @@ describe('the network’s directory', () => {
   it('distinguishes a revoked key from an unknown one, unless the coordinator is too old to report that', async () => {
     const responses = [{ revoked: true }, { revoked: false }, {}];
     const { host, directory } = await createFixture(
-      defineRpcHandler(directoryCalls.byKeyHash, async () => ({ account: null, ...responses.shift() })),
+      defineRpcHandler(accountDirectoryCalls.byKeyHash, async () => ({ account: null, ...responses.shift() })),
     );
     await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const lookUp = () => directory.byKeyHash('0'.repeat(64));
@@ -66,7 +66,7 @@ describe('the network’s directory', () => {
     let stuck = false;
     let requests = 0;
     const { host, directory } = await createFixture(
-      defineRpcHandler(directoryCalls.leases, async ({ after }) => {
+      defineRpcHandler(accountDirectoryCalls.leases, async ({ after }) => {
         requests += 1;
         const rest = stuck ? all : all.filter(({ account }) => after === undefined || account > after);
         return { leases: rest.slice(0, 200), more: stuck || rest.length > 200 };

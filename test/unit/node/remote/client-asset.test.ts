@@ -8,17 +8,17 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  clientErrors,
-  fetchClient,
-  hasClient,
+  fetchWebClient,
+  hasWebClient,
   type WebClientPackagePin,
+  webClientErrors,
 } from '../../../../node/remote/assets/client-asset.js';
 import { readTar } from '../../../../node/remote/assets/tar.js';
 import { WebClientInstaller } from '../../../../node/web/client-installer.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
+import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { type TarEntry, tar } from '../../../support/tar.js';
+import { buildTarArchive, type TarEntry } from '../../../support/tar.js';
 
 let parent: string;
 let folder: string;
@@ -37,7 +37,7 @@ const COMPLETE_PACKAGE: TarEntry[] = [
 ];
 
 function pinned(entries: TarEntry[]) {
-  const bytes = gzipSync(tar(entries));
+  const bytes = gzipSync(buildTarArchive(entries));
   const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
   const pin: WebClientPackagePin = { name: 'client', version: '25.1.2', integrity };
   let packed = 0;
@@ -54,8 +54,8 @@ describe('fetching the client', () => {
     const { pin, pack, times } = pinned(COMPLETE_PACKAGE);
     const steps: string[] = [];
     const onProgress = ({ step }: { step: string }) => steps.push(step);
-    expect(await fetchClient({ folder, pin, pack, onProgress })).toEqual({ version: '25.1.2', fetched: true });
-    expect(await hasClient(folder)).toBe(true);
+    expect(await fetchWebClient({ folder, pin, pack, onProgress })).toEqual({ version: '25.1.2', fetched: true });
+    expect(await hasWebClient(folder)).toBe(true);
     expect([...new Set(steps)]).toEqual(['fetch', 'check', 'unpack']);
     expect((await readdir(folder)).sort()).toEqual(['asset.json', 'dist']);
     expect((await readdir(join(folder, 'dist'))).sort()).toEqual([
@@ -67,7 +67,7 @@ describe('fetching the client', () => {
     ]);
     const zipped = await readFile(join(folder, 'dist', 'libs.bundled.js.gz'));
     expect(gunzipSync(zipped).toString()).toBe(COMPLETE_PACKAGE[1]?.text);
-    expect(await fetchClient({ folder, pin, pack })).toEqual({ version: '25.1.2', fetched: false });
+    expect(await fetchWebClient({ folder, pin, pack })).toEqual({ version: '25.1.2', fetched: false });
     expect(times()).toBe(1);
     expect(await readdir(parent)).toEqual(['25.1.2']);
   });
@@ -76,26 +76,26 @@ describe('fetching the client', () => {
     const { pin, pack } = pinned(COMPLETE_PACKAGE);
     for (const damaged of [false, true, true]) {
       if (damaged) await truncate(join(folder, 'dist', 'maps', 'x.map'), 0);
-      await Promise.all([1, 2, 3, 4].map(() => fetchClient({ folder, pin, pack })));
-      expect(await hasClient(folder)).toBe(true);
+      await Promise.all([1, 2, 3, 4].map(() => fetchWebClient({ folder, pin, pack })));
+      expect(await hasWebClient(folder)).toBe(true);
     }
     expect(await readdir(parent)).toEqual(['25.1.2']);
   });
 
   it('replaces a copy with a truncated file', async () => {
     const { pin, pack, times } = pinned(COMPLETE_PACKAGE);
-    await fetchClient({ folder, pin, pack });
+    await fetchWebClient({ folder, pin, pack });
     await truncate(join(folder, 'dist', 'maps', 'x.map'), 0);
-    expect(await hasClient(folder)).toBe(false);
-    expect((await fetchClient({ folder, pin, pack })).fetched).toBe(true);
+    expect(await hasWebClient(folder)).toBe(false);
+    expect((await fetchWebClient({ folder, pin, pack })).fetched).toBe(true);
     expect(times()).toBe(2);
-    expect(await hasClient(folder)).toBe(true);
+    expect(await hasWebClient(folder)).toBe(true);
   });
 
   it('rejects a package that does not match the pinned hash, and stores nothing', async () => {
     const { pack, pin } = pinned(COMPLETE_PACKAGE);
     const other = { ...pin, integrity: 'sha512-AAAA' };
-    await expect(fetchClient({ folder, pin: other, pack })).rejects.toMatchObject({ code: 'client/wrong-hash' });
+    await expect(fetchWebClient({ folder, pin: other, pack })).rejects.toMatchObject({ code: 'client/wrong-hash' });
     expect(await readdir(parent)).toEqual([]);
   });
 
@@ -109,13 +109,13 @@ describe('fetching the client', () => {
     ['an entry larger than allowed', { path: 'package/dist/huge', size: 2 ** 31 }],
   ])('rejects an archive with %s, and stores nothing', async (_, entry) => {
     const { pin, pack } = pinned([...COMPLETE_PACKAGE, entry]);
-    await expect(fetchClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'tar/unsafe' });
+    await expect(fetchWebClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'tar/unsafe' });
     expect(await readdir(parent)).toEqual([]);
   });
 
   it('rejects an archive that lacks a required file', async () => {
     const { pin, pack } = pinned(COMPLETE_PACKAGE.slice(0, 3));
-    await expect(fetchClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'client/incomplete' });
+    await expect(fetchWebClient({ folder, pin, pack })).rejects.toMatchObject({ code: 'client/incomplete' });
     expect(await readdir(parent)).toEqual([]);
   });
 
@@ -123,14 +123,16 @@ describe('fetching the client', () => {
     const { pin } = pinned(COMPLETE_PACKAGE);
     const pack = (_pin: WebClientPackagePin, _work: string, signal: AbortSignal) =>
       new Promise<string>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
-    await expect(fetchClient({ folder, pin, pack, deadlineMs: 20 })).rejects.toMatchObject({ code: 'client/too-slow' });
+    await expect(fetchWebClient({ folder, pin, pack, deadlineMs: 20 })).rejects.toMatchObject({
+      code: 'client/too-slow',
+    });
   });
 
   it('reports a folder that cannot be written', async () => {
     const { pin, pack } = pinned(COMPLETE_PACKAGE);
     await writeFile(join(parent, 'file'), '');
     const below = join(parent, 'file', '25.1.2');
-    await expect(fetchClient({ folder: below, pin, pack })).rejects.toMatchObject({ code: 'client/unwritable' });
+    await expect(fetchWebClient({ folder: below, pin, pack })).rejects.toMatchObject({ code: 'client/unwritable' });
   });
 });
 
@@ -144,7 +146,7 @@ describe('npm', () => {
   });
 
   it('fetches the client for a service user without a writable home folder', async () => {
-    const bytes = gzipSync(tar(COMPLETE_PACKAGE));
+    const bytes = gzipSync(buildTarArchive(COMPLETE_PACKAGE));
     const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
     const registry = createServer((request, response) => {
       if (request.url?.endsWith('.tgz')) return void response.end(bytes);
@@ -161,8 +163,8 @@ describe('npm', () => {
     process.env.HOME = join(parent, 'home');
     process.env.npm_config_registry = `http://127.0.0.1:${(registry.address() as AddressInfo).port}/`;
     try {
-      await fetchClient({ folder, pin: { name: 'client-of-a-test', version: '25.1.2', integrity } });
-      expect(await hasClient(folder)).toBe(true);
+      await fetchWebClient({ folder, pin: { name: 'client-of-a-test', version: '25.1.2', integrity } });
+      expect(await hasWebClient(folder)).toBe(true);
       expect((await readdir(parent)).sort()).toEqual(['25.1.2', 'home']);
     } finally {
       registry.closeAllConnections();
@@ -180,7 +182,7 @@ describe('npm', () => {
     delete process.env.npm_execpath;
     process.env.PATH = `${parent}:${before.PATH}`;
     const { pin } = pinned(COMPLETE_PACKAGE);
-    await expect(fetchClient({ folder, pin })).rejects.toMatchObject({
+    await expect(fetchWebClient({ folder, pin })).rejects.toMatchObject({
       code: expected,
       message: expect.stringContaining(summary),
     });
@@ -199,7 +201,7 @@ describe('reading an archive', () => {
   };
 
   it.each([1, 7, 512, 4096])('gives the same result in chunks of %i bytes', async (size) => {
-    const bytes = tar([
+    const bytes = buildTarArchive([
       { path: 'a', text: 'one' },
       { path: 'b/', type: '5' },
       { path: 'b/c', text: 'x'.repeat(600) },
@@ -211,17 +213,17 @@ describe('reading an archive', () => {
   });
 
   it.each([
-    ['too many entries', tar([1, 2, 3, 4].map((n) => ({ path: `f${n}` })))],
+    ['too many entries', buildTarArchive([1, 2, 3, 4].map((n) => ({ path: `f${n}` })))],
     [
       'too many bytes',
-      tar([
+      buildTarArchive([
         { path: 'a', text: 'x'.repeat(900) },
         { path: 'b', text: 'x'.repeat(900) },
       ]),
     ],
-    ['truncated data', tar([{ path: 'a', text: 'x'.repeat(600) }]).subarray(0, 700)],
-    ['no end marker', tar([{ path: 'a', text: 'x' }], Buffer.alloc(0))],
-    ['a wrong checksum', Buffer.concat([Buffer.from('x'), tar([{ path: 'a' }]).subarray(1)])],
+    ['truncated data', buildTarArchive([{ path: 'a', text: 'x'.repeat(600) }]).subarray(0, 700)],
+    ['no end marker', buildTarArchive([{ path: 'a', text: 'x' }], Buffer.alloc(0))],
+    ['a wrong checksum', Buffer.concat([Buffer.from('x'), buildTarArchive([{ path: 'a' }]).subarray(1)])],
   ])('rejects an archive with %s', async (_, bytes) => {
     await expect(all(bytes)).rejects.toMatchObject({ code: 'tar/unsafe' });
   });
@@ -239,8 +241,8 @@ describe('the web client installer', () => {
     const fetch = async ({ folder: place }: { folder: string }) => {
       attempts += 1;
       onAttempt();
-      if (attempts < 3) throw clientErrors('not-fetched', { reason: 'the network is away' });
-      await makeClientFolder(place);
+      if (attempts < 3) throw webClientErrors('not-fetched', { reason: 'the network is away' });
+      await createFakeWebClient(place);
       return { version: '25.1.2', fetched: true };
     };
     const installer = new WebClientInstaller({ clock, log: silentLogger, fetch }, { folder: null, own: [folder] });
@@ -264,7 +266,7 @@ describe('the web client installer', () => {
 
   it('uses the next folder when the first cannot be written', async () => {
     const fetch = async ({ folder: place }: { folder: string }) => {
-      if (place !== folder) throw clientErrors('unwritable', { folder: place, reason: 'read-only' });
+      if (place !== folder) throw webClientErrors('unwritable', { folder: place, reason: 'read-only' });
       return { version: '25.1.2', fetched: true };
     };
     const own = [join(parent, 'read-only'), folder];
@@ -283,7 +285,7 @@ describe('the web client installer', () => {
     await mkdir(folder);
     const deps = { clock: new ManualClock(), log: silentLogger };
     await expect(new WebClientInstaller(deps, own).start()).rejects.toMatchObject({ code: 'client/incomplete' });
-    await makeClientFolder(folder);
+    await createFakeWebClient(folder);
     const installer = new WebClientInstaller(deps, own);
     await installer.start();
     expect(installer.state).toEqual({ is: 'ready', folder });

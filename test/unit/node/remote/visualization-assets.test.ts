@@ -5,15 +5,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Visualizations } from '../../../../node/data/visualizations/visualizations.js';
+import { VisualizationPlugins } from '../../../../node/data/visualizations/visualizations.js';
 import {
   fetchVisualizations,
-  type VisualizationPin,
+  type PinnedVisualizationPackage,
   visualizationErrors,
 } from '../../../../node/remote/assets/visualization-assets.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { tar } from '../../../support/tar.js';
+import { buildTarArchive } from '../../../support/tar.js';
 
 const xml = (title: string, script = 'index.js') =>
   `<visualization name="${title}"><data_sources><data_source><model_class>HistoryDatasetAssociation</model_class>
@@ -21,14 +21,14 @@ const xml = (title: string, script = 'index.js') =>
 
 function pinned(id: string, text: string) {
   const bytes = gzipSync(
-    tar([
+    buildTarArchive([
       { path: `package/static/${id}.xml`, text },
       { path: 'package/static/index.js', text: 'draw()' },
       { path: 'package/other.js', text: 'not kept' },
     ]),
   );
   const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
-  const pin: VisualizationPin = { id, name: `@x/${id}`, version: '1.0.0', integrity };
+  const pin: PinnedVisualizationPackage = { id, name: `@x/${id}`, version: '1.0.0', integrity };
   return { pin, bytes };
 }
 
@@ -46,7 +46,7 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 /** Fakes a registry that has only the given packages. `requests` records the ids requested by each npm run. */
 function registry(available: readonly string[]) {
   const requests: string[][] = [];
-  const pack = async (wanted: readonly VisualizationPin[], work: string) => {
+  const pack = async (wanted: readonly PinnedVisualizationPackage[], work: string) => {
     requests.push(wanted.map(({ id }) => id));
     if (wanted.some(({ id }) => !available.includes(id))) {
       throw visualizationErrors('not-fetched', { reason: 'Not Found', code: 'E404' });
@@ -64,7 +64,10 @@ function registry(available: readonly string[]) {
 
 async function offered(): Promise<string[]> {
   const fetch = () => Promise.reject(visualizationErrors('not-fetched', { reason: 'no network' }));
-  const parts = new Visualizations({ clock: new ManualClock(), log: silentLogger, fetch }, { folders: [folder], pins });
+  const parts = new VisualizationPlugins(
+    { clock: new ManualClock(), log: silentLogger, fetch },
+    { folders: [folder], pins },
+  );
   await parts.start();
   await parts.stop();
   return parts.list().map(({ title }) => title);

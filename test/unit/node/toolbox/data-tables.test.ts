@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { listTable, listTables } from '../../../../node/toolbox/data-tables/data-table-list.js';
+import { listDataTables, readDataTableContents } from '../../../../node/toolbox/data-tables/data-table-list.js';
 import { addDataTableRow } from '../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 
@@ -193,16 +193,16 @@ describe('adding a row', () => {
 describe('listing', () => {
   it('reports every table with its size, one table with its rows, and skipped lines', () => {
     write('twobit.loc', 'a\t/a\nbroken\n');
-    const listed = listTables(folder);
+    const listed = listDataTables(folder);
     expect(listed.tables.find(({ name }) => name === 'twobit')).toMatchObject({
       columns: ['value', 'name', 'path'],
       rows: 1,
     });
     expect(listed.problems).toHaveLength(1);
-    expect(listTable(folder, 'twobit')).toMatchObject({
+    expect(readDataTableContents(folder, 'twobit')).toMatchObject({
       rows: [{ value: 'a', name: 'a', path: '/a' }],
       problems: [{ file: join(folder, 'twobit.loc') }],
     });
-    expect(() => listTable(folder, 'nothing')).toThrow(/no data table nothing/);
+    expect(() => readDataTableContents(folder, 'nothing')).toThrow(/no data table nothing/);
   });
 });

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Toolbox, ToolContext } from '../../../../node/toolbox/tool.js';
 import type { JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { temporaryFolder, testToolbox, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { createTestToolbox, loadTestWrappers, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 const COLLECTION = 'c'.repeat(16);
 let bundled: Toolbox;
@@ -10,12 +10,12 @@ let toolbox: Toolbox;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 const context: ToolContext = fakeContext(
   [
-    { id: id(1), hid: 1, extension: 'bed', metadata: { columns: 3, column_types: ['str', 'int', 'int'] } },
-    { id: id(2), hid: 2 },
-    { id: id(3), hid: 3 },
-    { id: id(4), hid: 4, extension: 'auto', pending: true },
-    { id: id(5), hid: 5, state: 'error' },
-    { id: id(6), hid: 6, deleted: true },
+    { id: fakeDatasetId(1), hid: 1, extension: 'bed', metadata: { columns: 3, column_types: ['str', 'int', 'int'] } },
+    { id: fakeDatasetId(2), hid: 2 },
+    { id: fakeDatasetId(3), hid: 3 },
+    { id: fakeDatasetId(4), hid: 4, extension: 'auto', pending: true },
+    { id: fakeDatasetId(5), hid: 5, state: 'error' },
+    { id: fakeDatasetId(6), hid: 6, deleted: true },
   ],
   {
     [COLLECTION]: {
@@ -23,17 +23,17 @@ const context: ToolContext = fakeContext(
       hid: 9,
       type: 'list',
       elements: [
-        ['first', id(2)],
-        ['second', id(3)],
+        ['first', fakeDatasetId(2)],
+        ['second', fakeDatasetId(3)],
       ],
     },
   },
 );
 
 beforeAll(async () => {
-  bundled = await testToolbox([], true);
+  bundled = await createTestToolbox([], true);
   folder = await temporaryFolder();
-  toolbox = await toolboxOf(folder.path, {
+  toolbox = await loadTestWrappers(folder.path, {
     't.xml': `<tool id="t" name="T" version="1"><command>x</command>
       <inputs>
         <param name="n" type="integer" value="3" min="1" max="9"/>
@@ -70,8 +70,8 @@ const expand = (tool: string, inputs: JsonObject) => {
   const box = toolbox.tool(tool) ? toolbox : bundled;
   return box.expand(box.tool(tool)!, inputs, context);
 };
-const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
-const dataset = (number: number) => ({ kind: 'dataset', id: id(number) });
+const hda = (number: number): JsonObject => ({ src: 'hda', id: fakeDatasetId(number) });
+const dataset = (number: number) => ({ kind: 'dataset', id: fakeDatasetId(number) });
 
 describe('flat and nested inputs produce the same tool state', () => {
   const state = {
@@ -120,8 +120,8 @@ describe('flat and nested inputs produce the same tool state', () => {
 
   it.each<[JsonValue]>([
     [hda(1)],
-    [id(1)],
-    [{ id: id(1) }],
+    [fakeDatasetId(1)],
+    [{ id: fakeDatasetId(1) }],
     [{ values: [hda(1)] }],
     [{ batch: false, product: false, values: [{ ...hda(1), map_over_type: null }] }],
     [[hda(1)]],
@@ -271,15 +271,19 @@ describe('validation errors are reported per parameter', () => {
     ['t', { s: { r: [{}, {}, {}] } }, { 's|r': 'Too many entries: the maximum is 2.' }],
     ['t', { s: { r: [] } }, { 's|r': 'Too few entries: the minimum is 1, and this has 0.' }],
     ['cat1', {}, { input1: 'Choose a dataset for “Concatenate Dataset”.' }],
-    ['cat1', { input1: id(77) }, { input1: `The dataset “${id(77)}” was not found.` }],
+    ['cat1', { input1: fakeDatasetId(77) }, { input1: `The dataset “${fakeDatasetId(77)}” was not found.` }],
     ['cat1', { input1: hda(6) }, { input1: 'Dataset 6 was deleted.' }],
     ['cat1', { input1: { values: [hda(1), hda(2)] } }, { input1: 'Select exactly one dataset.' }],
     [
       'cat1',
-      { input1: { src: 'ldda', id: id(1) } },
+      { input1: { src: 'ldda', id: fakeDatasetId(1) } },
       { input1: '"ldda" is not a supported dataset source: use hda or hdca.' },
     ],
-    ['cat1', { input1: { src: 'hdca', id: id(1) } }, { input1: `The dataset collection “${id(1)}” was not found.` }],
+    [
+      'cat1',
+      { input1: { src: 'hdca', id: fakeDatasetId(1) } },
+      { input1: `The dataset collection “${fakeDatasetId(1)}” was not found.` },
+    ],
     ['cat1', { input1: hda(1), 'queries_0|input2': null }, { 'queries_0|input2': 'Choose a dataset for “Select”.' }],
     ['col', { data: hda(1), column: '4' }, { column: 'There is no column 4: the last column of dataset 1 is 3.' }],
     ['col', { data: hda(1), column: 'x' }, { column: '“x” is not a column number.' }],

@@ -2,18 +2,24 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { renderToolHelp } from '../../../../node/toolbox/help/help.js';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
-import { fakeContext, HISTORY, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { testToolbox } from '../../../fixtures/node/toolbox/run-tool.js';
+import { FAKE_HISTORY_ID, fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { createTestToolbox } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
-  toolbox = await testToolbox([], true);
+  toolbox = await createTestToolbox([], true);
 });
 const context = fakeContext([
-  { id: id(1), hid: 1, name: 'table', extension: 'tabular', metadata: { columns: 2, column_types: ['str', 'int'] } },
-  { id: id(2), hid: 2, name: 'image', extension: 'png' },
-  { id: id(3), hid: 3, name: 'coming', extension: 'auto', pending: true },
-  { id: id(4), hid: 4, name: 'broken', state: 'error' },
+  {
+    id: fakeDatasetId(1),
+    hid: 1,
+    name: 'table',
+    extension: 'tabular',
+    metadata: { columns: 2, column_types: ['str', 'int'] },
+  },
+  { id: fakeDatasetId(2), hid: 2, name: 'image', extension: 'png' },
+  { id: fakeDatasetId(3), hid: 3, name: 'coming', extension: 'auto', pending: true },
+  { id: fakeDatasetId(4), hid: 4, name: 'broken', state: 'error' },
 ]);
 type Model = JsonObject & {
   inputs: JsonObject[];
@@ -22,7 +28,7 @@ type Model = JsonObject & {
   cache: JsonObject[][];
 };
 const form = (tool: string, inputs: JsonObject = {}) => toolbox.form(toolbox.tool(tool)!, context, inputs) as Model;
-const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
+const hda = (number: number): JsonObject => ({ src: 'hda', id: fakeDatasetId(number) });
 
 describe('the tool form', () => {
   it('of random_lines1 has its three inputs in the format that the client renders', () => {
@@ -34,7 +40,7 @@ describe('the tool form', () => {
     ]);
     expect(model).toMatchObject({
       id: 'random_lines1',
-      history_id: HISTORY,
+      history_id: FAKE_HISTORY_ID,
       versions: ['2.0.2'],
       errors: {},
       state_inputs: { num_lines: '1', 'seed_source|seed_source_selector': 'no_seed' },
@@ -79,14 +85,14 @@ describe('the tool form', () => {
       [3, 'coming', 'hda'],
       [1, 'table', 'hda'],
     ]);
-    expect(input.value).toMatchObject({ values: [{ id: id(3) }] });
+    expect(input.value).toMatchObject({ values: [{ id: fakeDatasetId(3) }] });
     expect(input.extensions).toEqual(['tabular']);
     expect(input.edam).toEqual({ edam_formats: ['format_3475'], edam_data: ['data_1234'] });
   });
 
   it('offers convertible datasets and collections with a conversion note', () => {
-    const compressed = { id: id(1), hid: 1, name: 'reads', extension: 'fastqsanger.gz' };
-    const plain = { id: id(2), hid: 2, name: 'table', extension: 'tabular' };
+    const compressed = { id: fakeDatasetId(1), hid: 1, name: 'reads', extension: 'fastqsanger.gz' };
+    const plain = { id: fakeDatasetId(2), hid: 2, name: 'table', extension: 'tabular' };
     const history = fakeContext([compressed, plain], {
       '00000000000000c1': { name: 'samples', hid: 3, type: 'list', elements: [['a', compressed.id]] },
       '00000000000000c2': { name: 'tables', hid: 4, type: 'list', elements: [['a', plain.id]] },
@@ -116,7 +122,7 @@ describe('the tool form', () => {
     };
     const model = form('sort1', inputs);
     const [input, column, , , repeat] = model.inputs as Model[];
-    expect(input?.value).toMatchObject({ values: [{ id: id(1), hid: 1 }] });
+    expect(input?.value).toMatchObject({ values: [{ id: fakeDatasetId(1), hid: 1 }] });
     expect(column).toMatchObject({
       value: '2',
       options: [

@@ -3,8 +3,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LoadedTool } from '../../../../node/toolbox/loaded.js';
 import { getToolContainers } from '../../../../node/toolbox/requirements/requirements.js';
 import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { runTool, temporaryFolder, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { loadTestWrappers, runTool, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 beforeEach(async () => {
@@ -17,12 +17,12 @@ const wrapper = (inside: string, attributes = 'profile="21.05"') =>
 const command = '<command>true</command>';
 
 async function load(inside: string, attributes?: string): Promise<LoadedTool> {
-  const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(inside, attributes) });
+  const toolbox = await loadTestWrappers(folder.path, { 't.xml': wrapper(inside, attributes) });
   expect(toolbox.problems()).toEqual([]);
   return toolbox.tool('t') as Tool as LoadedTool;
 }
 async function problem(inside: string, attributes?: string) {
-  const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(inside, attributes) });
+  const toolbox = await loadTestWrappers(folder.path, { 't.xml': wrapper(inside, attributes) });
   expect(toolbox.tools()).toEqual([]);
   expect(toolbox.problems()).toHaveLength(1);
   return toolbox.problems()[0]!;
@@ -133,14 +133,14 @@ describe('is rejected with the reason, file and line', () => {
 
   it('a missing version if the profile requires one', async () => {
     const text = '<tool id="t" name="T" profile="16.04"><command>x</command></tool>';
-    const toolbox = await toolboxOf(folder.path, { 't.xml': text });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': text });
     expect(toolbox.problems()[0]?.message).toContain('the tool has no version');
-    const older = await toolboxOf(folder.path, { 't.xml': text.replace(' profile="16.04"', '') });
+    const older = await loadTestWrappers(folder.path, { 't.xml': text.replace(' profile="16.04"', '') });
     expect(older.tool('t')?.version).toBe('1.0.0');
   });
 
   it('a template error inside a token, located in the macro file', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'm.xml': '<macros>\n<token name="@T@"><![CDATA[\n  fine\n  #if $x\n]]></token></macros>',
       't.xml': wrapper('<macros><import>m.xml</import></macros>\n<command>a\n@T@\nb</command>'),
     });
@@ -261,12 +261,12 @@ describe('the command', () => {
   const interpreted = `<command interpreter="bash">run.sh '$x'</command><inputs><param name="x" type="text" value="v"/></inputs>`;
 
   it("interpreter= runs a script from the wrapper's folder in old profiles", async () => {
-    const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(interpreted, '') });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': wrapper(interpreted, '') });
     expect(prepare(toolbox).script).toContain(`bash '${join(folder.path, 'run.sh')}' 'v'`);
   });
 
   it('interpreter= is ignored from profile 16.04, with a note', async () => {
-    const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(interpreted, 'profile="16.04"') });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': wrapper(interpreted, 'profile="16.04"') });
     expect(prepare(toolbox).script).toContain("run.sh 'v'");
     expect(prepare(toolbox).script).not.toContain("bash '");
     expect((toolbox.tool('t') as LoadedTool).notes).toMatchObject([
@@ -280,7 +280,7 @@ describe('the command', () => {
     ['20.09', ' strict="false"', false],
     ['16.01', ' strict="true"', true],
   ])('profile %s%s: strict shell is %s', async (profile, strict, expected) => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(`<command${strict}>a; b</command>`, `profile="${profile}"`),
     });
     expect(prepare(toolbox).script.includes('set -e')).toBe(expected);
@@ -301,7 +301,7 @@ describe('the command', () => {
   });
 
   it('template macros are available as template variables', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper('<macros><template name="params">-a 1</template></macros><command>echo $params</command>'),
     });
     expect(prepare(toolbox).script).toContain('echo -a 1');
@@ -312,7 +312,7 @@ describe('the Python version of templates', () => {
   const halves = async (attributes: string) => {
     const inside =
       '<command>echo ${7 / 2}</command><outputs><data name="out" format="txt" label="${7 / 2}"/></outputs>';
-    const toolbox = await toolboxOf(folder.path, { 't.xml': wrapper(inside, attributes) });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': wrapper(inside, attributes) });
     const tool = toolbox.tool('t')!;
     const [job] = toolbox.expand(tool, {}, fakeContext([])).jobs;
     return [prepare(toolbox).commandLine, toolbox.outputPlan(tool, job!, fakeContext([])).outputs[0]?.label];
@@ -331,7 +331,7 @@ describe('the Python version of templates', () => {
 
 describe('environment_variables', () => {
   it('are rendered for the job', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(
         `${command}<environment_variables><environment_variable name="A">$n b</environment_variable><environment_variable name="B" strip="true"> x </environment_variable></environment_variables><inputs><param name="n" type="integer" value="3"/></inputs>`,
       ),
@@ -369,18 +369,18 @@ describe('configfiles', () => {
     <param name="d" type="data" format="txt"/><param name="ds" type="data" format="txt" multiple="true"/>
   </inputs>`;
   const given = {
-    d: { src: 'hda', id: id(1) },
+    d: { src: 'hda', id: fakeDatasetId(1) },
     ds: [
-      { src: 'hda', id: id(1) },
-      { src: 'hda', id: id(2) },
+      { src: 'hda', id: fakeDatasetId(1) },
+      { src: 'hda', id: fakeDatasetId(2) },
     ],
   };
   const data = [
-    { id: id(1), hid: 1, name: 'a b.txt' },
-    { id: id(2), hid: 2 },
+    { id: fakeDatasetId(1), hid: 1, name: 'a b.txt' },
+    { id: fakeDatasetId(2), hid: 2 },
   ];
   const json = async (style: string, profile = '21.05') => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(
         `<command>cat '$j'</command><configfiles><inputs name="j"${style}/></configfiles>${inputs}`,
         `profile="${profile}"`,
@@ -392,7 +392,7 @@ describe('configfiles', () => {
   };
 
   it('configfile: by name, by file name, and the two together', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(
         `<command>cat '$one' two.txt '$three'</command><configfiles><configfile name="one">1 $n</configfile><configfile filename="two.txt">2</configfile><configfile name="three" filename="3.txt">3</configfile></configfiles>${inputs}`,
       ),
@@ -426,8 +426,8 @@ describe('configfiles', () => {
 
   it('inputs data_style="paths"', async () => {
     expect(await json(' data_style="paths"')).toMatchObject({
-      d: `/data/${id(1)}`,
-      ds: [`/data/${id(1)}`, `/data/${id(2)}`],
+      d: `/data/${fakeDatasetId(1)}`,
+      ds: [`/data/${fakeDatasetId(1)}`, `/data/${fakeDatasetId(2)}`],
     });
   });
 
@@ -435,14 +435,14 @@ describe('configfiles', () => {
     expect((await json(' data_style="staging_path_and_source_path"')).d).toEqual({
       element_identifier: ['a b.txt'],
       ext: 'txt',
-      source_path: `/data/${id(1)}`,
+      source_path: `/data/${fakeDatasetId(1)}`,
       staging_path: 'a b.txt.txt',
       metadata_files: [],
     });
   });
 
   it('inputs data_style="staging_path_and_source_path" lists the index, and [null] for an empty multiple input', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(
         `<command>cat '$j'</command><configfiles><inputs name="j" data_style="staging_path_and_source_path"/></configfiles>
         <inputs><param name="d" type="data" format="bam"/><param name="ds" type="data" format="bam" multiple="true" optional="true"/>
@@ -450,8 +450,8 @@ describe('configfiles', () => {
       ),
     });
     const tool = toolbox.tool('t')!;
-    const context = fakeContext([{ id: id(1), hid: 1, name: 'a', extension: 'bam' }]);
-    const { jobs } = toolbox.expand(tool, { d: { src: 'hda', id: id(1) } }, context);
+    const context = fakeContext([{ id: fakeDatasetId(1), hid: 1, name: 'a', extension: 'bam' }]);
+    const { jobs } = toolbox.expand(tool, { d: { src: 'hda', id: fakeDatasetId(1) } }, context);
     const { configFiles } = toolbox.prepare(tool, jobs[0]!, context, {
       inputPath: (dataset) => `/data/${dataset}`,
       outputPath: (name) => `/out/${name}`,
@@ -459,7 +459,7 @@ describe('configfiles', () => {
       metadataPath: (dataset, name) => (name === 'bam_index' ? `/index/${dataset}` : undefined),
     });
     expect(JSON.parse(configFiles[0]?.text ?? '')).toMatchObject({
-      d: { metadata_files: [{ staging_path: 'a.bam.bai', source_path: `/index/${id(1)}` }] },
+      d: { metadata_files: [{ staging_path: 'a.bam.bai', source_path: `/index/${fakeDatasetId(1)}` }] },
       ds: [null],
       o: null,
     });
@@ -512,7 +512,7 @@ describe('tool metadata', () => {
 
 describe('a typical published wrapper', () => {
   it('loads with its macro file and runs', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'macros.xml': `<macros>
         <token name="@TOOL_VERSION@">1.2</token>
         <token name="@VERSION_SUFFIX@">3</token>
@@ -560,7 +560,7 @@ describe('a typical published wrapper', () => {
       ['sed', undefined],
     ]);
     expect(tool.tests).toHaveLength(1);
-    const inputs = { input: { src: 'hda', id: id(1) } };
+    const inputs = { input: { src: 'hda', id: fakeDatasetId(1) } };
     expect((await runTool(toolbox, 't', inputs, ['1\n2\n3\n'])).outputs.out).toBe('1\n2\n');
     expect((await runTool(toolbox, 't', { ...inputs, 'mode|kind': 'quiet' }, ['1\n2\n3\n'])).outputs.out).toBe('1\n');
   });

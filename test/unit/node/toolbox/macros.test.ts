@@ -1,7 +1,7 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { getImportRootFolder, SourceFileCache } from '../../../../node/toolbox/wrapper/sources.js';
+import { getMacroImportRootFolder, SourceFileCache } from '../../../../node/toolbox/wrapper/sources.js';
 import { expandWrapper } from '../../../../node/toolbox/wrapper/wrapper-file.js';
 import {
   childElement,
@@ -286,15 +286,15 @@ describe('import', () => {
 describe('the import root folder', () => {
   it('is the enclosing repository', async () => {
     await put({ '.git/HEAD': '', 'tools/a/t.xml': '', 'tools/macros.xml': '<macros/>' });
-    expect(getImportRootFolder(join(folder.path, 'tools/a'), 'folder')).toBe(folder.path);
-    expect(getImportRootFolder(join(folder.path, 'tools/a/t.xml'), 'file')).toBe(folder.path);
+    expect(getMacroImportRootFolder(join(folder.path, 'tools/a'), 'folder')).toBe(folder.path);
+    expect(getMacroImportRootFolder(join(folder.path, 'tools/a/t.xml'), 'file')).toBe(folder.path);
   });
 
   it('without a repository is the given folder, or two levels up for a single wrapper', async () => {
     await put({ 'a/b/c/t.xml': '' });
-    expect(getImportRootFolder(join(folder.path, 'a/b/c'), 'folder')).toBe(join(folder.path, 'a/b/c'));
-    expect(getImportRootFolder(join(folder.path, 'a/b/c/t.xml'), 'file')).toBe(join(folder.path, 'a'));
-    expect(getImportRootFolder('/x/t.xml', 'file')).toBe('/x');
+    expect(getMacroImportRootFolder(join(folder.path, 'a/b/c'), 'folder')).toBe(join(folder.path, 'a/b/c'));
+    expect(getMacroImportRootFolder(join(folder.path, 'a/b/c/t.xml'), 'file')).toBe(join(folder.path, 'a'));
+    expect(getMacroImportRootFolder('/x/t.xml', 'file')).toBe('/x');
   });
 });
 

@@ -1,18 +1,26 @@
 import { describe, expect, it } from 'vitest';
-import type { LoadedParameter } from '../../../../node/toolbox/loaded.js';
+import type { LoadedToolParameter } from '../../../../node/toolbox/loaded.js';
 import {
-  type BatchAxis,
-  combineBatchAxes,
-  getBatchAxis,
+  type BatchInputDimension,
+  combineBatchInputs,
+  getBatchInputDimension,
   JOBS_PER_REQUEST_MAX,
 } from '../../../../node/toolbox/parameters/map-over.js';
-import type { ToolCollection, ToolContext, ToolElement } from '../../../../node/toolbox/tool.js';
-import { fakeContext, fakeDataset, id } from '../../../fixtures/node/toolbox/fake-context.js';
+import type { ToolContext, ToolInputCollection, ToolInputCollectionElement } from '../../../../node/toolbox/tool.js';
+import { fakeContext, fakeDataset, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
 
-const parameter = (more: Partial<LoadedParameter>) => ({ type: 'data', ...more }) as LoadedParameter;
-const dataset = (number: number) => fakeDataset({ id: id(number), hid: number });
-const leaf = (identifier: string, number: number): ToolElement => ({ identifier, dataset: dataset(number) });
-const inner = (identifier: string, name: string, collectionType: string, elements: ToolElement[]): ToolElement => ({
+const parameter = (more: Partial<LoadedToolParameter>) => ({ type: 'data', ...more }) as LoadedToolParameter;
+const dataset = (number: number) => fakeDataset({ id: fakeDatasetId(number), hid: number });
+const leaf = (identifier: string, number: number): ToolInputCollectionElement => ({
+  identifier,
+  dataset: dataset(number),
+});
+const inner = (
+  identifier: string,
+  name: string,
+  collectionType: string,
+  elements: ToolInputCollectionElement[],
+): ToolInputCollectionElement => ({
   identifier,
   id: name,
   collectionType,
@@ -24,7 +32,7 @@ const TREE = [
   inner('s1', 'p1', 'paired', [leaf('forward', 1), leaf('reverse', 2)]),
   inner('s2', 'p2', 'paired', [leaf('forward', 3), leaf('reverse', 4)]),
 ];
-const collection = (name: string, collectionType: string, tree: ToolElement[]): ToolCollection => ({
+const collection = (name: string, collectionType: string, tree: ToolInputCollectionElement[]): ToolInputCollection => ({
   id: name,
   name,
   hid: 9,
@@ -39,15 +47,15 @@ const collections = new Map([
 ]);
 const context: ToolContext = { ...fakeContext([]), collection: (wanted) => collections.get(wanted) };
 const hdca = (name: string, more: object = {}) => ({ src: 'hdca', id: name, ...more });
-const axis = (more: Partial<LoadedParameter>, raw: unknown) =>
-  getBatchAxis('in', parameter(more), raw as never, context);
+const axis = (more: Partial<LoadedToolParameter>, raw: unknown) =>
+  getBatchInputDimension('in', parameter(more), raw as never, context);
 
 describe('batch axes', () => {
   it('a list for a single-dataset parameter gives one job per element, with its identifier', () => {
     const found = axis({}, hdca('flat'));
     expect(found?.values).toEqual([
-      { src: 'hda', id: id(1), element_identifier: 'a' },
-      { src: 'hda', id: id(2), element_identifier: 'b' },
+      { src: 'hda', id: fakeDatasetId(1), element_identifier: 'a' },
+      { src: 'hda', id: fakeDatasetId(2), element_identifier: 'b' },
     ]);
     expect(found?.shape).toEqual({ id: 'flat', collectionType: 'list', identifiers: [['a'], ['b']] });
   });
@@ -74,7 +82,7 @@ describe('batch axes', () => {
     expect(axis({ type: 'data_collection', collectionTypes: ['list:paired'] }, hdca('lp'))).toBeUndefined();
     expect(axis({ type: 'data_collection' }, hdca('lp'))).toBeUndefined();
     expect(axis({ multiple: true }, hdca('flat'))).toBeUndefined();
-    expect(axis({}, { src: 'hda', id: id(1) })).toBeUndefined();
+    expect(axis({}, { src: 'hda', id: fakeDatasetId(1) })).toBeUndefined();
     expect(axis({ type: 'data_collection', collectionTypes: ['paired'] }, hdca('flat'))).toBeUndefined();
   });
 
@@ -93,13 +101,13 @@ describe('batch axes', () => {
 });
 
 describe('combining batch axes', () => {
-  const plain = (path: string, count: number, linked = true): BatchAxis => ({
+  const plain = (path: string, count: number, linked = true): BatchInputDimension => ({
     path,
     values: Array.from({ length: count }, (_, index) => `${path}${index}`),
     linked,
   });
-  const chosen = (...axes: BatchAxis[]) => {
-    const combined = combineBatchAxes(axes);
+  const chosen = (...axes: BatchInputDimension[]) => {
+    const combined = combineBatchInputs(axes);
     return 'wrong' in combined ? combined : combined.chosen.map((map) => [...map.values()].join(' '));
   };
 
@@ -141,7 +149,7 @@ describe('combining batch axes', () => {
 
   it('a cross product of collections gives a nested collection type', () => {
     const one = axis({}, hdca('flat'))!;
-    const combined = combineBatchAxes([one, { ...one, path: 'other', linked: false }]);
+    const combined = combineBatchInputs([one, { ...one, path: 'other', linked: false }]);
     expect('mapOver' in combined && combined.mapOver).toMatchObject({
       collectionType: 'list:list',
       identifiers: [

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { StepBudget } from '../../../../node/toolbox/cheetah/pattern.js';
+import { InterpreterStepBudget } from '../../../../node/toolbox/cheetah/pattern.js';
 import {
-  type OptionColumns,
-  type OptionFilterContext,
+  type DynamicOptionColumns,
+  type DynamicOptionFilterContext,
   parseOptionFilter,
 } from '../../../../node/toolbox/parameters/option-filters.js';
 import { parseXml } from '../../../../node/toolbox/wrapper/wrapper-xml.js';
 
-const columns: OptionColumns = {
+const columns: DynamicOptionColumns = {
   place: (name) => ({ value: 0, name: 1, dbkey: 2 })[name] ?? (/^\d+$/.test(name) ? Number(name) : undefined),
   value: 0,
   name: 1,
@@ -18,13 +18,13 @@ const rows = [
   ['mm', 'Mouse', 'mm10,mm9'],
   ['dm', 'A fly', 'dm6'],
 ];
-const createContext = (given: Partial<OptionFilterContext> = {}): OptionFilterContext => ({
+const createContext = (given: Partial<DynamicOptionFilterContext> = {}): DynamicOptionFilterContext => ({
   texts: () => undefined,
   metadata: () => undefined,
   table: () => undefined,
   ...given,
 });
-const filtered = (attributes: string, given: Partial<OptionFilterContext> = {}, table: string[][] = rows) =>
+const filtered = (attributes: string, given: Partial<DynamicOptionFilterContext> = {}, table: string[][] = rows) =>
   parseOptionFilter(parseXml(`<filter ${attributes}/>`, 't.xml')).apply(table, columns, createContext(given));
 const values = (...given: Parameters<typeof filtered>) => filtered(...given).map(([value]) => value);
 
@@ -41,7 +41,7 @@ describe('option filters', () => {
     const evil = [[`${'a'.repeat(60)}!`, 'x', 'y']];
     const filter = 'type="regexp" column="value" value="(\\w+,?)+$"';
     expect(() => filtered(filter, {}, evil)).toThrow('takes too many steps');
-    const effort = new StepBudget(10);
+    const effort = new InterpreterStepBudget(10);
     const many = Array.from({ length: 8 }, () => ['a', 'A', '']);
     expect(filtered(filter, { effort }, many)).toHaveLength(8);
     expect(() => filtered(filter, { effort }, many)).toThrow('takes too many steps');

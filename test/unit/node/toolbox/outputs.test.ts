@@ -1,23 +1,23 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Toolbox } from '../../../../node/toolbox/tool.js';
 import type { JsonObject } from '../../../../protocol/account/entry.js';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { temporaryFolder, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import { loadTestWrappers, temporaryFolder } from '../../../fixtures/node/toolbox/run-tool.js';
 
 let toolbox: Toolbox;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 const context = fakeContext([
-  { id: id(1), hid: 1, name: "one's", extension: 'bed' },
-  { id: id(2), hid: 2, extension: 'fasta' },
-  { id: id(3), hid: 3 },
-  { id: id(4), hid: 4 },
-  { id: id(5), hid: 5, extension: 'auto', pending: true },
+  { id: fakeDatasetId(1), hid: 1, name: "one's", extension: 'bed' },
+  { id: fakeDatasetId(2), hid: 2, extension: 'fasta' },
+  { id: fakeDatasetId(3), hid: 3 },
+  { id: fakeDatasetId(4), hid: 4 },
+  { id: fakeDatasetId(5), hid: 5, extension: 'auto', pending: true },
 ]);
-const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
+const hda = (number: number): JsonObject => ({ src: 'hda', id: fakeDatasetId(number) });
 
 beforeAll(async () => {
   folder = await temporaryFolder();
-  toolbox = await toolboxOf(folder.path, {
+  toolbox = await loadTestWrappers(folder.path, {
     'list.xml': `<tool id="list" name="Many" version="1"><command>x</command>
       <inputs><param name="in" type="data" format="data" multiple="true" optional="true"/></inputs>
       <outputs><data name="out" format="input"/></outputs></tool>`,

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import {
-  compareProfiles,
-  NEWEST_PROFILE,
-  OLDEST_PROFILE,
-  PROFILE_CHANGES,
-  type ProfileRules,
-  resolveProfileRules,
+  compareToolProfileVersions,
+  NEWEST_TOOL_PROFILE,
+  OLDEST_TOOL_PROFILE,
+  resolveToolProfileBehaviour,
+  TOOL_PROFILE_CHANGES,
+  type ToolProfileBehaviour,
 } from '../../../../node/toolbox/wrapper/profile.js';
 
 const LOCATION = { file: '/t.xml', line: 7 };
-const rules = (profile?: string, python?: string) => resolveProfileRules(profile, python, LOCATION);
+const rules = (profile?: string, python?: string) => resolveToolProfileBehaviour(profile, python, LOCATION);
 
 describe('each profile change', () => {
-  const cases: [since: string, before: string, name: keyof ProfileRules, old: unknown, now: unknown][] = [
+  const cases: [since: string, before: string, name: keyof ToolProfileBehaviour, old: unknown, now: unknown][] = [
     ['16.04', '16.01', 'stderrIsFailure', true, false],
     ['16.04', '16.01', 'interpreter', true, false],
     ['16.04', '16.01', 'versionOptional', true, false],
@@ -30,27 +30,27 @@ describe('each profile change', () => {
   it.each(cases)('applies from %s but not in %s: %s', (since, before, name, old, now) => {
     expect(rules(before)[name]).toBe(old);
     expect(rules(since)[name]).toBe(now);
-    expect(rules(NEWEST_PROFILE)[name]).toBe(now);
+    expect(rules(NEWEST_TOOL_PROFILE)[name]).toBe(now);
   });
 
-  it('is listed in PROFILE_CHANGES, in version order', () => {
+  it('is listed in TOOL_PROFILE_CHANGES, in version order', () => {
     for (const [since, , name] of cases) {
-      expect(PROFILE_CHANGES).toContainEqual(expect.objectContaining({ since, name }));
+      expect(TOOL_PROFILE_CHANGES).toContainEqual(expect.objectContaining({ since, name }));
     }
-    const order = PROFILE_CHANGES.map(({ since }) => since);
-    expect([...order].sort(compareProfiles)).toEqual(order);
+    const order = TOOL_PROFILE_CHANGES.map(({ since }) => since);
+    expect([...order].sort(compareToolProfileVersions)).toEqual(order);
   });
 });
 
 describe('a profile', () => {
   it('defaults to the oldest', () => {
-    expect(rules()).toEqual(rules(OLDEST_PROFILE));
+    expect(rules()).toEqual(rules(OLDEST_TOOL_PROFILE));
   });
 
   it('is compared numerically: 16.4 equals 16.04', () => {
     expect(rules('16.4').stderrIsFailure).toBe(false);
-    expect(compareProfiles('22.05', '22.5')).toBe(0);
-    expect(compareProfiles('23.0', '22.05')).toBeGreaterThan(0);
+    expect(compareToolProfileVersions('22.05', '22.5')).toBe(0);
+    expect(compareToolProfileVersions('23.0', '22.05')).toBeGreaterThan(0);
   });
 
   it('newer than the newest supported is rejected', () => {

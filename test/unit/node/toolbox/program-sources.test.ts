@@ -8,14 +8,14 @@ import { buildToolShowReport, formatToolShowReport } from '../../../../node/comm
 import { openToolbox } from '../../../../node/commands/tool-admin/toolbox-offline.js';
 import { getCondaEnvironmentName } from '../../../../node/toolbox/requirements/conda.js';
 import {
+  ContainerImageTagIndex,
   formatImageQuery,
   getImageQueryForPackages,
-  ImageNames,
 } from '../../../../node/toolbox/requirements/image-names.js';
 import {
   condaPrefixes,
-  type RequirementOptions,
   RequirementResolver,
+  type RequirementResolverOptions,
   type ToolContainerConfig,
 } from '../../../../node/toolbox/requirements/requirements.js';
 import { SoftwareInventory } from '../../../../node/toolbox/requirements/software-inventory.js';
@@ -53,14 +53,14 @@ const PODMAN: ToolContainerConfig = { ...APPTAINER, engine: 'podman' };
 const BOTH = 'mulled-v2-fe8faa35dbf6dc65a0f7f5d4ea12e31a79f73e40';
 const VERSIONS = '4d0535c94ef45be8459f429561f0894c3fe0ebcf';
 
-function names(all: readonly string[] = []): ImageNames {
-  const images = new ImageNames();
+function names(all: readonly string[] = []): ContainerImageTagIndex {
+  const images = new ContainerImageTagIndex();
   for (const name of all) images.add(name);
   return images;
 }
 
 function resolver(
-  options: Partial<RequirementOptions>,
+  options: Partial<RequirementResolverOptions>,
   has: { folder?: string[]; engine?: string[]; conda?: string[] },
 ) {
   const stock = {

@@ -4,11 +4,11 @@ import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDataTables } from '../../../../node/toolbox/data-tables/data-tables.js';
 import {
-  type ReferenceDisk,
-  systemReferenceDisk,
-  TABLE_ROW_FILES_MAX,
+  DATA_TABLE_ROW_FILES_MAX,
+  type ReferenceDataFileSystem,
+  realReferenceDataFileSystem,
 } from '../../../../node/toolbox/data-tables/line-files.js';
-import { ReferenceData } from '../../../../node/toolbox/data-tables/reference-data.js';
+import { ReferenceDataDigests } from '../../../../node/toolbox/data-tables/reference-data.js';
 import { hasProvisionalDigest, OVERSIZED_TREE_DIGEST_PREFIX } from '../../../../protocol/account/needs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -30,12 +30,12 @@ async function nodeWith(path: string, files: Record<string, string>, table = 'bw
     await store.close();
     rmSync(folder, { recursive: true });
   });
-  const start = (disk: Partial<ReferenceDisk> = {}, peerId = folder) =>
-    new ReferenceData(
+  const start = (disk: Partial<ReferenceDataFileSystem> = {}, peerId = folder) =>
+    new ReferenceDataDigests(
       {
         tables: createDataTables({ folder }),
         store,
-        disk: { ...systemReferenceDisk, ...disk },
+        disk: { ...realReferenceDataFileSystem, ...disk },
         clock: systemClock,
         log: silentLogger,
       },
@@ -80,7 +80,7 @@ it('a restart reads only the files that have changed, and a circular link is not
   symlinkSync('.', join(folder, 'db/loop'));
   await digest();
   write('db/b', 'BB');
-  const hash = vi.fn(systemReferenceDisk.hash);
+  const hash = vi.fn(realReferenceDataFileSystem.hash);
   await start({ hash }).digestOf(line);
   expect(hash.mock.calls.map(([file]) => file)).toEqual([join(folder, 'db/b')]);
 });
@@ -92,7 +92,7 @@ it('a 30 GB index is accepted before it is hashed, and matches only at its own n
     finish = resolve;
   });
   const stat = (path: string) =>
-    systemReferenceDisk.stat(path).then((stats) => stats && Object.assign(stats, { size: 30e9 }));
+    realReferenceDataFileSystem.stat(path).then((stats) => stats && Object.assign(stats, { size: 30e9 }));
   const disk = { stat, hash: () => hashed };
   const [own, other] = [start(disk), start(disk, 'another node')];
   const [pinned = line] = await own.pin([line]);
@@ -110,7 +110,7 @@ it('a 30 GB index is accepted before it is hashed, and matches only at its own n
 
 it('a tree that is too large to list is identified by its location', async () => {
   const { start, line } = await nodeWith('db', { 'db/a': 'A' });
-  const references = start({ list: async () => new Array(TABLE_ROW_FILES_MAX).fill('a') });
+  const references = start({ list: async () => new Array(DATA_TABLE_ROW_FILES_MAX).fill('a') });
   const [pinned = line] = await references.pin([line]);
   expect(pinned).toMatchObject({ digest: expect.stringContaining(OVERSIZED_TREE_DIGEST_PREFIX) });
   expect(references.stateOf(pinned)).toBe('present');

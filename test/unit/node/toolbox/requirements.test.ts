@@ -2,12 +2,12 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { engineEnvironment } from '../../../../node/toolbox/requirements/requirement-engine.js';
+import { filterContainerEngineEnv } from '../../../../node/toolbox/requirements/requirement-engine.js';
 import { addMissingSoftwareNotice } from '../../../../node/toolbox/requirements/requirement-notice.js';
 import {
   buildPackageSetupScript,
-  type RequirementOptions,
   RequirementResolver,
+  type RequirementResolverOptions,
   type ToolContainerConfig,
 } from '../../../../node/toolbox/requirements/requirements.js';
 
@@ -28,7 +28,7 @@ function install(...names: string[]): void {
   }
 }
 
-function resolver(options: Partial<RequirementOptions> = {}): RequirementResolver {
+function resolver(options: Partial<RequirementResolverOptions> = {}): RequirementResolver {
   return new RequirementResolver(
     { clock: { monotonic: () => now } },
     { path: bin, environment: null, container: null, ...options },
@@ -221,6 +221,6 @@ describe('the package setup script', () => {
 describe("the container engine's environment", () => {
   it('has the variables that engines need, but no secrets or container overrides', () => {
     const given = { HOME: '/h', XDG_RUNTIME_DIR: '/run/1', APPTAINER_BIND: '/', GALAXY_NODE_MASTER_API_KEY: 'x' };
-    expect(engineEnvironment(given)).toEqual({ HOME: '/h', XDG_RUNTIME_DIR: '/run/1' });
+    expect(filterContainerEngineEnv(given)).toEqual({ HOME: '/h', XDG_RUNTIME_DIR: '/run/1' });
   });
 });

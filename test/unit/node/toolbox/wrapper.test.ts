@@ -2,8 +2,13 @@ import { randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { fakeContext, id } from '../../../fixtures/node/toolbox/fake-context.js';
-import { runTool, temporaryFolder, testToolbox, toolboxOf } from '../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../fixtures/node/toolbox/fake-context.js';
+import {
+  createTestToolbox,
+  loadTestWrappers,
+  runTool,
+  temporaryFolder,
+} from '../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 beforeEach(async () => {
@@ -20,7 +25,7 @@ const simple = (inputs: string, command = "echo > '$out'") =>
 
 describe('a wrapper written while the node runs', () => {
   it('is available after a reload, runs, and produces the expected output', async () => {
-    const toolbox = await testToolbox([folder.path], false);
+    const toolbox = await createTestToolbox([folder.path], false);
     expect(toolbox.tools()).toEqual([]);
     const toolId = `made_${randomBytes(6).toString('hex')}`;
     const text = wrapper(
@@ -65,7 +70,7 @@ describe('a wrapper written while the node runs', () => {
   });
 
   it('is unlisted after removal and a reload, but the loaded tool still works', async () => {
-    const toolbox = await toolboxOf(folder.path, { 'a.xml': simple('') });
+    const toolbox = await loadTestWrappers(folder.path, { 'a.xml': simple('') });
     const tool = toolbox.tool('t')!;
     await rm(join(folder.path, 'a.xml'));
     await toolbox.reload();
@@ -74,7 +79,7 @@ describe('a wrapper written while the node runs', () => {
   });
 
   it('in several versions resolves to the newest unless a version is given', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'a.xml': simple('').replace('"1.0"', '"1.9.0"'),
       'b/b.xml': simple('').replace('"1.0"', '"1.10.0"'),
     });
@@ -103,7 +108,7 @@ describe('an unsupported feature is rejected by name and line, and other tools s
       'a conditional with value_from',
     ],
   ])('%s', async (input, what) => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'bad.xml': simple(`\n${input}`),
       'good.xml': simple('').replace('"t"', '"good"'),
     });
@@ -154,7 +159,7 @@ describe('an unsupported feature is rejected by name and line, and other tools s
     [wrapper('<command>x</command>\n<entry_points/>'), 3, '<entry_points>'],
     [wrapper('<command>x</command><stdio>\n<regex match="(" /></stdio>'), 3, 'the regular expression "("'],
   ])('%s', async (text, line, what) => {
-    const toolbox = await toolboxOf(folder.path, { 'bad.xml': text });
+    const toolbox = await loadTestWrappers(folder.path, { 'bad.xml': text });
     expect(toolbox.problems()).toHaveLength(1);
     expect(toolbox.problems()[0]).toMatchObject({ line });
     expect(toolbox.problems()[0]?.message).toContain(what);
@@ -187,27 +192,27 @@ describe('an invalid wrapper is reported with file and line', () => {
       2,
     ],
   ])('%s', async (text, reason, line) => {
-    const toolbox = await toolboxOf(folder.path, { 'bad.xml': text });
+    const toolbox = await loadTestWrappers(folder.path, { 'bad.xml': text });
     expect(toolbox.tools()).toEqual([]);
     expect(toolbox.problems()[0]?.message).toContain(reason);
     if (line !== undefined) expect(toolbox.problems()[0]?.line).toBe(line);
   });
 
   it('a missing tool folder does not affect other folders', async () => {
-    const toolbox = await testToolbox([join(folder.path, 'none')], true);
+    const toolbox = await createTestToolbox([join(folder.path, 'none')], true);
     expect(toolbox.problems()).toHaveLength(1);
     expect(toolbox.tool('cat1')).toBeDefined();
   });
 
   it('a sections file with an unknown key is rejected', async () => {
     await writeFile(join(folder.path, 'sections.yml'), '- id: a\n  name: A\n  tolls: []\n');
-    expect((await testToolbox([folder.path], false)).problems()[0]?.message).toContain('sections.yml');
+    expect((await createTestToolbox([folder.path], false)).problems()[0]?.message).toContain('sections.yml');
   });
 });
 
 describe('macros', () => {
   it("are imported and expanded with tokens and yields, and the wrapper's definitions win", async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'macros.xml': `<macros>
         <token name="@VERSION@">2.1</token>
         <token name="@FULL@">@VERSION@+x</token>
@@ -235,7 +240,7 @@ describe('macros', () => {
   });
 
   it('an error in an imported file names that file', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'macros.xml': '<macros>\n<xml name="m">\n<param name="a" type="file"/></xml></macros>',
       'tool.xml': wrapper(
         '<macros><import>macros.xml</import></macros><command>x</command><inputs><expand macro="m"/></inputs>',
@@ -247,7 +252,7 @@ describe('macros', () => {
 
 describe('failure rules follow profile, detect_errors and stdio', () => {
   const rulesOf = async (command: string, stdio: string, profile: string) => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': wrapper(`${command}${stdio}`, `id="t" name="T" version="1"${profile ? ` profile="${profile}"` : ''}`),
     });
     expect(toolbox.problems()).toEqual([]);
@@ -294,7 +299,7 @@ describe('failure rules follow profile, detect_errors and stdio', () => {
 
 describe('the command', () => {
   it('is one line, with configuration files, environment and interpreter', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       'count.awk': 'END { print NR }',
       't.xml': wrapper(`<command interpreter="awk -f"><![CDATA[
           count.awk
@@ -330,7 +335,7 @@ second line
   });
 
   it('is rejected if a path could break out of its quotes', async () => {
-    const toolbox = await toolboxOf(folder.path, { 't.xml': simple('') });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': simple('') });
     const tool = toolbox.tool('t')!;
     const context = fakeContext([]);
     const [job] = toolbox.expand(tool, {}, context).jobs;
@@ -341,7 +346,7 @@ second line
   });
 
   it('that cannot be rendered fails with file and line', async () => {
-    const toolbox = await toolboxOf(folder.path, { 't.xml': simple('', '\n\n$nothing') });
+    const toolbox = await loadTestWrappers(folder.path, { 't.xml': simple('', '\n\n$nothing') });
     const tool = toolbox.tool('t')!;
     const context = fakeContext([]);
     const [job] = toolbox.expand(tool, {}, context).jobs;
@@ -357,7 +362,7 @@ second line
 
 describe('datasets in templates', () => {
   it('expose names, datatypes and metadata, singly and in lists', async () => {
-    const toolbox = await toolboxOf(folder.path, {
+    const toolbox = await loadTestWrappers(folder.path, {
       't.xml': simple(
         `<param name="one" type="data" format="txt"/><param name="none" type="data" format="txt" optional="true"/>
          <param name="many" type="data" format="txt" multiple="true"/>
@@ -397,12 +402,12 @@ describe('datasets in templates', () => {
       { text: '' },
     ];
     const inputs = {
-      one: { src: 'hda', id: id(1) },
+      one: { src: 'hda', id: fakeDatasetId(1) },
       many: [
-        { src: 'hda', id: id(2) },
-        { src: 'hda', id: id(1) },
+        { src: 'hda', id: fakeDatasetId(2) },
+        { src: 'hda', id: fakeDatasetId(1) },
       ],
-      r: [{ x: { src: 'hda', id: id(2) } }, { x: { src: 'hda', id: id(1) } }],
+      r: [{ x: { src: 'hda', id: fakeDatasetId(2) } }, { x: { src: 'hda', id: fakeDatasetId(1) } }],
       's|deep': 'true',
       pick: 'a,b',
     };

@@ -3,18 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { embedJson, renderClientPage } from '../../../../node/web/pages.js';
-import { type Door, openDoor } from '../../../fixtures/node/api/auth/door.js';
-import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
+import { type AuthFixture, openAuthFixture } from '../../../fixtures/node/api/auth/auth-fixture.js';
+import { createFakeWebClient } from '../../../fixtures/node/web/client-folder.js';
 
 const ada = { email: 'ada@example.org', username: 'ada', password: 'correct horse' };
 const NAME = '</title><script>alert("x")</script>\u2028';
 
 let client: string;
-let fixture: Door;
+let fixture: AuthFixture;
 
 beforeAll(async () => {
-  client = await makeClientFolder(await mkdtemp(join(tmpdir(), 'galaxy-client-')));
-  fixture = await openDoor({ clientFolder: client, options: { name: NAME } });
+  client = await createFakeWebClient(await mkdtemp(join(tmpdir(), 'galaxy-client-')));
+  fixture = await openAuthFixture({ clientFolder: client, options: { name: NAME } });
 });
 afterAll(async () => {
   await fixture.close();
@@ -91,7 +91,7 @@ describe('the client’s page', () => {
 
 describe('while the web client is not installed', () => {
   it('serves a self-refreshing notice, and the API works', async () => {
-    const without = await openDoor();
+    const without = await openAuthFixture();
     const response = await without.inject({ method: 'GET', url: '/', headers: { accept: 'text/html' } });
     expect([response.statusCode, response.headers['retry-after']]).toEqual([503, '5']);
     expect(response.body).toContain('<meta http-equiv="refresh" content="5">');

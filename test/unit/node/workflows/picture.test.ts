@@ -1,12 +1,17 @@
 import { expect, it } from 'vitest';
 import { renderWorkflowSvg } from '../../../../node/workflows/picture.js';
-import { connections, step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
+import {
+  buildStepConnections,
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+} from '../../../fixtures/node/workflows/invocations/workflows.js';
 
 it('draws a box per step and a line per connection, and escapes labels', () => {
-  const drawn = workflow(
-    step('data_input', { label: 'reads & <b>', position: { left: -50, top: 10 } }),
-    toolStep('cat1', { input1: [0, 'output'] }, { position: { left: 300, top: 'no number' } }),
-    step('pause', { connections: connections({ input: [1, 'out_file1'] }) }),
+  const drawn = buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'reads & <b>', position: { left: -50, top: 10 } }),
+    buildToolStep('cat1', { input1: [0, 'output'] }, { position: { left: 300, top: 'no number' } }),
+    buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'out_file1'] }) }),
   );
   const picture = renderWorkflowSvg(drawn, ({ tool }) => tool?.id ?? 'a step with a name that is far too long');
   expect(picture.match(/<rect/g)).toHaveLength(3);

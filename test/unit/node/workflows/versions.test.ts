@@ -11,7 +11,7 @@ import {
   loadWorkflowDefinition,
 } from '../../../../node/workflows/versions.js';
 import { Workflows, type WorkflowsDeps } from '../../../../node/workflows/workflows.js';
-import { entrySchemas } from '../../../../protocol/account/entries.js';
+import { logEntrySchemas } from '../../../../protocol/account/entries.js';
 import type { DraftEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
 import { reduceEntries } from '../../../../protocol/log/reduce.js';
@@ -22,7 +22,7 @@ const WORKFLOW = '1'.repeat(16);
 
 function buildView(drafts: readonly DraftEntry[]): MaterialisedAccountView {
   const entries = drafts.map(({ type, payload }, index) => {
-    expect(entrySchemas[type as keyof typeof entrySchemas].safeParse(payload).error).toBeUndefined();
+    expect(logEntrySchemas[type as keyof typeof logEntrySchemas].safeParse(payload).error).toBeUndefined();
     const place = {
       account: ACCOUNT,
       epoch: 0,

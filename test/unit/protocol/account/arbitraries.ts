@@ -5,9 +5,9 @@
 import fc from 'fast-check';
 import {
   type DatasetContent,
-  ENTRY_VERSION,
-  type EntryPayload,
-  type EntryType,
+  LOG_ENTRY_SCHEMA_VERSION,
+  type LogEntryPayload,
+  type LogEntryType,
 } from '../../../../protocol/account/entries.js';
 import type { AccountLogEntry, JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
 import { formatHybridTime } from '../../../../protocol/log/hybrid-clock.js';
@@ -142,7 +142,7 @@ const workflowFields = {
 const shared = (thing: fc.Arbitrary<string>) =>
   fc.record({ id: thing, with: fc.dictionary(id(9), fc.option(name), { maxKeys: 2 }) });
 
-export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
+export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEntryPayload<T>> } = {
   'account.created': fc.record({ id: account, email: name, username: name, passwordHash: name, createdAt: time }),
   'account.purged': fc.record({ id: account }),
   'account.updated': fc.record({
@@ -427,14 +427,14 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
   }),
 };
 
-export type FreeEntry = Pick<AccountLogEntry, 'type' | 'version' | 'payload'>;
+export type GeneratedEntryBody = Pick<AccountLogEntry, 'type' | 'version' | 'payload'>;
 
 /** Generates the type, version and payload of an entry, after a JSON round trip. */
-export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
-  ...(Object.keys(payloads) as EntryType[]).map((type) =>
-    (payloads[type] as fc.Arbitrary<object>).map((payload) => ({
+export const entryBodyArbitrary: fc.Arbitrary<GeneratedEntryBody> = fc.oneof(
+  ...(Object.keys(entryPayloadArbitraries) as LogEntryType[]).map((type) =>
+    (entryPayloadArbitraries[type] as fc.Arbitrary<object>).map((payload) => ({
       type,
-      version: ENTRY_VERSION,
+      version: LOG_ENTRY_SCHEMA_VERSION,
       payload: JSON.parse(JSON.stringify(payload)) as JsonObject,
     })),
   ),
@@ -447,8 +447,8 @@ const WRITERS = ['1111111111111111', '2222222222222222', '3333333333333333'];
  * Generates a few segments of one account. Within a segment, sequence numbers have no gaps and timestamps increase;
  * across segments, timestamps may be equal.
  */
-export const segments: fc.Arbitrary<AccountLogEntry[][]> = fc
-  .array(fc.array(fc.record({ step: fc.integer({ min: 1, max: 3 }), entry: freeEntry }), { maxLength: 12 }), {
+export const segmentsArbitrary: fc.Arbitrary<AccountLogEntry[][]> = fc
+  .array(fc.array(fc.record({ step: fc.integer({ min: 1, max: 3 }), entry: entryBodyArbitrary }), { maxLength: 12 }), {
     minLength: 1,
     maxLength: WRITERS.length,
   })

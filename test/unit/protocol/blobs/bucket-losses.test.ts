@@ -3,7 +3,12 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { eventually } from '../../../fixtures/coordinator/support.js';
-import { BlobFixture, content, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  BlobFixture,
+  generateTestBytes,
+  putTestBlob,
+  readStreamToBuffer,
+} from '../../../fixtures/protocol/blobs/fixture.js';
 
 let fixture: BlobFixture;
 let objects: Map<string, Uint8Array>;
@@ -30,7 +35,10 @@ beforeEach(async () => {
     },
   };
   const blobs = await fixture.open();
-  [first, second] = [(await put(blobs, someBytes(100, 1))).blob, (await put(blobs, someBytes(100, 2))).blob];
+  [first, second] = [
+    (await putTestBlob(blobs, generateTestBytes(100, 1))).blob,
+    (await putTestBlob(blobs, generateTestBytes(100, 2))).blob,
+  ];
   await eventually(() => !existsSync(blobs.path(first)) && !existsSync(blobs.path(second)));
 });
 
@@ -42,22 +50,22 @@ it.each([
 ])('treats a %s object as damage rather than an outage, and can store it again', async (_, harm) => {
   const { blobs } = fixture;
   harm();
-  await expect(content(blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
+  await expect(readStreamToBuffer(blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
   await compared();
   expect([blobs.damaged().map(({ id }) => id), blobs.problem?.()]).toEqual([[first], null]);
-  await put(blobs, someBytes(100, 1));
+  await putTestBlob(blobs, generateTestBytes(100, 1));
   expect([blobs.damaged(), objects.get(first)?.length]).toEqual([[], 100]);
 });
 
 it('checks the whole bucket after finding one missing object', async () => {
   objects.clear();
-  await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
+  await expect(readStreamToBuffer(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
   await compared();
   expect([fixture.blobs.has(second), fixture.blobs.comparison?.().missing]).toEqual([false, 1]);
 });
 
 it('does not mark an existing object as damaged when a read fails', async () => {
   isFailing = true;
-  await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/bucket-away' });
+  await expect(readStreamToBuffer(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/bucket-away' });
   expect(fixture.blobs.damaged()).toEqual([]);
 });

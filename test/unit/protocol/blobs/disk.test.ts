@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemDisk } from '../../../../protocol/blobs/disk.js';
-import { someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { generateTestBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 
 type FileHandle = Awaited<ReturnType<typeof open>>;
 
@@ -27,7 +27,7 @@ const inPieces = (bytes: Uint8Array, length: number) =>
 
 describe('writing to the disk', () => {
   it('writes many buffers, including empty ones, at the right position', async () => {
-    const bytes = someBytes(10_000);
+    const bytes = generateTestBytes(10_000);
     // Use more buffers than one system call accepts.
     const pieces = [new Uint8Array(), ...inPieces(bytes, 3), new Uint8Array()];
     await systemDisk.write(file, pieces, 5);
@@ -35,7 +35,7 @@ describe('writing to the disk', () => {
   });
 
   it('continues after a short write in the middle of a buffer', async () => {
-    const bytes = someBytes(1000);
+    const bytes = generateTestBytes(1000);
     const short: Pick<FileHandle, 'write' | 'writev'> = {
       // The cast is safe because only this overload of `write` is used.
       write: ((buffer: Uint8Array, offset: number, length: number, position: number) =>

@@ -13,7 +13,7 @@ import {
   verifyManifest,
 } from '../../../../protocol/blobs/manifest.js';
 import { blake3, createBlake3, createPortableBlake3 } from '../../../../protocol/runtime/blake3.js';
-import { CHUNK_BYTES } from '../../../../protocol/wire/limits.js';
+import { BLOB_CHUNK_BYTES } from '../../../../protocol/wire/limits.js';
 
 const hashes = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
@@ -21,8 +21,8 @@ const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
     size:
       chunks.length === 0
         ? fc.constant(0)
-        : fc.integer({ min: 1, max: CHUNK_BYTES }).map((last) => (chunks.length - 1) * CHUNK_BYTES + last),
-    chunkSize: fc.constant(CHUNK_BYTES),
+        : fc.integer({ min: 1, max: BLOB_CHUNK_BYTES }).map((last) => (chunks.length - 1) * BLOB_CHUNK_BYTES + last),
+    chunkSize: fc.constant(BLOB_CHUNK_BYTES),
     chunks: fc.constant(chunks),
   }),
 );
@@ -90,19 +90,19 @@ describe('a manifest', () => {
   });
 
   it('may not declare more than 16 TiB', () => {
-    const bytes = manifestToBytes({ size: 0, chunkSize: CHUNK_BYTES, chunks: [] });
+    const bytes = manifestToBytes({ size: 0, chunkSize: BLOB_CHUNK_BYTES, chunks: [] });
     new DataView(bytes.buffer).setBigUint64(4, BigInt(BLOB_BYTES_MAX) + 1n);
     expect(() => parseManifest(bytes)).toThrow('more than 16 TiB');
   });
 
   it('has one hash per chunk of 1 MiB, and none for an empty blob', () => {
-    expect([0, 1, CHUNK_BYTES, CHUNK_BYTES + 1].map(chunkCount)).toEqual([0, 1, 1, 2]);
+    expect([0, 1, BLOB_CHUNK_BYTES, BLOB_CHUNK_BYTES + 1].map(chunkCount)).toEqual([0, 1, 1, 2]);
   });
 });
 
 describe('the id of a blob', () => {
   it('is distinguished from similar invalid strings', () => {
-    const id = computeBlobId(manifestToBytes({ size: 0, chunkSize: CHUNK_BYTES, chunks: [] }));
+    const id = computeBlobId(manifestToBytes({ size: 0, chunkSize: BLOB_CHUNK_BYTES, chunks: [] }));
     expect(isBlobId(id)).toBe(true);
     for (const wrong of ['', id.slice(1), `${id}a`, id.toUpperCase(), `../${id}`, `${id.slice(0, -1)}b`]) {
       expect(isBlobId(wrong)).toBe(false);

@@ -3,17 +3,17 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   BlobFixture,
-  content,
   enospc,
+  generateTestBytes,
   MiB,
-  manifestOf,
-  put,
-  someBytes,
+  putTestBlob,
+  readManifestBytes,
+  readStreamToBuffer,
 } from '../../../fixtures/protocol/blobs/fixture.js';
 
 let origin: BlobFixture;
 let fixture: BlobFixture;
-const bytes = someBytes(4.5 * MiB);
+const bytes = generateTestBytes(4.5 * MiB);
 const chunk = (index: number, of = bytes) => of.slice(index * MiB, (index + 1) * MiB);
 let id: string;
 let manifest: Uint8Array;
@@ -22,8 +22,8 @@ beforeEach(async () => {
   origin = await BlobFixture.create();
   fixture = await BlobFixture.create();
   await Promise.all([origin.open(), fixture.open()]);
-  id = (await put(origin.blobs, bytes)).blob;
-  manifest = await manifestOf(origin.blobs, id);
+  id = (await putTestBlob(origin.blobs, bytes)).blob;
+  manifest = await readManifestBytes(origin.blobs, id);
 });
 
 afterEach(() => Promise.all([origin.remove(), fixture.remove()]));
@@ -37,7 +37,7 @@ describe('a partial blob', () => {
     expect(fixture.blobs.has(id)).toBe(false);
     await partial.write(3, chunk(3));
     await partial.finish();
-    expect(Buffer.compare(await content(fixture.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(id)), bytes)).toBe(0);
     expect(await readdir(join(fixture.folder, 'partial'))).toEqual([]);
     await expect(fixture.blobs.partial(id, manifest)).rejects.toMatchObject({ code: 'blobs/exists' });
   });
@@ -62,13 +62,13 @@ describe('a partial blob', () => {
     expect(second.missing()).toEqual([1, 2, 3]);
     for (const index of second.missing()) await second.write(index, chunk(index));
     await second.finish();
-    expect(Buffer.compare(await content(fixture.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(id)), bytes)).toBe(0);
   });
 
   it('counts only synced chunks after a crash', async () => {
-    const large = someBytes(18 * MiB, 9);
-    const { blob } = await put(origin.blobs, large, MiB);
-    const first = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
+    const large = generateTestBytes(18 * MiB, 9);
+    const { blob } = await putTestBlob(origin.blobs, large, MiB);
+    const first = await fixture.blobs.partial(blob, await readManifestBytes(origin.blobs, blob));
     for (let index = 0; index < 17; index++) await first.write(index, chunk(index, large));
     // Wait for the automatic checkpoint at 16 MiB without triggering another one.
     await expect(first.finish()).rejects.toMatchObject({ code: 'blobs/incomplete' });
@@ -76,7 +76,7 @@ describe('a partial blob', () => {
     await expect.poll(async () => (await readFile(bitmap)).subarray(0, 2).every((byte) => byte === 255)).toBe(true);
     await fixture.crash();
     await fixture.open();
-    const second = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
+    const second = await fixture.blobs.partial(blob, await readManifestBytes(origin.blobs, blob));
     expect(second.missing()).toEqual([16, 17]);
   });
 
@@ -97,7 +97,7 @@ describe('a partial blob', () => {
   });
 
   it('is rejected with the manifest of another blob', async () => {
-    const other = await put(origin.blobs, someBytes(3, 3));
+    const other = await putTestBlob(origin.blobs, generateTestBytes(3, 3));
     await expect(fixture.blobs.partial(other.blob, manifest)).rejects.toMatchObject({ code: 'blobs/bad-manifest' });
     await expect(fixture.blobs.partial('../../etc', manifest)).rejects.toMatchObject({ code: 'blobs/malformed-id' });
   });
@@ -113,7 +113,7 @@ describe('a partial blob', () => {
       );
     }
     await partial.finish();
-    expect(Buffer.compare(await content(fixture.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(id)), bytes)).toBe(0);
   });
 
   it('rejects buffers that do not add up to the correct chunk', async () => {
@@ -127,9 +127,9 @@ describe('a partial blob', () => {
 
   it('of one chunk is stored read-only, even after a failed first attempt', async () => {
     for (const error of ['write', 'commit'] as const) {
-      const small = someBytes(100_000, error.length);
-      const { blob } = await put(origin.blobs, small);
-      const partial = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
+      const small = generateTestBytes(100_000, error.length);
+      const { blob } = await putTestBlob(origin.blobs, small);
+      const partial = await fixture.blobs.partial(blob, await readManifestBytes(origin.blobs, blob));
       if (error === 'write') {
         fixture.writeError = enospc();
         await expect(partial.write(0, small)).rejects.toMatchObject({ code: 'blobs/no-space' });
@@ -151,17 +151,17 @@ describe('a partial blob', () => {
   });
 
   it('of one chunk leaves no file behind when it is released', async () => {
-    const { blob } = await put(origin.blobs, someBytes(2048, 4));
-    const partial = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
-    await partial.write(0, someBytes(2048, 4));
+    const { blob } = await putTestBlob(origin.blobs, generateTestBytes(2048, 4));
+    const partial = await fixture.blobs.partial(blob, await readManifestBytes(origin.blobs, blob));
+    await partial.write(0, generateTestBytes(2048, 4));
     await partial.release();
     expect(await readdir(join(fixture.folder, 'tmp'))).toEqual([]);
     expect(fixture.blobs.has(blob)).toBe(false);
   });
 
   it('may be empty', async () => {
-    const { blob } = await put(origin.blobs, new Uint8Array());
-    const partial = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
+    const { blob } = await putTestBlob(origin.blobs, new Uint8Array());
+    const partial = await fixture.blobs.partial(blob, await readManifestBytes(origin.blobs, blob));
     expect(partial.missing()).toEqual([]);
     await partial.finish();
     expect(fixture.blobs.size(blob)).toBe(0);
@@ -170,7 +170,7 @@ describe('a partial blob', () => {
   it('is discarded when the same blob was stored in the meantime', async () => {
     const partial = await fixture.blobs.partial(id, manifest);
     for (let index = 0; index < 5; index++) await partial.write(index, chunk(index));
-    await put(fixture.blobs, bytes);
+    await putTestBlob(fixture.blobs, bytes);
     await partial.finish();
     expect(fixture.blobs.usage()).toMatchObject({ blobs: 1, bytes: bytes.length });
     expect(await readdir(join(fixture.folder, 'partial'))).toEqual([]);
@@ -181,11 +181,13 @@ describe('disk space for partial blobs', () => {
   it('is reserved on opening and freed on release', async () => {
     fixture.freeBytes = 8 * MiB;
     const first = await fixture.blobs.partial(id, manifest);
-    const otherBytes = someBytes(4 * MiB, 5);
-    const other = await put(origin.blobs, otherBytes);
-    const otherManifest = await manifestOf(origin.blobs, other.blob);
+    const otherBytes = generateTestBytes(4 * MiB, 5);
+    const other = await putTestBlob(origin.blobs, otherBytes);
+    const otherManifest = await readManifestBytes(origin.blobs, other.blob);
     await expect(fixture.blobs.partial(other.blob, otherManifest)).rejects.toMatchObject({ code: 'blobs/no-space' });
-    await expect(put(fixture.blobs, someBytes(4 * MiB, 6))).rejects.toMatchObject({ code: 'blobs/no-space' });
+    await expect(putTestBlob(fixture.blobs, generateTestBytes(4 * MiB, 6))).rejects.toMatchObject({
+      code: 'blobs/no-space',
+    });
     await first.release();
     await (await fixture.blobs.partial(other.blob, otherManifest)).release();
   });
@@ -197,7 +199,7 @@ describe('disk space for partial blobs', () => {
     await fixture.open();
     await expect(fixture.blobs.partial(id, manifest)).rejects.toMatchObject({ code: 'blobs/no-space' });
     expect(fixture.blobs.usage().freeBytes).toBe(4 * MiB);
-    expect(await put(fixture.blobs, bytes)).toMatchObject({ blob: id });
+    expect(await putTestBlob(fixture.blobs, bytes)).toMatchObject({ blob: id });
     expect(fixture.blobs.usage().freeBytes).toBe(0);
   });
 
@@ -205,9 +207,9 @@ describe('disk space for partial blobs', () => {
     const first = await fixture.blobs.partial(id, manifest);
     await first.write(0, chunk(0));
     await first.release();
-    const other = await put(origin.blobs, someBytes(4 * MiB, 5));
+    const other = await putTestBlob(origin.blobs, generateTestBytes(4 * MiB, 5));
     fixture.freeBytes = 2 * MiB;
-    const next = fixture.blobs.partial(other.blob, await manifestOf(origin.blobs, other.blob));
+    const next = fixture.blobs.partial(other.blob, await readManifestBytes(origin.blobs, other.blob));
     await expect(next).rejects.toMatchObject({ code: 'blobs/no-space' });
     expect(await readdir(join(fixture.folder, 'partial'))).toEqual([]);
   });
@@ -224,6 +226,6 @@ describe('disk space for partial blobs', () => {
     expect(fixture.blobs.has(id)).toBe(false);
     fixture.commitError = undefined;
     await partial.finish();
-    expect(Buffer.compare(await content(fixture.blobs.read(id)), bytes)).toBe(0);
+    expect(Buffer.compare(await readStreamToBuffer(fixture.blobs.read(id)), bytes)).toBe(0);
   });
 });

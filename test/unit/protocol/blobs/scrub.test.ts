@@ -3,7 +3,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import { openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { BlobScrubber, getScrubPauseMs, type ScrubProgress } from '../../../../protocol/blobs/scrub.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, constantRandom } from '../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -19,7 +19,7 @@ async function setUp() {
   const clock = new ManualClock();
   const store = new MemoryStore();
   let names = 0;
-  const random = { ...evenRandom, bytes: (length: number) => new Uint8Array(length).fill(names++) };
+  const random = { ...constantRandom, bytes: (length: number) => new Uint8Array(length).fill(names++) };
   const folder = `${scratch.path}/${folders++}`;
   const open = () =>
     openBlobStore({ store, clock, log: silentLogger, random }, { folder, minFreeBytes: 0, capacityBytes: null });
@@ -76,7 +76,11 @@ describe('a scrub', () => {
     for (const text of ['two', long]) await flip(text);
     const scrub = make();
     await scrub.start();
-    await driveUntil(clock, () => scrub.status().checkedAgoMs !== null && scrub.status().healed === 2, 3_600_000);
+    await advanceClockUntil(
+      clock,
+      () => scrub.status().checkedAgoMs !== null && scrub.status().healed === 2,
+      3_600_000,
+    );
     expect(asked.sort()).toEqual([ids.get('two'), ids.get(long)].sort());
     expect(scrub.status().damaged).toEqual({ objects: 0, bytes: 0 });
     expect((await readFile(blobs.path(ids.get('two') as string))).toString()).toBe('two');
@@ -90,11 +94,11 @@ describe('a scrub', () => {
     await flip('one');
     const scrub = make();
     await scrub.start();
-    await driveUntil(clock, () => asked.length >= 3, 3_600_000);
+    await advanceClockUntil(clock, () => asked.length >= 3, 3_600_000);
     expect(blobs.has(ids.get('one') as string)).toBe(false);
     expect(scrub.status()).toMatchObject({ damaged: { objects: 1, bytes: 3 }, healed: 0 });
     state.peersHave = true;
-    await driveUntil(clock, () => scrub.status().healed === 1, 3_600_000);
+    await advanceClockUntil(clock, () => scrub.status().healed === 1, 3_600_000);
     expect(blobs.has(ids.get('one') as string)).toBe(true);
     await scrub.stop();
     await blobs.stop?.();
@@ -117,7 +121,7 @@ describe('the last good copy', () => {
     const moved = vi.spyOn(fixture.blobs, 'quarantine');
     const scrub = fixture.make();
     await scrub.start();
-    await driveUntil(fixture.clock, () => scrub.status().checkedAgoMs !== null, 3_600_000);
+    await advanceClockUntil(fixture.clock, () => scrub.status().checkedAgoMs !== null, 3_600_000);
     return { ...fixture, id, scrub, moved };
   }
 
@@ -129,7 +133,7 @@ describe('the last good copy', () => {
     await next.start();
     expect(next.status()).toMatchObject({ unreadable: 1, damaged: { objects: 0 } });
     fault = undefined;
-    await driveUntil(clock, () => next.status().unreadable === 0, 60_000);
+    await advanceClockUntil(clock, () => next.status().unreadable === 0, 60_000);
     expect(moved).not.toHaveBeenCalled();
     await next.stop();
     await blobs.stop?.();
@@ -147,7 +151,7 @@ describe('the last good copy', () => {
     const { clock, blobs, scrub, state, moved } = await scrubWithReadFault(() => 'EIO');
     expect(moved).not.toHaveBeenCalled();
     state.peersHave = true;
-    await driveUntil(clock, () => scrub.status().healed > 0, 60_000);
+    await advanceClockUntil(clock, () => scrub.status().healed > 0, 60_000);
     await scrub.stop();
     await blobs.stop?.();
   });
@@ -155,7 +159,7 @@ describe('the last good copy', () => {
   it('is restored from quarantine when it is intact and no peer provides it', async () => {
     const { clock, blobs, id, scrub } = await scrubWithReadFault(() => undefined);
     await blobs.quarantine(id, 'the disk cannot read it');
-    await driveUntil(clock, () => blobs.has(id), 60_000);
+    await advanceClockUntil(clock, () => blobs.has(id), 60_000);
     expect(await readFile(blobs.path(id), 'utf8')).toBe('one');
     await scrub.stop();
     await blobs.stop?.();

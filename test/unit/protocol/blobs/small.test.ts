@@ -3,21 +3,26 @@ import { chmod, type FileHandle, mkdtemp, readdir, readFile, rm, stat, writeFile
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { SMALL_BLOB_SYNC_DELAY_MS, SYNC_BACKLOG_MAX } from '../../../../protocol/blobs/backlog.js';
+import { SMALL_BLOB_SYNC_DELAY_MS, UNSYNCED_SMALL_BLOB_LIMITS } from '../../../../protocol/blobs/backlog.js';
 import type { BlobStore } from '../../../../protocol/blobs/blob.js';
 import { BlobCommitter } from '../../../../protocol/blobs/blob-committer.js';
 import { BLOB_CONTENT_NAMESPACE, SMALL_BLOB_BYTES_MAX } from '../../../../protocol/blobs/blob-index.js';
 import { type BlobStoreOptions, openBlobStore } from '../../../../protocol/blobs/blob-store.js';
 import { type DiskOperations, systemDisk } from '../../../../protocol/blobs/disk.js';
-import { writeOutSmallBlobs } from '../../../../protocol/blobs/format-2.js';
+import { writeSmallBlobsToFilesStep } from '../../../../protocol/blobs/format-2.js';
 import { hashSmallBlob } from '../../../../protocol/blobs/manifest.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
-import { content, enospc, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  enospc,
+  generateTestBytes,
+  putTestBlob,
+  readStreamToBuffer,
+} from '../../../fixtures/protocol/blobs/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
-import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
+import { PowerLossDisk } from '../../../support/forgetful-disk.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { MemoryStore, Rows } from '../../../support/memory-store.js';
+import { MemoryStore, MemoryStoreRows } from '../../../support/memory-store.js';
 
 // Start-up creates 256 fan-out folders, again after each power cut. Four are enough for these tests and much faster.
 const FANS = ['aa', 'ba', 'ca', 'da'];
@@ -25,8 +30,8 @@ const FANS = ['aa', 'ba', 'ca', 'da'];
 type Step = 'create' | 'write' | 'folder' | 'commit' | 'committed';
 
 let root: string;
-let disk: ForgetfulDisk;
-let rows: Rows;
+let disk: PowerLossDisk;
+let rows: MemoryStoreRows;
 let clock: ManualClock;
 let blobs: BlobStore;
 let steps: Step[];
@@ -39,8 +44,8 @@ const written: FileHandle[] = [];
 beforeEach(async () => {
   vi.spyOn(BlobCommitter, 'fans').mockReturnValue(FANS);
   root = await mkdtemp(join(tmpdir(), 'galaxy-small-'));
-  disk = await ForgetfulDisk.watch(root);
-  rows = new Rows();
+  disk = await PowerLossDisk.watch(root);
+  rows = new MemoryStoreRows();
   seed = 0;
   onStep = () => {};
   await start();
@@ -87,7 +92,7 @@ function cutPower(): Promise<void> {
 
 function small(size = 2048) {
   while (true) {
-    const bytes = someBytes(size, ++seed);
+    const bytes = generateTestBytes(size, ++seed);
     const described = hashSmallBlob(bytes);
     if (FANS.includes(described.blob.slice(-2))) return { ...described, bytes };
   }
@@ -95,7 +100,7 @@ function small(size = 2048) {
 
 async function stored(size?: number) {
   const one = small(size);
-  await put(blobs, one.bytes);
+  await putTestBlob(blobs, one.bytes);
   return { ...one, path: blobs.path(one.blob) };
 }
 
@@ -123,7 +128,7 @@ function pauseAt(wanted: Step): Promise<() => void> {
 }
 
 const INGEST_METHODS: Record<string, (one: ReturnType<typeof small>) => Promise<unknown>> = {
-  'an upload': ({ bytes }) => put(blobs, bytes, 500),
+  'an upload': ({ bytes }) => putTestBlob(blobs, bytes, 500),
   "a job's output": async ({ bytes }) => {
     await writeFile(join(root, 'output'), bytes);
     await blobs.adopt(join(root, 'output'));
@@ -173,11 +178,11 @@ describe('a power cut', () => {
       const [first, second, deleted] = [small(), small(), small()];
       let isDeleted = false;
       const scenario = async () => {
-        for (const one of [first, deleted]) await put(blobs, one.bytes).then(() => confirmed.add(one));
+        for (const one of [first, deleted]) await putTestBlob(blobs, one.bytes).then(() => confirmed.add(one));
         confirmed.delete(deleted);
         isDeleted = await blobs.remove(deleted.blob, async () => true);
         await cutPower();
-        await put(blobs, second.bytes).then(() => confirmed.add(second));
+        await putTestBlob(blobs, second.bytes).then(() => confirmed.add(second));
         await blobs.stop?.();
         isOver = true;
       };
@@ -218,7 +223,7 @@ describe('a power cut', () => {
   it('does not lose a file that was recovered after a crash', async () => {
     const one = small();
     const reached = pauseAt('commit');
-    void put(blobs, one.bytes);
+    void putTestBlob(blobs, one.bytes);
     await reached;
     await start();
     await cutPower();
@@ -237,7 +242,7 @@ describe('a power cut', () => {
     await overwrite(one.path, new Uint8Array(2048));
     onStep = (step) => (step === 'write' ? Promise.reject(enospc()) : undefined);
     await start();
-    await expect(content(blobs.read(one.blob))).rejects.toMatchObject({ code: 'blobs/not-found' });
+    await expect(readStreamToBuffer(blobs.read(one.blob))).rejects.toMatchObject({ code: 'blobs/not-found' });
     expect(blobs.damaged()).toMatchObject([{ id: one.blob }]);
     onStep = () => {};
     expect(await blobs.reinstate(one.blob)).toBe('whole');
@@ -249,7 +254,7 @@ describe('a power cut', () => {
     const all = [await stored(), await stored()];
     disk.cut();
     const folder = { path: root, file: (name: string) => join(root, name) };
-    await writeOutSmallBlobs.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
+    await writeSmallBlobsToFilesStep.run({ store: new MemoryStore(rows), folder, clock, log, progress: () => {} });
     expect(blobsInDatabase()).toEqual([]);
     disk.cut();
     for (const one of all) await expectIntact(one);
@@ -280,7 +285,7 @@ describe('the database copy of a small blob', () => {
     clock.advance(SMALL_BLOB_SYNC_DELAY_MS);
     const resume = await reached;
     await blobs.remove(one.blob, async () => true);
-    await put(blobs, one.bytes);
+    await putTestBlob(blobs, one.bytes);
     const settledAgain = pauseAt('folder');
     const stopped = blobs.stop?.();
     resume();
@@ -309,8 +314,8 @@ describe('the database copy of a small blob', () => {
   });
 
   it('has a limited backlog: syncing starts at half the limit, and beyond it each file is synced immediately', async () => {
-    const usual = SYNC_BACKLOG_MAX.blobs;
-    SYNC_BACKLOG_MAX.blobs = 4;
+    const usual = UNSYNCED_SMALL_BLOB_LIMITS.blobs;
+    UNSYNCED_SMALL_BLOB_LIMITS.blobs = 4;
     try {
       const reached = pauseAt('folder');
       const all = [await stored(), await stored()];
@@ -320,13 +325,13 @@ describe('the database copy of a small blob', () => {
       await cutPower();
       for (const one of all) await expectIntact(one);
     } finally {
-      SYNC_BACKLOG_MAX.blobs = usual;
+      UNSYNCED_SMALL_BLOB_LIMITS.blobs = usual;
     }
   });
 
   it('is deleted once the disk recovers, even when the backlog is full', async () => {
-    const usual = SYNC_BACKLOG_MAX.blobs;
-    SYNC_BACKLOG_MAX.blobs = 1;
+    const usual = UNSYNCED_SMALL_BLOB_LIMITS.blobs;
+    UNSYNCED_SMALL_BLOB_LIMITS.blobs = 1;
     try {
       onStep = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
       await stored();
@@ -337,7 +342,7 @@ describe('the database copy of a small blob', () => {
         return blobsInDatabase().length === 0;
       }, HANG_MS);
     } finally {
-      SYNC_BACKLOG_MAX.blobs = usual;
+      UNSYNCED_SMALL_BLOB_LIMITS.blobs = usual;
     }
   });
 

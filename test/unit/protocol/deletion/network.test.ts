@@ -12,17 +12,17 @@ import type { DraftEntry } from '../../../../protocol/account/entry.js';
 import { DAY_MS } from '../../../../protocol/deletion/decision.js';
 import { BlobGarbageCollector } from '../../../../protocol/deletion/deletion.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { BlobFixture, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { BlobFixture, generateTestBytes, putTestBlob } from '../../../fixtures/protocol/blobs/fixture.js';
 import {
-  copy,
+  copyAccountLog,
   datasetCreated,
-  hex,
   historyCreated,
   type ManualClock,
   manualClock,
   openTestLog,
   removeTestLogs,
   type TestLog,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 
 const graceMs = 30 * DAY_MS;
@@ -115,7 +115,7 @@ async function member(name: string, account: string) {
     async day() {
       await deletion.look();
       if (isCutOff) return;
-      await copy(test.log, repository.log, account);
+      await copyAccountLog(test.log, repository.log, account);
       for (const { writer, last } of await test.log.writers())
         await ledger.confirmLog(writer, COORDINATOR, last, STORE);
       await written.look();
@@ -151,14 +151,14 @@ const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: {
 
 describe('blobs in a network', () => {
   it('are deleted from every holder only after all members have reported', async () => {
-    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
-    const bytes = someBytes(5000);
-    const ref = await put(home.blobs, bytes);
-    await put(holder.blobs, bytes);
-    await home.append(datasetWithBlob(hex(10), ref));
+    const [home, holder] = [await member('Uppsala', toHexEntityId(1)), await member('Freiburg', toHexEntityId(2))];
+    const bytes = generateTestBytes(5000);
+    const ref = await putTestBlob(home.blobs, bytes);
+    await putTestBlob(holder.blobs, bytes);
+    await home.append(datasetWithBlob(toHexEntityId(10), ref));
     await advanceDays(40, home, holder);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
-    await home.append(purged(hex(10)));
+    await home.append(purged(toHexEntityId(10)));
     await advanceDays(29, home, holder);
     expect(holder.deletion.status().waiting).toEqual({ objects: 1, bytes: ref.size });
     await advanceDays(3, home, holder);
@@ -170,31 +170,34 @@ describe('blobs in a network', () => {
   });
 
   it('that are referenced are looked up once per pass', async () => {
-    const home = await member('Uppsala', hex(1));
-    const refs = [await put(home.blobs, someBytes(100)), await put(home.blobs, someBytes(200))];
-    await home.append(...refs.map((ref, n) => datasetWithBlob(hex(10 + n), ref)));
+    const home = await member('Uppsala', toHexEntityId(1));
+    const refs = [
+      await putTestBlob(home.blobs, generateTestBytes(100)),
+      await putTestBlob(home.blobs, generateTestBytes(200)),
+    ];
+    await home.append(...refs.map((ref, n) => datasetWithBlob(toHexEntityId(10 + n), ref)));
     await home.ledger.track(refs);
     for (const passes of [1, 2]) {
       await home.deletion.look();
       expect(home.lookUps()).toBe(passes * refs.length);
     }
-    await home.append(purged(hex(10)));
+    await home.append(purged(toHexEntityId(10)));
     await home.deletion.look();
     expect(home.deletion.status().waiting.objects).toBe(1);
   });
 
   it('are retained while a member is partitioned, which the status names, and while its copy references them', async () => {
-    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
-    const cut = await member('Oslo', hex(3));
-    const bytes = someBytes(5000);
-    const ref = await put(home.blobs, bytes);
-    await put(holder.blobs, bytes);
-    await home.append(datasetWithBlob(hex(10), ref));
+    const [home, holder] = [await member('Uppsala', toHexEntityId(1)), await member('Freiburg', toHexEntityId(2))];
+    const cut = await member('Oslo', toHexEntityId(3));
+    const bytes = generateTestBytes(5000);
+    const ref = await putTestBlob(home.blobs, bytes);
+    await putTestBlob(holder.blobs, bytes);
+    await home.append(datasetWithBlob(toHexEntityId(10), ref));
     await advanceDays(1, home, holder, cut);
     cut.cutOff(true);
     // Copying the shared dataset writes a log entry but transfers no content.
-    await cut.append(datasetWithBlob(hex(30), ref));
-    await home.append(purged(hex(10)));
+    await cut.append(datasetWithBlob(toHexEntityId(30), ref));
+    await home.append(purged(toHexEntityId(10)));
     await advanceDays(90, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
     const byOslo = { name: 'Oslo', objects: 1, bytes: ref.size };
@@ -203,14 +206,14 @@ describe('blobs in a network', () => {
     await advanceDays(40, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
     expect(holder.deletion.status().waiting.objects).toBe(0);
-    await cut.append(purged(hex(30)));
+    await cut.append(purged(toHexEntityId(30)));
     await advanceDays(32, home, holder, cut);
     expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([false, false]);
   });
 
   it('do not wait for a member that was revoked, or that left with a receipt', async () => {
-    const [home, gone] = [await member('Uppsala', hex(1)), await member('Oslo', hex(3))];
-    const ref = await put(home.blobs, someBytes(100));
+    const [home, gone] = [await member('Uppsala', toHexEntityId(1)), await member('Oslo', toHexEntityId(3))];
+    const ref = await putTestBlob(home.blobs, generateTestBytes(100));
     await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);
     states.set(gone.name, 'drained');
@@ -219,17 +222,17 @@ describe('blobs in a network', () => {
   });
 
   it('lose their earlier confirmations when they are uploaded again while awaiting deletion', async () => {
-    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
-    const bytes = someBytes(5000);
-    const ref = await put(home.blobs, bytes);
-    await put(holder.blobs, bytes);
-    await home.append(datasetWithBlob(hex(10), ref));
+    const [home, holder] = [await member('Uppsala', toHexEntityId(1)), await member('Freiburg', toHexEntityId(2))];
+    const bytes = generateTestBytes(5000);
+    const ref = await putTestBlob(home.blobs, bytes);
+    await putTestBlob(holder.blobs, bytes);
+    await home.append(datasetWithBlob(toHexEntityId(10), ref));
     await home.ledger.track([ref]);
     await home.ledger.confirmBlobs('Freiburg', STORE, [ref.blob]);
-    await home.append(purged(hex(10)));
+    await home.append(purged(toHexEntityId(10)));
     await advanceDays(29, home, holder);
-    await put(home.blobs, bytes);
-    await home.append(datasetWithBlob(hex(11), ref));
+    await putTestBlob(home.blobs, bytes);
+    await home.append(datasetWithBlob(toHexEntityId(11), ref));
     expect(await home.ledger.track([ref])).toEqual([ref.blob]);
     expect((await home.ledger.blob(ref.blob))?.confirmations).toEqual([]);
     await advanceDays(60, home, holder);
@@ -239,8 +242,8 @@ describe('blobs in a network', () => {
   });
 
   it('are retained while a local job may be reading or have created them', async () => {
-    const home = await member('Uppsala', hex(1));
-    const ref = await put(home.blobs, someBytes(100));
+    const home = await member('Uppsala', toHexEntityId(1));
+    const ref = await putTestBlob(home.blobs, generateTestBytes(100));
     home.busy(clock.ms);
     await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);
@@ -250,8 +253,8 @@ describe('blobs in a network', () => {
   });
 
   it('are retained while the coordinator is unreachable, and the status gives the reason', async () => {
-    const home = await member('Uppsala', hex(1));
-    const ref = await put(home.blobs, someBytes(100));
+    const home = await member('Uppsala', toHexEntityId(1));
+    const ref = await putTestBlob(home.blobs, generateTestBytes(100));
     home.cutOff(true);
     await advanceDays(40, home);
     expect(home.blobs.has(ref.blob)).toBe(true);

@@ -5,14 +5,14 @@ import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
-  copy,
+  copyAccountLog,
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
   historyRenamed,
   openTestLog,
   removeTestLogs,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 
 afterEach(removeTestLogs);
@@ -22,7 +22,7 @@ describe('appending to an account log', () => {
     const { log } = await openTestLog();
     const reported: EntriesAppliedEvent[] = [];
     log.onApplied((applied) => reported.push(applied));
-    const { entries, view } = await log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1)]);
+    const { entries, view } = await log.append(ACCOUNT, () => [historyCreated(), datasetCreated(toHexEntityId(1), 1)]);
     expect(entries.map(({ seq, type, epoch }) => ({ seq, type, epoch }))).toEqual([
       { seq: 1, type: 'history.created', epoch: 1 },
       { seq: 2, type: 'dataset.created', epoch: 1 },
@@ -38,7 +38,7 @@ describe('appending to an account log', () => {
     const { log } = await openTestLog();
     await log.append(ACCOUNT, () => [historyCreated()]);
     const appends = Array.from({ length: 1000 }, (_, index) =>
-      log.append(ACCOUNT, (view) => [datasetCreated(hex(index + 1), view.nextHid(HISTORY))]),
+      log.append(ACCOUNT, (view) => [datasetCreated(toHexEntityId(index + 1), view.nextHid(HISTORY))]),
     );
     const results = await Promise.all(appends);
     expect(results.map(({ entries }) => entries[0]?.payload.hid)).toEqual(appends.map((_, index) => index + 1));
@@ -78,12 +78,12 @@ describe('appending to an account log', () => {
         reason: /the field "nam" is unknown/,
       },
       {
-        draft: { type: 'dataset.updated', payload: { id: hex(1), metadata: { nested } } },
+        draft: { type: 'dataset.updated', payload: { id: toHexEntityId(1), metadata: { nested } } },
         code: 'log/invalid-entry',
         reason: /nested more than/,
       },
       {
-        draft: { type: 'dataset.updated', payload: { id: hex(1), metadata: { text: 'x'.repeat(65_536) } } },
+        draft: { type: 'dataset.updated', payload: { id: toHexEntityId(1), metadata: { text: 'x'.repeat(65_536) } } },
         code: 'log/too-large',
         reason: /65536/,
       },
@@ -144,7 +144,7 @@ describe('appending to an account log', () => {
       const test = await openTestLog({ folder, clock });
       folder = test.folder;
       writers.push(test.log.writer);
-      await test.log.append(ACCOUNT, () => [historyCreated(hex(start + 1))]);
+      await test.log.append(ACCOUNT, () => [historyCreated(toHexEntityId(start + 1))]);
       const run = await test.log.read({ account: ACCOUNT, epoch: 1, writer: test.log.writer }, 1, 1000);
       const bases = Object.keys(run?.base ?? {}).map((text) => text.split('/')[2]);
       expect(bases).toEqual(start === 0 ? [] : [writers[start - 1]]);
@@ -229,7 +229,7 @@ describe('appending to an account log', () => {
     expect(later).toBeGreaterThan(reported);
 
     const other = await openTestLog({ clock: first.clock });
-    await copy(first.log, other.log);
+    await copyAccountLog(first.log, other.log);
     await other.log.adopted(ACCOUNT);
     expect(await poll(other)).toBeGreaterThan(later);
     expect((await poll(other)) - first.clock.ms).toBeLessThan(1000);
@@ -242,13 +242,13 @@ describe('appending to an account log', () => {
 
   it('durably updates the change time of every history when the account is adopted', async () => {
     const first = await openTestLog();
-    await first.log.append(ACCOUNT, () => [historyCreated(), historyCreated(hex(2), 'other')]);
+    await first.log.append(ACCOUNT, () => [historyCreated(), historyCreated(toHexEntityId(2), 'other')]);
     const view = await first.log.view(ACCOUNT);
     first.clock.ms += 5000;
     await first.log.adopted(ACCOUNT);
     const after = view.changedAt(HISTORY);
     expect(after).toBeGreaterThanOrEqual(first.clock.ms);
-    expect(view.get('history', hex(2))?.applied).toBe(after);
+    expect(view.get('history', toHexEntityId(2))?.applied).toBe(after);
     await first.close();
     const second = await openTestLog({ folder: first.folder, clock: first.clock });
     expect((await second.log.view(ACCOUNT)).changedAt(HISTORY)).toBe(after);
@@ -258,26 +258,32 @@ describe('appending to an account log', () => {
 describe('views in memory', () => {
   it('are evicted over the limit and reloaded, and an old reference stays current', async () => {
     const { log } = await openTestLog({ viewRecordsMax: 10 });
-    const accounts = Array.from({ length: 20 }, (_, index) => hex(0xa00 + index));
+    const accounts = Array.from({ length: 20 }, (_, index) => toHexEntityId(0xa00 + index));
     const held = await log.view(accounts[0] as string);
     for (const account of accounts) {
-      await log.append(account, () => [historyCreated(), datasetCreated(hex(1), 1), datasetCreated(hex(2), 2)]);
+      await log.append(account, () => [
+        historyCreated(),
+        datasetCreated(toHexEntityId(1), 1),
+        datasetCreated(toHexEntityId(2), 2),
+      ]);
     }
     for (const account of accounts) {
       const view = await log.view(account);
       expect(view.items(HISTORY).datasets).toHaveLength(2);
     }
-    await log.append(accounts[0] as string, () => [datasetCreated(hex(3), 3)]);
+    await log.append(accounts[0] as string, () => [datasetCreated(toHexEntityId(3), 3)]);
     expect(held.nextHid(HISTORY)).toBe(4);
   });
 
   it('stay correct over ten thousand appends to more accounts than fit in memory', async () => {
     const { log } = await openTestLog({ viewRecordsMax: 2000 });
-    const accounts = Array.from({ length: 10 }, (_, index) => hex(0xa00 + index));
+    const accounts = Array.from({ length: 10 }, (_, index) => toHexEntityId(0xa00 + index));
     for (const account of accounts) {
       const appends = Array.from({ length: 1000 }, (_, index) =>
         log.append(account, () => [
-          index % 2 === 0 ? datasetCreated(hex(index + 1), index + 1) : historyCreated(hex(0xf000 + index)),
+          index % 2 === 0
+            ? datasetCreated(toHexEntityId(index + 1), index + 1)
+            : historyCreated(toHexEntityId(0xf000 + index)),
         ]),
       );
       await Promise.all(appends);

@@ -1,22 +1,22 @@
 /** Tests the index of blobs that accounts reference, including accounts stored by a version without the index. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { DraftEntry } from '../../../../protocol/account/entry.js';
-import type { EntryDefinition } from '../../../../protocol/account/kind.js';
+import type { LogEntryDefinition } from '../../../../protocol/account/kind.js';
 import { RECORD_KIND_DEFINITIONS } from '../../../../protocol/account/kinds.js';
 import { findBlobsInUnknownFields } from '../../../../protocol/log/blob-needs.js';
 import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
-  copy,
+  copyAccountLog,
   datasetCreated,
-  hex,
   historyCreated,
-  holding,
   jobEnded,
   jobSubmitted,
   openTestLog,
   removeTestLogs,
+  singleFileContent,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 
 afterEach(removeTestLogs);
@@ -27,32 +27,34 @@ const purged = (id: string): DraftEntry => ({ type: 'dataset.purged', payload: {
 describe('the blobs that an account references', () => {
   it('are those of unpurged datasets, and the time when the last reference ended is recorded', async () => {
     const { log, clock } = await openTestLog();
-    const copies = [hex(1), hex(2)];
+    const copies = [toHexEntityId(1), toHexEntityId(2)];
     await log.append(ACCOUNT, () => [
       historyCreated(),
-      ...copies.map((id, index) => datasetCreated(id, index + 1, { content: holding(blob('a')) })),
+      ...copies.map((id, index) => datasetCreated(id, index + 1, { content: singleFileContent(blob('a')) })),
     ]);
     expect(await log.needs.of(blob('a'))).toEqual({ neededBy: new Set([ACCOUNT]), endedAt: undefined });
-    await log.append(ACCOUNT, () => [purged(hex(1))]);
+    await log.append(ACCOUNT, () => [purged(toHexEntityId(1))]);
     expect((await log.needs.of(blob('a'))).neededBy.size).toBe(1);
     clock.ms += 1000;
-    await log.append(ACCOUNT, () => [purged(hex(2))]);
+    await log.append(ACCOUNT, () => [purged(toHexEntityId(2))]);
     expect(await log.needs.of(blob('a'))).toEqual({ neededBy: new Set(), endedAt: clock.ms });
     expect(await log.needs.of(blob('b'))).toEqual({ neededBy: new Set(), endedAt: undefined });
   });
 
   it("include a job's outputs and logs, but not the outputs of a superseded run", async () => {
     const { log } = await openTestLog();
-    const [job, output] = [hex(8), hex(9)];
+    const [job, output] = [toHexEntityId(8), toHexEntityId(9)];
     await log.append(ACCOUNT, () => [
       historyCreated(),
       datasetCreated(output, 1, { job, output: 'out' }),
       jobSubmitted(job, output),
     ]);
-    await log.append(ACCOUNT, () => [jobEnded(job, { outputs: { out: holding(blob('a')) }, stdoutBlob: blob('c') })]);
+    await log.append(ACCOUNT, () => [
+      jobEnded(job, { outputs: { out: singleFileContent(blob('a')) }, stdoutBlob: blob('c') }),
+    ]);
     expect((await log.needs.of(blob('a'))).neededBy.size).toBe(1);
     await log.append(ACCOUNT, () => [
-      jobEnded(job, { attempt: 2, outputs: { out: holding(blob('b')) }, stdoutBlob: blob('c') }),
+      jobEnded(job, { attempt: 2, outputs: { out: singleFileContent(blob('b')) }, stdoutBlob: blob('c') }),
     ]);
     const needed = async () => {
       const names: string[] = [];
@@ -71,13 +73,13 @@ describe('the blobs that an account references', () => {
     to.log.needs.onNeeded((blobs) => reported.push(...blobs));
     await from.log.append(ACCOUNT, () => [
       historyCreated(),
-      datasetCreated(hex(1), 1, { content: holding(blob('a')) }),
+      datasetCreated(toHexEntityId(1), 1, { content: singleFileContent(blob('a')) }),
     ]);
-    await copy(from.log, to.log);
+    await copyAccountLog(from.log, to.log);
     expect(reported).toEqual([blob('a')]);
     expect((await to.log.needs.of(blob('a'))).neededBy).toEqual(new Set([ACCOUNT]));
-    await from.log.append(ACCOUNT, () => [purged(hex(1))]);
-    await copy(from.log, to.log);
+    await from.log.append(ACCOUNT, () => [purged(toHexEntityId(1))]);
+    await copyAccountLog(from.log, to.log);
     expect((await to.log.needs.of(blob('a'))).neededBy.size).toBe(0);
   });
 
@@ -85,7 +87,7 @@ describe('the blobs that an account references', () => {
     const first = await openTestLog();
     await first.log.append(ACCOUNT, () => [
       historyCreated(),
-      datasetCreated(hex(1), 1, { content: holding(blob('a')) }),
+      datasetCreated(toHexEntityId(1), 1, { content: singleFileContent(blob('a')) }),
     ]);
     const rows = await collect(first.store.iterate(LOG_NAMESPACE.blob));
     const row = await first.store.get(LOG_NAMESPACE.account, ACCOUNT);
@@ -101,7 +103,7 @@ describe('the blobs that an account references', () => {
 
   it('are declared by every record kind whose entries can contain a blob id', () => {
     const naming = Object.entries(RECORD_KIND_DEFINITIONS).filter(([, { entries }]) =>
-      Object.values<EntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
+      Object.values<LogEntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
     );
     expect(naming.map(([kind]) => kind)).toContain('dataset');
     expect(naming.filter(([, kind]) => !('needs' in kind)).map(([kind]) => kind)).toEqual([]);
@@ -110,7 +112,7 @@ describe('the blobs that an account references', () => {
   it('include blob ids in entry types and fields that this version does not know', () => {
     const stone = { stone: { blob: blob('s') } };
     expect(findBlobsInUnknownFields({ type: 'sculpture.created', payload: stone })).toEqual([blob('s')]);
-    expect(findBlobsInUnknownFields({ type: 'dataset.purged', payload: { id: hex(1), ...stone } })).toEqual([
+    expect(findBlobsInUnknownFields({ type: 'dataset.purged', payload: { id: toHexEntityId(1), ...stone } })).toEqual([
       blob('s'),
     ]);
     expect(findBlobsInUnknownFields({ type: 'upload.carried', payload: { id: 'f'.repeat(32), file: null } })).toEqual(

@@ -13,13 +13,13 @@ import {
   datasetCreated,
   FaultyStore,
   HISTORY,
-  hex,
   historyCreated,
   historyRenamed,
   openTestLog,
   removeTestLogs,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
-import { ForgetfulDb } from '../../../support/forgetful-db.js';
+import { PowerLossDb } from '../../../support/forgetful-db.js';
 
 afterEach(removeTestLogs);
 
@@ -130,7 +130,7 @@ describe('an account log whose store fails', () => {
             const fault = faults[index];
             if (fault) faulty.fail(...fault);
             const appends = Array.from({ length: size }, async () => {
-              const drafts = [datasetCreated(hex(++id), id), datasetCreated(hex(++id), id)];
+              const drafts = [datasetCreated(toHexEntityId(++id), id), datasetCreated(toHexEntityId(++id), id)];
               try {
                 await log.append(ACCOUNT, () => drafts);
                 acknowledged.push(...drafts.map(({ payload }) => payload.id as string));
@@ -147,7 +147,7 @@ describe('an account log whose store fails', () => {
           expect(stripped(reduceEntries(entries))).toEqual(records);
           // Appends are atomic: either both entries are stored or neither is.
           const ids = new Set(entries.map(({ payload }) => payload.id as string));
-          for (const known of ids) expect(ids).toContain(hex(((Number.parseInt(known, 16) - 1) ^ 1) + 1));
+          for (const known of ids) expect(ids).toContain(toHexEntityId(((Number.parseInt(known, 16) - 1) ^ 1) + 1));
           for (const known of acknowledged) expect(ids).toContain(known);
           const again = await openTestLog({ folder });
           const view = await again.log.view(ACCOUNT);
@@ -165,10 +165,10 @@ describe('an account log whose store fails', () => {
 
 describe('an account log after a power cut', () => {
   it('has every acknowledged change in its entries and views', async () => {
-    const db = new ForgetfulDb();
+    const db = new PowerLossDb();
     const { log, folder, close } = await openTestLog({ openDb: db.openDb });
     await log.append(ACCOUNT, () => [historyCreated()]);
-    const ids = Array.from({ length: 20 }, (_, index) => hex(index + 1));
+    const ids = Array.from({ length: 20 }, (_, index) => toHexEntityId(index + 1));
     await Promise.all(ids.map((id, index) => log.append(ACCOUNT, () => [datasetCreated(id, index + 1)])));
     await log.append(ACCOUNT, () => [historyRenamed('acknowledged')]);
     await db.cut();
@@ -257,7 +257,11 @@ describe('a damaged store', () => {
 describe('records written by another reducer version', () => {
   it('are rebuilt from the entries', async () => {
     const first = await openTestLog();
-    await first.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1), historyRenamed('now')]);
+    await first.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(toHexEntityId(1), 1),
+      historyRenamed('now'),
+    ]);
     const before = await first.log.view(ACCOUNT);
     const digest = viewToCanonicalJson(before);
     const applied = before.get('history', HISTORY)?.applied;
@@ -266,15 +270,23 @@ describe('records written by another reducer version', () => {
     const account = JSON.parse(
       Buffer.from((await store.get(LOG_NAMESPACE.account, ACCOUNT)) ?? []).toString(),
     ) as object;
-    const dataset = `${ACCOUNT}/dataset/${hex(1)}`;
+    const dataset = `${ACCOUNT}/dataset/${toHexEntityId(1)}`;
     const record = Buffer.from((await store.get(LOG_NAMESPACE.record, dataset)) ?? []).toString();
     await store.commit([
       { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...account, reducer: 0 }) },
       { ns: LOG_NAMESPACE.record, key: dataset, value: record.replace('"txt"', '"old"') },
       {
         ns: LOG_NAMESPACE.record,
-        key: `${ACCOUNT}/dataset/${hex(9)}`,
-        value: JSON.stringify({ kind: 'dataset', id: hex(9), last: {}, keys: {}, once: {}, best: {}, applied: 5 }),
+        key: `${ACCOUNT}/dataset/${toHexEntityId(9)}`,
+        value: JSON.stringify({
+          kind: 'dataset',
+          id: toHexEntityId(9),
+          last: {},
+          keys: {},
+          once: {},
+          best: {},
+          applied: 5,
+        }),
       },
     ]);
     await store.close();

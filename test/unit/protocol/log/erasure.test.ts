@@ -8,20 +8,20 @@ import { LOG_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
-  copy,
+  copyAccountLog,
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
   historyRenamed,
-  holding,
   openTestLog,
   removeTestLogs,
+  singleFileContent,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 
 afterEach(removeTestLogs);
 
-const OTHER = hex(0xa2);
+const OTHER = toHexEntityId(0xa2);
 const BLOB = `bafkr4i${'a'.repeat(52)}`;
 
 async function openHolder(node: string) {
@@ -37,17 +37,20 @@ async function openHolder(node: string) {
 
 it('deletes every row of the log, and drops the entries when a peer sends them again', async () => {
   const [home, holder] = [await openHolder('home'), await openHolder('holder')];
-  await home.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1, { content: holding(BLOB) })]);
-  await copy(home.log, holder.log);
+  await home.log.append(ACCOUNT, () => [
+    historyCreated(),
+    datasetCreated(toHexEntityId(1), 1, { content: singleFileContent(BLOB) }),
+  ]);
+  await copyAccountLog(home.log, holder.log);
   await holder.erase();
-  await copy(home.log, holder.log);
+  await copyAccountLog(home.log, holder.log);
   for (const ns of LOG_NAMESPACES) expect(await collect(holder.store.iterate(ns)), ns).toEqual([]);
   expect((await holder.log.view(ACCOUNT)).get('history', HISTORY)).toBeUndefined();
 });
 
 it('does not wait for an erased account that an older version stored', async () => {
   const { log, store } = await openTestLog({ isErased: () => true });
-  const value = JSON.stringify({ reducer: 1, clock: hex(0), applied: 0 });
+  const value = JSON.stringify({ reducer: 1, clock: toHexEntityId(0), applied: 0 });
   await store.commit([{ ns: 'log.account', key: ACCOUNT, value }]);
   expect((await log.needs.of(BLOB)).neededBy.size).toBe(0);
 });
@@ -57,7 +60,7 @@ it('pushes a journal past erased entries, and pads it for an older peer', async 
   await log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
   await erase();
   expect(await buildLegacyJournalPush(log, log.writer, 0)).toBeUndefined();
-  await log.append(OTHER, () => [historyCreated(hex(2))]);
+  await log.append(OTHER, () => [historyCreated(toHexEntityId(2))]);
   const run = { key: { account: OTHER }, entries: [expect.anything()] };
   expect(await buildNextJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
   expect(await buildLegacyJournalPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
@@ -68,14 +71,14 @@ it.each([
   [OTHER, ACCOUNT],
 ])('keeps a transferred library when log %s arrived before %s', async (...accounts) => {
   const [home, holder] = [await openHolder('home'), await openHolder('holder')];
-  const [library, root, dataset] = [hex(1), hex(2), hex(3)];
+  const [library, root, dataset] = [toHexEntityId(1), toHexEntityId(2), toHexEntityId(3)];
   const { view } = await home.log.append(ACCOUNT, () => [
     { type: 'library.created', payload: { id: library, root, name: 'Genomes', createdAt: 1, access: [ACCOUNT] } },
     { type: 'library_folder.created', payload: { id: root, library, name: 'Genomes', createdAt: 1 } },
-    datasetCreated(dataset, 1, { history: root, content: holding(BLOB) }),
+    datasetCreated(dataset, 1, { history: root, content: singleFileContent(BLOB) }),
   ]);
   await home.log.append(OTHER, () => [...generateLibraryTransfer(view, OTHER)].flat());
-  for (const account of accounts) await copy(home.log, holder.log, account);
+  for (const account of accounts) await copyAccountLog(home.log, holder.log, account);
   await holder.erase();
   expect(await collect(holder.log.listedFor(PUBLISHED_INDEX_KEY, 'library'))).toMatchObject([
     { id: library, account: OTHER },

@@ -15,13 +15,13 @@ import { callPeer } from '../../../../protocol/wire/rpc.js';
 import {
   ACCOUNT,
   datasetCreated,
-  hex,
   historyCreated,
   historyRenamed,
   openTestLog,
+  readMissingBatches,
   removeTestLogs,
-  runsFor,
   type TestLog,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
@@ -121,7 +121,9 @@ describe('a push', () => {
     const refused = { code: 'exchange/incomplete' };
     await expect(exchange.push('there', { ...push, through: 4 }, timeout())).rejects.toMatchObject(refused);
     await expect(exchange.push('there', { ...push, runs: [] }, timeout())).rejects.toMatchObject(refused);
-    await expect(exchange.push('there', { ...push, writer: hex(7) }, timeout())).rejects.toMatchObject(refused);
+    await expect(exchange.push('there', { ...push, writer: toHexEntityId(7) }, timeout())).rejects.toMatchObject(
+      refused,
+    );
     expect((await exchange.position('there', here.log.writer, timeout())).position).toBe(0);
     expect(await there.log.vector(ACCOUNT)).toEqual({});
   });
@@ -166,7 +168,7 @@ describe('a push', () => {
 
   it('of 512 accounts is accepted in one message', async () => {
     const { here, there, exchange } = await pair();
-    const accounts = Array.from({ length: 512 }, (_, index) => hex(0x10_000 + index));
+    const accounts = Array.from({ length: 512 }, (_, index) => toHexEntityId(0x10_000 + index));
     await Promise.all(accounts.map((account) => here.log.append(account, () => [historyCreated()])));
     expect((await exchange.push('there', await wholePush(here), timeout())).position).toBe(512);
     expect(Object.keys(await there.log.vector(accounts[511] as string))).toHaveLength(1);
@@ -197,7 +199,7 @@ describe('pulling an account', () => {
     });
     const other = await openTestLog({ node: 'third' });
     await other.log.append(ACCOUNT, () => [historyCreated()]);
-    for (const run of await runsFor(other.log, there.log, ACCOUNT)) await there.log.receive(run);
+    for (const run of await readMissingBatches(other.log, there.log, ACCOUNT)) await there.log.receive(run);
     await there.log.append(ACCOUNT, () => [historyRenamed('there')]);
     forked.add([other.log.writer, there.log.writer].sort()[0] as string);
     await expect(exchange.pull('there', ACCOUNT, timeout())).rejects.toMatchObject({ code: 'log/untrusted' });
@@ -264,7 +266,7 @@ describe('offering an account', () => {
     const { here, there, exchange } = await pair();
     const other = await openTestLog({ node: 'third' });
     await other.log.append(ACCOUNT, () => [historyCreated()]);
-    for (const run of await runsFor(other.log, here.log, ACCOUNT)) await here.log.receive(run);
+    for (const run of await readMissingBatches(other.log, here.log, ACCOUNT)) await here.log.receive(run);
     for (let i = 0; i < 40; i++) await here.log.append(ACCOUNT, () => [bigDataset(i)]);
     expect(await exchange.offerAccount('there', ACCOUNT, timeout())).toEqual({ storeId: STORE_ID, entries: 41 });
     expect(await there.log.vector(ACCOUNT)).toEqual(await here.log.vector(ACCOUNT));
@@ -291,10 +293,10 @@ describe('the log protocol server', () => {
     await expect(request(accountLogRpcCalls.vector, { account: 'x' })).rejects.toMatchObject({
       code: 'wire/malformed',
     });
-    const key = { account: ACCOUNT, epoch: -1, writer: hex(1) };
+    const key = { account: ACCOUNT, epoch: -1, writer: toHexEntityId(1) };
     await expect(request(accountLogRpcCalls.read, { key, from: 1 })).rejects.toMatchObject({ code: 'wire/malformed' });
     await expect(
-      request(accountLogRpcCalls.push, { writer: hex(1), after: 0, through: 1.5, runs: [] }),
+      request(accountLogRpcCalls.push, { writer: toHexEntityId(1), after: 0, through: 1.5, runs: [] }),
     ).rejects.toMatchObject({
       code: 'wire/malformed',
     });
@@ -302,7 +304,7 @@ describe('the log protocol server', () => {
 
   it('reports that it does not hold a requested segment', async () => {
     const { host } = await pair();
-    const key = { account: ACCOUNT, epoch: 1, writer: hex(1) };
+    const key = { account: ACCOUNT, epoch: 1, writer: toHexEntityId(1) };
     await expect(callPeer(host, 'there', accountLogRpcCalls.read, { key, from: 1 }, timeout())).rejects.toMatchObject({
       code: 'exchange/not-held',
     });
@@ -310,7 +312,10 @@ describe('the log protocol server', () => {
 });
 
 function bigDataset(index: number) {
-  return datasetCreated(hex(0xc000 + index), index + 1, { name: 'x'.repeat(200), annotation: 'y'.repeat(60_000) });
+  return datasetCreated(toHexEntityId(0xc000 + index), index + 1, {
+    name: 'x'.repeat(200),
+    annotation: 'y'.repeat(60_000),
+  });
 }
 
 /** Wraps a log in a plain object, so that tests can override individual methods. */

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  type EntryType,
-  entrySchemas,
   entryToPatches,
   getCompiledEntrySchema,
+  type LogEntryType,
+  logEntrySchemas,
 } from '../../../../protocol/account/entries.js';
 import { anyJsonSchema } from '../../../../protocol/account/kind.js';
-import { payloads } from '../account/arbitraries.js';
+import { entryPayloadArbitraries } from '../account/arbitraries.js';
 
 describe('an entry field that accepts any JSON', () => {
   it.each([undefined, Number.NaN, Number.POSITIVE_INFINITY, 1n, new Date(0), new Map(), () => 1, new Array(1)])(
@@ -35,14 +35,18 @@ describe('an entry field that accepts any JSON', () => {
 
 describe('a compiled schema', () => {
   it('parses valid and invalid payloads exactly like the plain schema that other versions use', () => {
-    for (const type of Object.keys(payloads) as EntryType[]) {
-      const asked = fc.tuple(payloads[type] as fc.Arbitrary<object>, fc.nat(), fc.jsonValue({ maxDepth: 2 }));
+    for (const type of Object.keys(entryPayloadArbitraries) as LogEntryType[]) {
+      const asked = fc.tuple(
+        entryPayloadArbitraries[type] as fc.Arbitrary<object>,
+        fc.nat(),
+        fc.jsonValue({ maxDepth: 2 }),
+      );
       for (const [payload, at, other] of fc.sample(asked, { numRuns: 8, seed: 13 })) {
         const fields = Object.keys(payload);
         const field = fields[at % fields.length] ?? '';
         for (const change of [{}, { [field]: other }, { [field]: undefined }, { unknown: other }]) {
           const text = JSON.stringify({ ...payload, ...change });
-          const [plain, compiled] = [entrySchemas[type], getCompiledEntrySchema(type)].map((schema) =>
+          const [plain, compiled] = [logEntrySchemas[type], getCompiledEntrySchema(type)].map((schema) =>
             JSON.stringify(schema.safeParse(JSON.parse(text)).data),
           );
           expect(compiled, `${type} ${text}`).toBe(plain);

@@ -17,19 +17,19 @@ import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/
 import {
   ACCOUNT,
   collect,
-  copy,
+  copyAccountLog,
+  createFakeAuthenticator,
   datasetCreated,
-  fakeTrust,
   HISTORY,
-  hex,
   historyCreated,
   historyRenamed,
   leaseToken,
   manualClock,
   openTestLog,
+  readMissingBatches,
   removeTestLogs,
-  runsFor,
   type TestLog,
+  toHexEntityId,
 } from '../../../fixtures/protocol/log/fixture.js';
 
 interface ForgedEntry {
@@ -66,21 +66,21 @@ function forge(
         typeof entry.payload === 'string'
           ? Buffer.from(entry.payload)
           : encodeEntryPayload(
-              (entry.payload ?? { id: hex(index + 1), name: `h${index}`, createdAt: 1 }) as JsonObject,
+              (entry.payload ?? { id: toHexEntityId(index + 1), name: `h${index}`, createdAt: 1 }) as JsonObject,
             ),
       );
     hash = extendChainHash(hash, bytes);
     return bytes;
   });
   const head: SegmentHead = { ...key, seq: list.length, hash: toHex(hash) };
-  return { key, lease, base, from: 1, entries: list, head: fakeTrust(node).signHead(head) };
+  return { key, lease, base, from: 1, entries: list, head: createFakeAuthenticator(node).signHead(head) };
 }
 
 async function pair(): Promise<{ from: TestLog; to: TestLog; key: SegmentKey }> {
   const from = await openTestLog({ node: 'node-a' });
   const to = await openTestLog({ node: 'node-b' });
   await from.log.append(ACCOUNT, () => [historyCreated()]);
-  await from.log.append(ACCOUNT, () => [datasetCreated(hex(1), 1), historyRenamed('second')]);
+  await from.log.append(ACCOUNT, () => [datasetCreated(toHexEntityId(1), 1), historyRenamed('second')]);
   return { from, to, key: { account: ACCOUNT, epoch: 1, writer: from.log.writer } };
 }
 
@@ -128,11 +128,11 @@ describe('receiving entries from a peer', () => {
 
   it('stores and forwards entries of an unknown type without applying them', async () => {
     const { to } = await pair();
-    const run = forge([{ type: 'rocket.launched', payload: { id: hex(7), to: 'the moon' } }, {}]);
+    const run = forge([{ type: 'rocket.launched', payload: { id: toHexEntityId(7), to: 'the moon' } }, {}]);
     await to.log.receive(run);
     const view = await to.log.view(ACCOUNT);
-    expect([...view.list('history')].map(({ id }) => id)).toEqual([hex(2)]);
-    expect((await to.log.entry(KEY, 1))?.payload).toEqual({ id: hex(7), to: 'the moon' });
+    expect([...view.list('history')].map(({ id }) => id)).toEqual([toHexEntityId(2)]);
+    expect((await to.log.entry(KEY, 1))?.payload).toEqual({ id: toHexEntityId(7), to: 'the moon' });
     const third = await openTestLog({ node: 'node-c' });
     await third.log.receive(await read(to, KEY));
     expect(await third.log.vector(ACCOUNT)).toEqual(await to.log.vector(ACCOUNT));
@@ -140,8 +140,8 @@ describe('receiving entries from a peer', () => {
 
   it('stores an entry with an invalid payload without applying it', async () => {
     const { to } = await pair();
-    await to.log.receive(forge([{ payload: { id: hex(1), name: 5, createdAt: 'yesterday' } }, {}]));
-    expect([...(await to.log.view(ACCOUNT)).list('history')].map(({ id }) => id)).toEqual([hex(2)]);
+    await to.log.receive(forge([{ payload: { id: toHexEntityId(1), name: 5, createdAt: 'yesterday' } }, {}]));
+    expect([...(await to.log.view(ACCOUNT)).list('history')].map(({ id }) => id)).toEqual([toHexEntityId(2)]);
   });
 
   it('hides an update until the creation of its record arrives', async () => {
@@ -153,10 +153,10 @@ describe('receiving entries from a peer', () => {
           payload: { id: HISTORY, name: 'from elsewhere' },
           time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 0),
         },
-        { type: 'dataset.purged', payload: { id: hex(1) }, time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 1) },
+        { type: 'dataset.purged', payload: { id: toHexEntityId(1) }, time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 1) },
         {
           type: 'item.hid',
-          payload: { id: hex(1), kind: 'dataset', hid: 8 },
+          payload: { id: toHexEntityId(1), kind: 'dataset', hid: 8 },
           time: formatHybridTime(HYBRID_CLOCK_MS_MAX, 2),
         },
       ]),
@@ -191,7 +191,9 @@ describe('receiving entries from a peer', () => {
     const to = await openTestLog({ node: 'node-b', logger: { ...silentLogger, warn: (data) => warnings.push(data) } });
     let writer = 0;
     const ahead = (node: string) =>
-      to.log.receive(forge([{ time: formatHybridTime(4e12, 0) }], { node, key: { ...KEY, writer: hex(++writer) } }));
+      to.log.receive(
+        forge([{ time: formatHybridTime(4e12, 0) }], { node, key: { ...KEY, writer: toHexEntityId(++writer) } }),
+      );
     for (const node of ['node-x', 'node-x', 'node-y', 'node-x']) await ahead(node);
     expect(warnings).toMatchObject([{ node: 'node-x' }, { node: 'node-y' }]);
     to.clock.ms += 3600_000;
@@ -201,7 +203,7 @@ describe('receiving entries from a peer', () => {
 
   it('updates the change times of a job’s outputs, their collections and their history', async () => {
     const { from, to, key } = await pair();
-    const job = hex(0x70b);
+    const job = toHexEntityId(0x70b);
     const drafts: DraftEntry[] = [
       {
         type: 'job.submitted',
@@ -212,20 +214,20 @@ describe('receiving entries from a peer', () => {
           history: HISTORY,
           params: {},
           inputs: {},
-          outputs: { out: hex(2) },
+          outputs: { out: toHexEntityId(2) },
           createdAt: 1,
         },
       },
-      datasetCreated(hex(2), 2, { job, output: 'out' }),
+      datasetCreated(toHexEntityId(2), 2, { job, output: 'out' }),
       {
         type: 'collection.created',
         payload: {
-          id: hex(3),
+          id: toHexEntityId(3),
           history: HISTORY,
           hid: 3,
           name: 'c',
           collectionType: 'list',
-          elements: [{ identifier: 'a', kind: 'dataset', id: hex(2) }],
+          elements: [{ identifier: 'a', kind: 'dataset', id: toHexEntityId(2) }],
           createdAt: 1,
         },
       },
@@ -234,9 +236,9 @@ describe('receiving entries from a peer', () => {
     await to.log.receive(await read(from, key));
     const view = await to.log.view(ACCOUNT);
     const times = () => [
-      view.get('dataset', hex(1))?.applied,
-      view.get('dataset', hex(2))?.applied,
-      view.get('collection', hex(3))?.applied,
+      view.get('dataset', toHexEntityId(1))?.applied,
+      view.get('dataset', toHexEntityId(2))?.applied,
+      view.get('collection', toHexEntityId(3))?.applied,
       view.get('history', HISTORY)?.applied,
       view.changedAt(HISTORY),
     ];
@@ -252,7 +254,7 @@ describe('receiving entries from a peer', () => {
     await to.close();
     const again = await openTestLog({ node: 'node-b', folder: to.folder });
     const reloaded = await again.log.view(ACCOUNT);
-    expect(reloaded.get('collection', hex(3))?.applied).toBe(after[2]);
+    expect(reloaded.get('collection', toHexEntityId(3))?.applied).toBe(after[2]);
     expect(reloaded.changedAt(HISTORY)).toBe(after[4]);
   });
 
@@ -294,7 +296,7 @@ describe('receiving entries from a peer', () => {
     it('a lease that is malformed or for another account or epoch', async () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
-      for (const lease of [leaseToken(hex(5), 1, 'node-a'), leaseToken(ACCOUNT, 2, 'node-a'), 'nonsense']) {
+      for (const lease of [leaseToken(toHexEntityId(5), 1, 'node-a'), leaseToken(ACCOUNT, 2, 'node-a'), 'nonsense']) {
         await expectRejected(to, { ...run, lease }, 'log/untrusted', /the lease is invalid/);
       }
       await expectRejected(
@@ -309,7 +311,7 @@ describe('receiving entries from a peer', () => {
       const { from, to, key } = await pair();
       const run = await read(from, key);
       const position = { seq: 3, hash: 'ab'.repeat(32) };
-      const sign = (head: SegmentHead) => fakeTrust('node-a').signHead(head);
+      const sign = (head: SegmentHead) => createFakeAuthenticator('node-a').signHead(head);
       await expectRejected(to, { ...run, head: 'nonsense' }, 'log/untrusted', /the signed head is invalid/);
       await expectRejected(
         to,
@@ -343,7 +345,9 @@ describe('receiving entries from a peer', () => {
       const alarms: object[] = [];
       const logger: Logger = { ...silentLogger, error: (data) => alarms.push(data) };
       const to = await openTestLog({ node: 'node-b', logger });
-      const entry = (name: string, seq: number): ForgedEntry => ({ payload: { id: hex(seq), name, createdAt: 1 } });
+      const entry = (name: string, seq: number): ForgedEntry => ({
+        payload: { id: toHexEntityId(seq), name, createdAt: 1 },
+      });
       await to.log.receive(forge([entry('a', 1), entry('b', 2), entry('c', 3)]));
       const forks = [
         [entry('a', 1), entry('b', 2), entry('other', 3)],
@@ -404,7 +408,7 @@ describe('receiving entries from a peer', () => {
     const annotation = 'x'.repeat(20_000);
     for (let index = 0; index < 60; index++) {
       await from.log.append(ACCOUNT, () => [
-        { type: 'history.created', payload: { id: hex(index + 1), name: 'h', createdAt: 1, annotation } },
+        { type: 'history.created', payload: { id: toHexEntityId(index + 1), name: 'h', createdAt: 1, annotation } },
       ]);
       await relay.log.receive(await read(from, key, index + 1));
     }
@@ -460,14 +464,14 @@ describe('two logs that exchange batches', () => {
   it('converge to the same view regardless of the order and repetition of batches', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 25 }), async (actions) => {
-        const account = hex(0xacc0000 + accounts++);
+        const account = toHexEntityId(0xacc0000 + accounts++);
         const write = (side: number, what: number) =>
           (logs[side] as TestLog).log.append(account, (view) => {
             if (what === 0) return [historyCreated(HISTORY, `by ${side}`)];
-            if (what < 4) return [datasetCreated(hex(what + side * 2), view.nextHid(HISTORY))];
+            if (what < 4) return [datasetCreated(toHexEntityId(what + side * 2), view.nextHid(HISTORY))];
             if (what < 7) return [historyRenamed(`name ${what} by ${side}`)];
-            if (what < 8) return [{ type: 'dataset.purged', payload: { id: hex(what - 5) } }];
-            return [{ type: 'item.hid', payload: { kind: 'dataset', id: hex(what - 7), hid: what } }];
+            if (what < 8) return [{ type: 'dataset.purged', payload: { id: toHexEntityId(what - 5) } }];
+            return [{ type: 'item.hid', payload: { kind: 'dataset', id: toHexEntityId(what - 7), hid: what } }];
           });
         for (const step of actions) {
           if (step.do === 'write') {
@@ -475,11 +479,11 @@ describe('two logs that exchange batches', () => {
             continue;
           }
           const [from, to] = step.side === 0 ? logs : [logs[1], logs[0]];
-          const runs = (await runsFor(from.log, to.log, account, step.maxBytes)).slice(0, step.keep);
+          const runs = (await readMissingBatches(from.log, to.log, account, step.maxBytes)).slice(0, step.keep);
           for (const run of step.twice ? [...runs, ...runs] : runs) await to.log.receive(run);
         }
-        await copy(logs[0].log, logs[1].log, account);
-        await copy(logs[1].log, logs[0].log, account);
+        await copyAccountLog(logs[0].log, logs[1].log, account);
+        await copyAccountLog(logs[1].log, logs[0].log, account);
         const [a, b] = await Promise.all(logs.map(({ log }) => log.view(account)));
         expect(viewToCanonicalJson(a as never)).toBe(viewToCanonicalJson(b as never));
         expect(await logs[0].log.vector(account)).toEqual(await logs[1].log.vector(account));

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { directoryErrors } from '../../../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../../../protocol/calls/directory-errors.js';
 import type { LeaseSource } from '../../../../protocol/log/account-log.js';
 import { LogExchangeClient, serveAccountLogProtocol } from '../../../../protocol/log/exchange.js';
 import { findAccountOriginProblem } from '../../../../protocol/log/origin.js';
@@ -14,7 +14,13 @@ import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
 import { createNodeKey, type NodeKey } from '../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../protocol/trust/lease.js';
-import { ACCOUNT, hex, historyCreated, historyRenamed, manualClock } from '../../../fixtures/protocol/log/fixture.js';
+import {
+  ACCOUNT,
+  historyCreated,
+  historyRenamed,
+  manualClock,
+  toHexEntityId,
+} from '../../../fixtures/protocol/log/fixture.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
 describe('the account log with real signatures', () => {
@@ -63,22 +69,24 @@ describe('the account log with real signatures', () => {
   it('accepts a self-signed lease for epoch 0, and other leases only from the coordinator', () => {
     const [a, b] = nodes;
     const trust = trustOf(b);
-    const key = (epoch: number) => ({ account: ACCOUNT, epoch, writer: hex(1) });
+    const key = (epoch: number) => ({ account: ACCOUNT, epoch, writer: toHexEntityId(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
     expect(trust.checkLease(lease(coordinator, a, 5), key(5))).toEqual({ node: a.peerId });
     expect(() => trust.checkLease(lease(a, a, 5), key(5))).toThrow(/not authorised to issue/);
     expect(() => trust.checkLease(lease(coordinator, a, 5), key(6))).toThrow(/does not match account/);
-    expect(() => trust.checkLease(lease(coordinator, a, 5, hex(9)), key(5))).toThrow(/does not match account/);
+    expect(() => trust.checkLease(lease(coordinator, a, 5, toHexEntityId(9)), key(5))).toThrow(
+      /does not match account/,
+    );
   });
 
   it('accepts epoch 0 only from the node that created the account, once that node is known', async () => {
     const [a, b] = nodes;
     const origin = (account: string) => (account === ACCOUNT ? a.peerId : undefined);
     const trust = createSegmentAuthenticator({ signer: b, coordinator: () => coordinator.peerId, origin });
-    const key = (epoch: number, account = ACCOUNT) => ({ account, epoch, writer: hex(1) });
+    const key = (epoch: number, account = ACCOUNT) => ({ account, epoch, writer: toHexEntityId(1) });
     expect(trust.checkLease(lease(a, a, 0), key(0))).toEqual({ node: a.peerId });
     expect(() => trust.checkLease(lease(b, b, 0), key(0))).toThrow(/not from the node that created/);
-    expect(trust.checkLease(lease(b, b, 0, hex(9)), key(0, hex(9)))).toEqual({ node: b.peerId });
+    expect(trust.checkLease(lease(b, b, 0, toHexEntityId(9)), key(0, toHexEntityId(9)))).toEqual({ node: b.peerId });
     expect(trust.checkLease(lease(coordinator, b, 5), key(5))).toEqual({ node: b.peerId });
   });
 
@@ -102,7 +110,7 @@ describe('the account log with real signatures', () => {
         mayPush: () => undefined,
         mayStore: async (peer, { account, node }) => {
           asked.push([peer, account]);
-          if (isDirectoryDown) throw directoryErrors('away');
+          if (isDirectoryDown) throw accountDirectoryErrors('away');
           return findAccountOriginProblem({ node, pusher: peer }, { origin });
         },
       },
@@ -128,7 +136,7 @@ describe('the account log with real signatures', () => {
     isDirectoryDown = true;
     await from.log.append(ACCOUNT, () => [historyRenamed('away')]);
     expect((await push()).position).toBe(3);
-    const other = hex(77);
+    const other = toHexEntityId(77);
     await from.log.append(other, () => [historyCreated()]);
     const begun = await from.log.read({ account: other, epoch: 0, writer: from.log.writer }, 1, 10_000);
     const offer = { writer: from.log.writer, after: 3, through: 4, runs: begun === undefined ? [] : [begun] };

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { StoredRecord } from '../../../../protocol/account/patch.js';
 import { RecordIndex } from '../../../../protocol/log/record-index.js';
 import { MaterialisedAccountView } from '../../../../protocol/log/view.js';
-import { ACCOUNT, hex } from '../../../fixtures/protocol/log/fixture.js';
+import { ACCOUNT, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
 
 const RECORDS_MAX = 3;
 const OLD = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
@@ -21,7 +21,11 @@ function smallView() {
   let time = 0;
   const rename = (number: number, name: string) => {
     time += 1;
-    const record = view.apply({ kind: 'history', id: hex(number), creates: true, last: { name } }, hex(time), time);
+    const record = view.apply(
+      { kind: 'history', id: toHexEntityId(number), creates: true, last: { name } },
+      toHexEntityId(time),
+      time,
+    );
     if (record) changed.push(record);
   };
   const beginCommit = () => {

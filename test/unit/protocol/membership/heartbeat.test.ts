@@ -10,7 +10,7 @@ import {
   validateHeartbeat,
 } from '../../../../protocol/membership/heartbeat.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { CLOCK_SKEW_MAX_MS, HEARTBEAT_DIGEST_BYTES_MAX } from '../../../../protocol/wire/limits.js';
+import { CLOCK_SKEW_MAX_MS, GOSSIP_HEARTBEAT_BYTES_MAX } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
 let peer: string;
@@ -48,7 +48,7 @@ describe('a heartbeat’s digest', () => {
       freeBytes: Number.MAX_SAFE_INTEGER,
       location: { lat: -89.123456789012, lon: -179.123456789012 },
     });
-    expect(encodeHeartbeat(large).byteLength).toBeLessThan(HEARTBEAT_DIGEST_BYTES_MAX);
+    expect(encodeHeartbeat(large).byteLength).toBeLessThan(GOSSIP_HEARTBEAT_BYTES_MAX);
     expect(decodeHeartbeat(encodeHeartbeat(large))).toEqual(large);
   });
 
@@ -59,7 +59,7 @@ describe('a heartbeat’s digest', () => {
         expect.objectContaining({ code: 'membership/malformed-digest' }),
       );
     }
-    expect(() => decodeHeartbeat(Buffer.alloc(HEARTBEAT_DIGEST_BYTES_MAX + 1, 32))).toThrow(/bytes/);
+    expect(() => decodeHeartbeat(Buffer.alloc(GOSSIP_HEARTBEAT_BYTES_MAX + 1, 32))).toThrow(/bytes/);
     fc.assert(
       fc.property(
         fc.oneof(

@@ -3,18 +3,18 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { GossipHeartbeat } from '../../../../protocol/membership/heartbeat.js';
 import {
   assessLiveness,
-  createObserverHealth,
+  createLocalTimerHealth,
   getLivenessTimeouts,
   type Liveness,
-  updateObserverHealth,
+  updateLocalTimerHealth,
 } from '../../../../protocol/membership/liveness.js';
-import { type PeerChange, PeerTable } from '../../../../protocol/membership/peer-table.js';
+import { type PeerLivenessChange, PeerTable } from '../../../../protocol/membership/peer-table.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
-import { HandClock } from '../../../fixtures/protocol/wire/fixture.js';
+import { SteppedTestClock } from '../../../fixtures/protocol/wire/fixture.js';
 
 const TICK = 500;
-const healthy = createObserverHealth(0);
+const healthy = createLocalTimerHealth(0);
 let peers: string[];
 
 beforeAll(async () => {
@@ -69,18 +69,18 @@ describe('the failure detector', () => {
   });
 
   it('extends its timeouts when its own timers are late, and restores them when they are on time', () => {
-    let observer = createObserverHealth(0);
-    observer = updateObserverHealth(observer, 500, TICK);
+    let observer = createLocalTimerHealth(0);
+    observer = updateLocalTimerHealth(observer, 500, TICK);
     expect(observer.score).toBe(0);
-    observer = updateObserverHealth(observer, 4000, TICK);
+    observer = updateLocalTimerHealth(observer, 4000, TICK);
     expect(observer).toEqual({ score: 7, tickAt: 4000, lateAt: 4000 });
-    for (let i = 1; i <= 7; i++) observer = updateObserverHealth(observer, 4000 + i * TICK, TICK);
+    for (let i = 1; i <= 7; i++) observer = updateLocalTimerHealth(observer, 4000 + i * TICK, TICK);
     expect(observer.score).toBe(0);
-    expect(updateObserverHealth(createObserverHealth(0), 10 ** 7, TICK).score).toBe(8);
+    expect(updateLocalTimerHealth(createLocalTimerHealth(0), 10 ** 7, TICK).score).toBe(8);
   });
 
   it('suspects no peer after its own process was suspended for an hour', () => {
-    const observer = updateObserverHealth(createObserverHealth(0), 3_600_000, TICK);
+    const observer = updateLocalTimerHealth(createLocalTimerHealth(0), 3_600_000, TICK);
     expect(assessLiveness(0, 3_600_000, getLivenessTimeouts(3), observer)).toMatchObject({
       liveness: 'alive',
       reason: expect.stringContaining('itself lagging'),
@@ -90,15 +90,15 @@ describe('the failure detector', () => {
 
 describe('the peer table', () => {
   function table(options: { peersMax?: number } = {}) {
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const peerTable = new PeerTable({ log: silentLogger }, { tickMs: TICK, ...options }, clock.monotonic());
-    const changes: PeerChange[] = [];
+    const changes: PeerLivenessChange[] = [];
     peerTable.onChange((change) => changes.push(change));
     const cancel = clock.every(TICK, () => peerTable.tick(clock.monotonic()));
     return { clock, peerTable, changes, cancel };
   }
 
-  const brief = (changes: PeerChange[]) => changes.map(({ peer, from, to }) => [peers.indexOf(peer), from, to]);
+  const brief = (changes: PeerLivenessChange[]) => changes.map(({ peer, from, to }) => [peers.indexOf(peer), from, to]);
 
   it('distinguishes a drained peer from a dead one', () => {
     const { clock, peerTable, changes } = table();

@@ -3,7 +3,11 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, statSync, write
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { type ControlHandler, ControlServer, callControl } from '../../../../protocol/runtime/control.js';
+import {
+  type ControlCommandHandler,
+  ControlSocketServer,
+  sendControlCommand,
+} from '../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
@@ -13,7 +17,7 @@ const testErrors = defineErrors('control-test', {
   refused: { kind: 'conflict', say: 'Not now: {why}.', mend: 'Later.' },
 });
 const scratch = scratchFolder();
-const running: ControlServer[] = [];
+const running: ControlSocketServer[] = [];
 const fakes: Server[] = [];
 const cleanups: (() => void)[] = [];
 let count = 0;
@@ -32,8 +36,8 @@ function makeFolder(path = join(scratch.path, `c${count++}`)): DataFolder {
   return folder;
 }
 
-async function serve(handlers: Record<string, ControlHandler>, folder = makeFolder()) {
-  const server = new ControlServer({ folder, log: silentLogger }, handlers);
+async function serve(handlers: Record<string, ControlCommandHandler>, folder = makeFolder()) {
+  const server = new ControlSocketServer({ folder, log: silentLogger }, handlers);
   running.push(server);
   await server.start();
   const path = DataFolder.running(folder.path)?.control as string;
@@ -65,7 +69,9 @@ describe('the control socket', () => {
       },
     });
     const steps: unknown[] = [];
-    const result = await callControl(folder.path, 'greet', { name: 'Åsa\n"quoted"' }, (step) => steps.push(step));
+    const result = await sendControlCommand(folder.path, 'greet', { name: 'Åsa\n"quoted"' }, (step) =>
+      steps.push(step),
+    );
     expect(result).toEqual({ hello: 'Åsa\n"quoted"' });
     expect(steps).toEqual([{ step: 1 }, { step: 2 }]);
     expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -77,7 +83,7 @@ describe('the control socket', () => {
     const copy = join(scratch.path, `copy${count++}`);
     mkdirSync(copy);
     for (const name of ['folder.json', 'process.lock']) copyFileSync(join(folder.path, name), join(copy, name));
-    const refused = callControl(copy, 'stop', {});
+    const refused = sendControlCommand(copy, 'stop', {});
     await expect(refused).rejects.toMatchObject({ code: 'control/not-running' });
     await expect(refused).rejects.toThrow(
       `No process is running on ${copy}, which is a copy of the folder that process ${process.pid} is using.`,
@@ -87,7 +93,7 @@ describe('the control socket', () => {
 
   it('returns an undefined result as null', async () => {
     const { folder } = await serve({ quiet: async () => undefined });
-    expect(await callControl(folder.path, 'quiet', {})).toBeNull();
+    expect(await sendControlCommand(folder.path, 'quiet', {})).toBeNull();
   });
 
   it('reports domain errors with their code and data, and unexpected errors as internal', async () => {
@@ -95,13 +101,15 @@ describe('the control socket', () => {
       refuse: () => Promise.reject(testErrors('refused', { why: 'busy' })),
       break: () => Promise.reject(new Error('a fault')),
     });
-    await expect(callControl(folder.path, 'refuse', {})).rejects.toMatchObject({
+    await expect(sendControlCommand(folder.path, 'refuse', {})).rejects.toMatchObject({
       code: 'control-test/refused',
       message: 'Not now: busy.',
       mend: 'Later.',
     });
-    await expect(callControl(folder.path, 'break', {})).rejects.toMatchObject({ code: 'control/internal' });
-    await expect(callControl(folder.path, 'toString', {})).rejects.toMatchObject({ code: 'control/unknown-command' });
+    await expect(sendControlCommand(folder.path, 'break', {})).rejects.toMatchObject({ code: 'control/internal' });
+    await expect(sendControlCommand(folder.path, 'toString', {})).rejects.toMatchObject({
+      code: 'control/unknown-command',
+    });
   });
 
   it('responds to invalid JSON or an invalid request with one clear error', async () => {
@@ -162,7 +170,7 @@ describe('the control socket', () => {
         ended = true;
       },
     });
-    const called = callControl(folder.path, 'wait', {});
+    const called = sendControlCommand(folder.path, 'wait', {});
     called.catch(() => {});
     await began;
     await server.stop();
@@ -176,7 +184,7 @@ describe('the control socket', () => {
     const folder = makeFolder();
     writeFileSync(folder.file('control.sock'), '');
     await serve({ greet: async () => 'here' }, folder);
-    expect(await callControl(folder.path, 'greet', {})).toBe('here');
+    expect(await sendControlCommand(folder.path, 'greet', {})).toBe('here');
   });
 
   it('falls back to a private temporary folder when the path is too long, and rejects one that is not private', async () => {
@@ -189,33 +197,33 @@ describe('the control socket', () => {
     const deep = join(scratch.path, 'x'.repeat(110));
     const { folder, path, server } = await serve({ greet: async () => 'far' }, makeFolder(deep));
     expect(path.startsWith(deep)).toBe(false);
-    expect(await callControl(folder.path, 'greet', {})).toBe('far');
+    expect(await sendControlCommand(folder.path, 'greet', {})).toBe('far');
     const outside = join(scratch.path, `galaxy-${process.geteuid?.()}`);
     expect(path.startsWith(outside)).toBe(true);
     expect(statSync(outside).mode & 0o777).toBe(0o700);
     await server.stop();
     chmodSync(outside, 0o755);
-    const second = new ControlServer({ folder, log: silentLogger }, {});
+    const second = new ControlSocketServer({ folder, log: silentLogger }, {});
     await expect(second.start()).rejects.toMatchObject({ code: 'control/cannot-listen' });
   });
 
   it('reports when it cannot listen', async () => {
     const folder = makeFolder();
     mkdirSync(join(folder.path, 'control.sock'));
-    const server = new ControlServer({ folder, log: silentLogger }, {});
+    const server = new ControlSocketServer({ folder, log: silentLogger }, {});
     await expect(server.start()).rejects.toMatchObject({ code: 'control/cannot-listen' });
   });
 });
 
 describe('a control client', () => {
   it('reports that no process is running', async () => {
-    await expect(callControl(join(scratch.path, 'none'), 'x', {})).rejects.toMatchObject({
+    await expect(sendControlCommand(join(scratch.path, 'none'), 'x', {})).rejects.toMatchObject({
       code: 'control/not-running',
     });
     const folder = makeFolder();
     folder.announceControl(folder.file('control.sock'));
     // The process is running, but its socket does not exist.
-    await expect(callControl(folder.path, 'x', {})).rejects.toMatchObject({ code: 'control/not-running' });
+    await expect(sendControlCommand(folder.path, 'x', {})).rejects.toMatchObject({ code: 'control/not-running' });
   });
 
   it('fails cleanly on a malformed, missing or endless response', async () => {
@@ -243,7 +251,7 @@ describe('a control client', () => {
     fakes.push(fake);
     await new Promise<void>((resolve) => fake.listen(path, resolve));
     for (const code of ['control/malformed', 'control/malformed', 'control/broken', 'control/malformed']) {
-      await expect(callControl(folder.path, 'x', {})).rejects.toMatchObject({ code });
+      await expect(sendControlCommand(folder.path, 'x', {})).rejects.toMatchObject({ code });
     }
     rmSync(path, { force: true });
   });

@@ -18,7 +18,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import {
   DataFolder,
   getFallbackSocketName,
-  type LockInfo,
+  type ProcessLockInfo,
   writeDurably,
 } from '../../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../../protocol/trust/init-folder.js';
@@ -125,7 +125,7 @@ describe('the data folder', () => {
   ])('is identified by its socket %s when an earlier version wrote the lock', (_case, socket) => {
     const path = fresh();
     DataFolder.create(path, identity).lock('t').announceControl(socket(path));
-    const { folder: _, ...lock } = DataFolder.running(path) as LockInfo;
+    const { folder: _, ...lock } = DataFolder.running(path) as ProcessLockInfo;
     writeFileSync(join(path, 'process.lock'), JSON.stringify(lock));
     const copy = fresh();
     cpSync(path, copy, { recursive: true });

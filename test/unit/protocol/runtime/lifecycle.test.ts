@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { BackgroundTasks, Lifecycle, type LifecycleService } from '../../../../protocol/runtime/lifecycle.js';
+import {
+  BackgroundTasks,
+  type LifecycleService,
+  ServiceLifecycleManager,
+} from '../../../../protocol/runtime/lifecycle.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 
 function recorder() {
@@ -27,7 +31,7 @@ function deferred() {
 describe('a lifecycle', () => {
   it('starts services in order and stops them in reverse, each exactly once', async () => {
     const { events, part } = recorder();
-    const lifecycle = new Lifecycle({ log: silentLogger });
+    const lifecycle = new ServiceLifecycleManager({ log: silentLogger });
     lifecycle.add('a', part('a'));
     lifecycle.add('b', part('b'));
     await Promise.all([lifecycle.start(), lifecycle.start()]);
@@ -40,7 +44,7 @@ describe('a lifecycle', () => {
 
   it('rolls back a failed start, starts no further services, and rethrows the error', async () => {
     const { events, part } = recorder();
-    const lifecycle = new Lifecycle({ log: silentLogger });
+    const lifecycle = new ServiceLifecycleManager({ log: silentLogger });
     lifecycle.add('a', part('a'));
     lifecycle.add('b', part('b', { start: () => Promise.reject(new Error('no port')) }));
     lifecycle.add('c', part('c'));
@@ -54,7 +58,7 @@ describe('a lifecycle', () => {
     const { events, part } = recorder();
     const slow = deferred();
     const begun = deferred();
-    const lifecycle = new Lifecycle({ log: silentLogger });
+    const lifecycle = new ServiceLifecycleManager({ log: silentLogger });
     lifecycle.add('a', part('a'));
     const start = () => {
       begun.resolve();
@@ -76,7 +80,7 @@ describe('a lifecycle', () => {
     const { events, part } = recorder();
     const failures: string[] = [];
     const log: Logger = { ...silentLogger, error: (data) => failures.push((data as { part: string }).part) };
-    const lifecycle = new Lifecycle({ log });
+    const lifecycle = new ServiceLifecycleManager({ log });
     lifecycle.add('a', part('a'));
     lifecycle.add('b', part('b', { stop: () => Promise.reject(new Error('stuck')) }));
     await lifecycle.start();

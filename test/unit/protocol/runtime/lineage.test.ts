@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { continuesFromStart, DataFolderLineage } from '../../../../protocol/runtime/store/lineage.js';
+import { DataFolderStartHistory, startHistoryIncludes } from '../../../../protocol/runtime/store/lineage.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
@@ -18,7 +18,7 @@ async function copyOf(store: MemoryStore): Promise<MemoryStore> {
 describe('the lineage of a data folder', () => {
   it('recognises that a start continues an earlier one, even with an unannounced start in between', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const first = await DataFolderLineage.open(disk, clock, 'first');
+    const first = await DataFolderStartHistory.open(disk, clock, 'first');
     await first.announce();
     for (const key of ['a', 'b', 'c']) {
       await first.store.commit(op(key));
@@ -27,37 +27,39 @@ describe('the lineage of a data folder', () => {
     }
     const announced = first.now;
     expect(announced.mark).toBeGreaterThan(2);
-    const unannounced = await DataFolderLineage.open(disk, clock, 'unheard');
+    const unannounced = await DataFolderStartHistory.open(disk, clock, 'unheard');
     await unannounced.store.commit(op('d'));
-    const next = await DataFolderLineage.open(disk, clock, 'next');
-    expect(continuesFromStart(announced, next.starts)).toBe(true);
+    const next = await DataFolderStartHistory.open(disk, clock, 'next');
+    expect(startHistoryIncludes(announced, next.starts)).toBe(true);
   });
 
   it('detects a restored hot or cold backup, and a copy that runs alongside the original', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const running = await DataFolderLineage.open(disk, clock, 'running');
+    const running = await DataFolderStartHistory.open(disk, clock, 'running');
     await running.announce();
     await running.store.commit(op('a'));
     const hot = await copyOf(disk);
     clock.advance(10_000);
     await running.store.commit(op('b'));
-    expect(continuesFromStart(running.now, (await DataFolderLineage.open(hot, clock, 'from the hot one')).starts)).toBe(
+    expect(
+      startHistoryIncludes(running.now, (await DataFolderStartHistory.open(hot, clock, 'from the hot one')).starts),
+    ).toBe(false);
+    const cold = await copyOf(disk);
+    const original = await DataFolderStartHistory.open(disk, clock, 'original');
+    await original.announce();
+    const copy = await DataFolderStartHistory.open(cold, clock, 'copy');
+    await copy.announce();
+    expect(startHistoryIncludes(original.now, copy.starts)).toBe(false);
+    expect(startHistoryIncludes(copy.now, original.starts)).toBe(false);
+    // The copy is still detected after another restart.
+    expect(startHistoryIncludes(original.now, (await DataFolderStartHistory.open(cold, clock, 'again')).starts)).toBe(
       false,
     );
-    const cold = await copyOf(disk);
-    const original = await DataFolderLineage.open(disk, clock, 'original');
-    await original.announce();
-    const copy = await DataFolderLineage.open(cold, clock, 'copy');
-    await copy.announce();
-    expect(continuesFromStart(original.now, copy.starts)).toBe(false);
-    expect(continuesFromStart(copy.now, original.starts)).toBe(false);
-    // The copy is still detected after another restart.
-    expect(continuesFromStart(original.now, (await DataFolderLineage.open(cold, clock, 'again')).starts)).toBe(false);
   });
 
   it('advances the write mark after the end of a burst, and writes nothing while idle', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await DataFolderLineage.open(disk, clock, 'n');
+    const lineage = await DataFolderStartHistory.open(disk, clock, 'n');
     for (const key of ['a', 'b', 'c']) await lineage.store.commit(op(key));
     expect(lineage.now.mark).toBe(1);
     clock.advance(5000);
@@ -68,22 +70,22 @@ describe('the lineage of a data folder', () => {
     await turn();
     await lineage.note('heard', 'something');
     expect([disk.commits, lineage.now.mark]).toEqual([commits + 1, 2]);
-    expect((await DataFolderLineage.open(disk, clock, 'm')).noted('heard')).toBe('something');
+    expect((await DataFolderStartHistory.open(disk, clock, 'm')).noted('heard')).toBe('something');
   });
 
   it('always retains the start that peers last accepted, however many follow', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const first = await DataFolderLineage.open(disk, clock, 'first');
+    const first = await DataFolderStartHistory.open(disk, clock, 'first');
     await first.announce();
-    const welcome = await DataFolderLineage.open(disk, clock, 'welcome');
+    const welcome = await DataFolderStartHistory.open(disk, clock, 'welcome');
     await welcome.announce();
     await welcome.keep();
     await welcome.store.commit(op('a'));
     for (let start = 0; start < 1005; start++)
-      await (await DataFolderLineage.open(disk, clock, `refused ${start}`)).announce();
-    const now = await DataFolderLineage.open(disk, clock, 'now');
+      await (await DataFolderStartHistory.open(disk, clock, `refused ${start}`)).announce();
+    const now = await DataFolderStartHistory.open(disk, clock, 'now');
     expect(now.starts.length).toBeLessThanOrEqual(1001);
-    expect(continuesFromStart(welcome.now, now.starts)).toBe(true);
+    expect(startHistoryIncludes(welcome.now, now.starts)).toBe(true);
     // A message has space for only a few starts: the newest ones, the retained one, and the requested one.
     const few = now.earlierStarts(4, 'refused 900').map(({ nonce }) => nonce);
     expect(few).toEqual(['welcome', 'refused 900', 'refused 1003', 'refused 1004']);
@@ -96,7 +98,7 @@ describe('the lineage of a data folder', () => {
 
   it("advances the mark immediately for important writes, and never for recording peers' marks", async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await DataFolderLineage.open(disk, clock, 'n', ({ key }) => key === 'number');
+    const lineage = await DataFolderStartHistory.open(disk, clock, 'n', ({ key }) => key === 'number');
     await lineage.store.commit(op('a'));
     await lineage.store.commit(op('number'));
     expect([lineage.now.mark, lineage.weightyMark]).toEqual([2, 2]);
@@ -113,7 +115,7 @@ describe('the lineage of a data folder', () => {
 
   it('does not report a mark before it is on disk', async () => {
     const [disk, clock] = [new MemoryStore(), new ManualClock()];
-    const lineage = await DataFolderLineage.open(disk, clock, 'n');
+    const lineage = await DataFolderStartHistory.open(disk, clock, 'n');
     disk.failure = new Error('full');
     await expect(lineage.store.commit(op('a'))).rejects.toThrow('full');
     expect(lineage.now.mark).toBe(0);

@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findLogCorruptionOffset } from '../../../../protocol/runtime/store/leveldb-log.js';
-import { findTableCorruptionOffset, readLiveTables } from '../../../../protocol/runtime/store/leveldb-table.js';
+import {
+  findTableCorruptionOffset,
+  readLiveLevelDbTableSizes,
+} from '../../../../protocol/runtime/store/leveldb-table.js';
 import { openStore } from '../../../../protocol/runtime/store/store.js';
 import { findStoreDamage } from '../../../../protocol/runtime/store/store-check.js';
 import { scratchFolder } from '../../../support/processes.js';
@@ -146,7 +149,7 @@ describe('the tables of a store after a crash', () => {
   it('pass the check and match the manifest', () => {
     expect(findStoreDamage(folder)).toBeUndefined();
     expect(tables(folder).length).toBeGreaterThan(1);
-    const numbers = [...(readLiveTables(manifestOf(folder)) ?? [])];
+    const numbers = [...(readLiveLevelDbTableSizes(manifestOf(folder)) ?? [])];
     const found = tables(folder).map((file) => [Number.parseInt(file, 10), statSync(join(folder, file)).size]);
     expect(numbers.sort()).toEqual(found.sort());
   });

@@ -9,7 +9,7 @@ import {
   type Store,
   type StoreDeps,
 } from '../../../../protocol/runtime/store/store.js';
-import { MemoryStore, Rows } from '../../../support/memory-store.js';
+import { MemoryStore, MemoryStoreRows } from '../../../support/memory-store.js';
 import { scratchFolder } from '../../../support/processes.js';
 
 const scratch = scratchFolder();
@@ -18,13 +18,13 @@ let count = 0;
 const fresh = () => join(scratch.path, `store-${count++}`);
 const text = (bytes: Uint8Array | undefined) => (bytes === undefined ? undefined : Buffer.from(bytes).toString());
 
-const disks = new Map<string, Rows>();
+const disks = new Map<string, MemoryStoreRows>();
 const STORES: [name: string, open: (folder: string) => Promise<Store>][] = [
   ['the store', (folder) => openStore(folder)],
   [
     'the store in memory',
     async (folder) => {
-      const rows = disks.get(folder) ?? new Rows();
+      const rows = disks.get(folder) ?? new MemoryStoreRows();
       disks.set(folder, rows);
       return new MemoryStore(rows, async (save) => save());
     },

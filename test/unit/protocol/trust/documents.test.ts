@@ -8,7 +8,7 @@ import {
   getCredentialValidity,
   issueCredential,
 } from '../../../../protocol/trust/credential.js';
-import { composeEpoch, TERM_MAX } from '../../../../protocol/trust/epoch.js';
+import { COORDINATOR_TERM_MAX, composeEpoch } from '../../../../protocol/trust/epoch.js';
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import {
   assertInvitationNotExpired,
@@ -19,7 +19,12 @@ import {
 import { checkLease, issueLease } from '../../../../protocol/trust/lease.js';
 import { checkRevocation, issueRevocation } from '../../../../protocol/trust/revocation.js';
 import { signToken } from '../../../../protocol/trust/signed.js';
-import { checkTicket, issueTicket, nonceHash, SIGN_IN_TICKET_LIFETIME_MS } from '../../../../protocol/trust/ticket.js';
+import {
+  issueSignInTicket,
+  nonceHash,
+  SIGN_IN_TICKET_LIFETIME_MS,
+  verifySignInTicket,
+} from '../../../../protocol/trust/ticket.js';
 import { CLOCK_SKEW_MAX_MS } from '../../../../protocol/wire/limits.js';
 
 const NOW = Date.UTC(2026, 2, 1);
@@ -122,7 +127,7 @@ describe('an epoch', () => {
   it('encodes a term and a counter, and is ordered by term first', () => {
     fc.assert(
       fc.property(
-        fc.nat({ max: TERM_MAX - 1 }),
+        fc.nat({ max: COORDINATOR_TERM_MAX - 1 }),
         fc.nat({ max: 2 ** 32 - 1 }),
         fc.nat({ max: 2 ** 32 - 1 }),
         (term, n, m) => {
@@ -214,8 +219,8 @@ describe('a revocation', () => {
 
 describe('a ticket', () => {
   const nonce = 'a cookie';
-  const issue = (change: Partial<Parameters<typeof issueTicket>[1]> = {}, signer = coordinator) =>
-    issueTicket(
+  const issue = (change: Partial<Parameters<typeof issueSignInTicket>[1]> = {}, signer = coordinator) =>
+    issueSignInTicket(
       signer,
       { id: 'cd'.repeat(16), account: ACCOUNT, node: node.peerId, nonceHash: nonceHash(nonce), ...change },
       NOW,
@@ -230,19 +235,22 @@ describe('a ticket', () => {
 
   it('is valid for its node and browser, and carries the last acknowledged version vector', () => {
     const vector = { [`${ACCOUNT}/0/0123456789abcdef`]: 17 };
-    expect(checkTicket(issue({ vector }), expected())).toMatchObject({ account: ACCOUNT, vector });
-    expect(checkTicket(issue({ nonceHash: null }), expected({ nonce: undefined })).account).toBe(ACCOUNT);
+    expect(verifySignInTicket(issue({ vector }), expected())).toMatchObject({ account: ACCOUNT, vector });
+    expect(verifySignInTicket(issue({ nonceHash: null }), expected({ nonce: undefined })).account).toBe(ACCOUNT);
   });
 
   it('is rejected with a reason for the wrong node, browser, issuer, time or signature', () => {
     const cases: [string, () => unknown][] = [
-      ['another node', () => checkTicket(issue(), expected({ node: stranger.peerId }))],
-      ['another browser', () => checkTicket(issue(), expected({ nonce: 'other' }))],
-      ['another browser', () => checkTicket(issue(), expected({ nonce: undefined }))],
-      ['issuer is not trusted', () => checkTicket(issue({}, stranger), expected())],
-      ['expired', () => checkTicket(issue(), expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + CLOCK_SKEW_MAX_MS }))],
-      ['future', () => checkTicket(issue(), expected({ now: NOW - CLOCK_SKEW_MAX_MS - 1 }))],
-      ['changed', () => checkTicket(corruptSignature(issue()), expected())],
+      ['another node', () => verifySignInTicket(issue(), expected({ node: stranger.peerId }))],
+      ['another browser', () => verifySignInTicket(issue(), expected({ nonce: 'other' }))],
+      ['another browser', () => verifySignInTicket(issue(), expected({ nonce: undefined }))],
+      ['issuer is not trusted', () => verifySignInTicket(issue({}, stranger), expected())],
+      [
+        'expired',
+        () => verifySignInTicket(issue(), expected({ now: NOW + SIGN_IN_TICKET_LIFETIME_MS + CLOCK_SKEW_MAX_MS })),
+      ],
+      ['future', () => verifySignInTicket(issue(), expected({ now: NOW - CLOCK_SKEW_MAX_MS - 1 }))],
+      ['changed', () => verifySignInTicket(corruptSignature(issue()), expected())],
     ];
     for (const [reason, check] of cases) {
       expect(check).toThrow(expect.objectContaining({ code: 'trust/ticket-refused' }));
@@ -256,12 +264,12 @@ describe('a ticket', () => {
       issuedAt: NOW,
       expiresAt: NOW + DAY,
     });
-    expect(() => checkTicket(lasting, expected())).toThrow(/too long/);
+    expect(() => verifySignInTicket(lasting, expected())).toThrow(/too long/);
   });
 
   it('tolerates the maximum allowed clock skew', () => {
     for (const skew of [-CLOCK_SKEW_MAX_MS, CLOCK_SKEW_MAX_MS]) {
-      expect(checkTicket(issue(), expected({ now: NOW + skew })).account).toBe(ACCOUNT);
+      expect(verifySignInTicket(issue(), expected({ now: NOW + skew })).account).toBe(ACCOUNT);
     }
   });
 });

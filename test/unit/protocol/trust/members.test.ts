@@ -15,7 +15,7 @@ import {
 import { NodeKey } from '../../../../protocol/trust/identity.js';
 import { MemberList } from '../../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../../protocol/trust/revocation.js';
-import { HandClock, MemoryStore } from '../../../fixtures/protocol/wire/fixture.js';
+import { MemoryStore, SteppedTestClock } from '../../../fixtures/protocol/wire/fixture.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const NOW = Date.UTC(2026, 2, 1);
@@ -199,7 +199,7 @@ describe('the member list', () => {
 describe('connection gates', () => {
   it('follow the member list immediately, and disconnect peers that are no longer admitted', async () => {
     const members = await list();
-    const clock = new HandClock(NOW);
+    const clock = new SteppedTestClock(NOW);
     const gate = createMembersOnlyGate({ members, clock });
     const connected = new Set([peer(0), peer(1)]);
     const host = {

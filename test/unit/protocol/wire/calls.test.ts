@@ -3,16 +3,16 @@ import { z } from 'zod';
 import { sleep, systemClock } from '../../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../../protocol/runtime/errors.js';
 import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import type { Host } from '../../../../protocol/runtime/p2p/host.js';
+import type { P2pHost } from '../../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader } from '../../../../protocol/wire/bulk.js';
 import { defineChannel, type MessageChannel, openChannel, serveChannel } from '../../../../protocol/wire/channel.js';
 import { CALL_STREAM_IDLE_MS, PROTOCOL_LIMITS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
 import { PeerRateLimiter } from '../../../../protocol/wire/quota.js';
 import { callPeer, defineCall, defineRpcHandler, serveCalls } from '../../../../protocol/wire/rpc.js';
-import { connect, Hosts, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
-import { type Deferred, deferred, HandClock } from '../../../fixtures/protocol/wire/fixture.js';
+import { connect, hangTimeoutSignal, TestHostPool } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { type Deferred, deferred, SteppedTestClock } from '../../../fixtures/protocol/wire/fixture.js';
 
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
@@ -28,13 +28,13 @@ const greet = defineCall({
 });
 const unheard = defineCall({ protocol: 'directory', name: 'unheard', request: z.object({}), response: z.object({}) });
 
-async function pair(): Promise<[Host, Host]> {
+async function pair(): Promise<[P2pHost, P2pHost]> {
   const [a, b] = [await hosts.start(), await hosts.start()];
   await connect(a, b);
   return [a, b];
 }
 
-const serving = (host: Host, log: Logger = silentLogger) => ({ host, clock: systemClock, log });
+const serving = (host: P2pHost, log: Logger = silentLogger) => ({ host, clock: systemClock, log });
 
 describe('RPCs', () => {
   it('return the response, and identify the caller to the server', async () => {
@@ -49,7 +49,7 @@ describe('RPCs', () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
     let opened = 0;
-    const counting: Pick<Host, 'openStream'> = {
+    const counting: Pick<P2pHost, 'openStream'> = {
       openStream: (...args) => {
         opened++;
         return a.openStream(...args);
@@ -120,7 +120,7 @@ describe('RPCs', () => {
     await expect(callPeer(a, b.peerId, greet, { name: large })).rejects.toMatchObject({ code: 'wire/too-large' });
     await expect(callPeer(a, b.peerId, greet, { name: 'x' })).rejects.toMatchObject({ code: 'wire/too-large' });
 
-    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, hangTimeoutSignal());
     await stream.write(encodeFrame(Buffer.alloc(PROTOCOL_LIMITS.directory.messageBytesMax + 1)));
     const reply = await new FrameReader(stream).readFrame(10_000);
     expect(JSON.parse(Buffer.from(reply ?? []).toString())).toMatchObject({ error: { code: 'wire/too-large' } });
@@ -129,7 +129,7 @@ describe('RPCs', () => {
   it('that are not valid JSON requests are rejected', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', []);
-    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOLS.directory, hangTimeoutSignal());
     const reader = new FrameReader(stream);
     for (const bytes of [Buffer.from('{"call":'), Buffer.from([0xff, 0xfe]), Buffer.from('[]'), Buffer.alloc(0)]) {
       await stream.write(encodeFrame(bytes));
@@ -140,7 +140,7 @@ describe('RPCs', () => {
 
   it('over the rate limit are rejected until the allowance refills', async () => {
     const [a, b] = await pair();
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const join = defineCall({ protocol: 'join', name: 'x', request: z.object({}), response: z.object({}) });
     await serveCalls({ host: b, clock, log: silentLogger }, 'join', [defineRpcHandler(join, async () => ({}))]);
     for (let i = 0; i < PROTOCOL_LIMITS.join.callsPerMinuteMax; i++) await callPeer(a, b.peerId, join, {});
@@ -151,7 +151,7 @@ describe('RPCs', () => {
 
   it('without a response time out on both sides', async () => {
     const [a, b] = await pair();
-    const [near, far] = [new HandClock(), new HandClock()];
+    const [near, far] = [new SteppedTestClock(), new SteppedTestClock()];
     const asked = deferred<AbortSignal>();
     await serveCalls({ host: b, clock: far, log: silentLogger }, 'directory', [
       defineRpcHandler(greet, async (_request, { signal }) => {
@@ -216,9 +216,9 @@ describe('RPCs', () => {
   it('close their stream after the idle timeout', async () => {
     const [a, b] = await pair();
     await serveCalls(serving(b), 'directory', [defineRpcHandler(greet, async ({ name }) => ({ text: name }))]);
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     let opened = 0;
-    const counting: Pick<Host, 'openStream'> = {
+    const counting: Pick<P2pHost, 'openStream'> = {
       openStream: (...args) => {
         opened++;
         return a.openStream(...args);
@@ -305,7 +305,7 @@ describe('channels', () => {
     const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax);
     await expect(channel.send({ n: 1, pad })).rejects.toMatchObject({ code: 'wire/too-large' });
 
-    const raw = await a.openStream(b.peerId, PROTOCOLS.register, soon());
+    const raw = await a.openStream(b.peerId, PROTOCOLS.register, hangTimeoutSignal());
     await raw.write(encodeFrame(Buffer.from('{"n":"one"}')));
     expect(await failed.promise).toMatchObject({ code: 'wire/malformed' });
   });
@@ -314,7 +314,7 @@ describe('channels', () => {
     const [a, b] = await pair();
     const done = deferred();
     await serveChannel({ host: b, clock: systemClock }, def, async () => done.promise);
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const channel = await openChannel(a, b.peerId, def, undefined, clock);
     const pad = 'x'.repeat(PROTOCOL_LIMITS.register.messageBytesMax - 100);
     const sends = Array.from({ length: 400 }, (_, n) => channel.send({ n, pad: n < 20 ? pad : '' }));

@@ -1,26 +1,37 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { deriveEntityId, entityIdSchema, IdSource } from '../../../../protocol/wire/ids.js';
-import { deferred, HandClock, MemoryStore, seededRandom, settled } from '../../../fixtures/protocol/wire/fixture.js';
-import { partsOfId } from './parts-of-id.js';
+import { deriveEntityId, EntityIdGenerator, entityIdSchema } from '../../../../protocol/wire/ids.js';
+import {
+  deferred,
+  flushEventLoop,
+  MemoryStore,
+  SteppedTestClock,
+  seededRandom,
+} from '../../../fixtures/protocol/wire/fixture.js';
+import { splitEntityId } from './parts-of-id.js';
 
-function sourceOn(store: MemoryStore, clock: HandClock, nodeNumber: number | undefined = 7, seed = 1): IdSource {
-  return new IdSource(
+function sourceOn(
+  store: MemoryStore,
+  clock: SteppedTestClock,
+  nodeNumber: number | undefined = 7,
+  seed = 1,
+): EntityIdGenerator {
+  return new EntityIdGenerator(
     { clock, store, random: seededRandom(seed), log: silentLogger },
     { namespace: 'ids', nodeNumber },
   );
 }
 
 /** Advances the clock in small steps, letting the work started by timers finish in between. */
-async function pass(clock: HandClock, ms: number): Promise<void> {
+async function pass(clock: SteppedTestClock, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 500) {
     clock.pass(Math.min(500, left));
-    await settled();
+    await flushEventLoop();
   }
 }
 
-async function started(store = new MemoryStore(), clock = new HandClock(), nodeNumber?: number) {
+async function started(store = new MemoryStore(), clock = new SteppedTestClock(), nodeNumber?: number) {
   const source = sourceOn(store, clock, nodeNumber);
   await source.start();
   return source;
@@ -28,20 +39,20 @@ async function started(store = new MemoryStore(), clock = new HandClock(), nodeN
 
 describe('entity ids', () => {
   it('are 16 lower-case hex digits that encode the time, the node number and a sequence', async () => {
-    const clock = new HandClock(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
+    const clock = new SteppedTestClock(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
     const source = await started(new MemoryStore(), clock, 4711);
     const id = source.next();
     expect(entityIdSchema.safeParse(id).success).toBe(true);
-    expect(partsOfId(id)).toEqual({ at: clock.now(), nodeNumber: 4711, sequence: 0 });
-    expect(partsOfId(source.next()).sequence).toBe(1);
+    expect(splitEntityId(id)).toEqual({ at: clock.now(), nodeNumber: 4711, sequence: 0 });
+    expect(splitEntityId(source.next()).sequence).toBe(1);
   });
 
   it('overflow into the next millisecond after 32 ids', async () => {
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const source = await started(new MemoryStore(), clock);
     const ids = Array.from({ length: 33 }, () => source.next());
-    expect(partsOfId(ids[31] as string)).toMatchObject({ at: clock.now(), sequence: 31 });
-    expect(partsOfId(ids[32] as string)).toMatchObject({ at: clock.now() + 1, sequence: 0 });
+    expect(splitEntityId(ids[31] as string)).toMatchObject({ at: clock.now(), sequence: 31 });
+    expect(splitEntityId(ids[32] as string)).toMatchObject({ at: clock.now() + 1, sequence: 0 });
   });
 
   it('are unique and increasing across clock jumps and crashes', async () => {
@@ -55,7 +66,7 @@ describe('entity ids', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const store = new MemoryStore();
-        const clock = new HandClock();
+        const clock = new SteppedTestClock();
         let source = await started(store, clock);
         let last = '';
         for (const one of steps) {
@@ -65,7 +76,7 @@ describe('entity ids', () => {
               expect(id > last).toBe(true);
               last = id;
             }
-            await settled();
+            await flushEventLoop();
           } else if (one.kind === 'crash') {
             source = await started(store, clock);
           } else if (one.kind === 'stop') {
@@ -80,25 +91,25 @@ describe('entity ids', () => {
 
   it('never exceed the persisted horizon, so that a crash cannot cause duplicates', async () => {
     const store = new MemoryStore();
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const source = await started(store, clock);
     const horizon = async () =>
       (JSON.parse(Buffer.from((await store.get('ids', 'horizon')) ?? []).toString()) as { horizonMs: number })
         .horizonMs;
     for (let i = 0; i < 200; i++) {
       clock.pass(777);
-      const { at } = partsOfId(source.next());
+      const { at } = splitEntityId(source.next());
       expect(at - Date.UTC(2024, 0, 1)).toBeLessThanOrEqual(await horizon());
-      await settled();
+      await flushEventLoop();
     }
   });
 
   it('carry the current time on a first start, however late the first id is requested', async () => {
     for (const waitMs of [0, 1, 9000, 10_001, 60_000, 3_600_000]) {
-      const clock = new HandClock();
+      const clock = new SteppedTestClock();
       const source = await started(new MemoryStore(), clock);
       await pass(clock, waitMs);
-      expect(partsOfId(source.next()).at).toBe(clock.now());
+      expect(splitEntityId(source.next()).at).toBe(clock.now());
       await source.stop();
     }
   });
@@ -106,7 +117,7 @@ describe('entity ids', () => {
   it('carry the current time after any idle period', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 120_000 }), { maxLength: 8 }), async (pauses) => {
-        const clock = new HandClock();
+        const clock = new SteppedTestClock();
         const source = await started(new MemoryStore(), clock);
         let last = source.next();
         for (const pause of pauses) {
@@ -114,7 +125,7 @@ describe('entity ids', () => {
           const id = source.next();
           expect(id > last).toBe(true);
           // Two ids requested in the same millisecond have the same timestamp.
-          expect(partsOfId(id).at).toBe(clock.now());
+          expect(splitEntityId(id).at).toBe(clock.now());
           last = id;
         }
         await source.stop();
@@ -125,24 +136,24 @@ describe('entity ids', () => {
 
   it('resume at the current time after a long stop, and above the horizon after a crash with the clock set back', async () => {
     const store = new MemoryStore();
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const first = await started(store, clock);
     const before = first.next();
     await first.stop();
     clock.pass(86_400_000);
     const second = await started(store, clock);
-    expect(partsOfId(second.next()).at).toBe(clock.now());
+    expect(splitEntityId(second.next()).at).toBe(clock.now());
     const last = second.next();
     clock.wall -= 7_200_000;
     const third = await started(store, clock);
     const id = third.next();
     expect(id > last && last > before).toBe(true);
-    expect(partsOfId(id).at).toBeGreaterThan(clock.now() + 7_200_000);
+    expect(splitEntityId(id).at).toBeGreaterThan(clock.now() + 7_200_000);
   });
 
   it('cost one write every few seconds while idle, and none after stopping', async () => {
     const store = new MemoryStore();
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const source = await started(store, clock);
     const before = store.commits;
     await pass(clock, 60_000);
@@ -155,7 +166,7 @@ describe('entity ids', () => {
   });
 
   it('are available after the machine was suspended for an hour', async () => {
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const source = await started(new MemoryStore(), clock);
     const before = source.next();
     // Simulate a suspend: time advances, but no timer fires.
@@ -163,8 +174,8 @@ describe('entity ids', () => {
     clock.mono += 3_600_000;
     const first = source.next();
     expect(first > before).toBe(true);
-    await settled();
-    expect(partsOfId(source.next()).at).toBe(clock.now());
+    await flushEventLoop();
+    expect(splitEntityId(source.next()).at).toBe(clock.now());
   });
 
   it('can be generated in a burst of 100,000', async () => {
@@ -175,7 +186,7 @@ describe('entity ids', () => {
 
   it('can be generated in a burst of 100,000 on a stalled disk, and are not reused after a crash', async () => {
     for (const waitMs of [0, 4999, 7499, 9999, 10_000, 14_999, 60_000]) {
-      const [store, clock] = [new MemoryStore(), new HandClock()];
+      const [store, clock] = [new MemoryStore(), new SteppedTestClock()];
       const source = await started(store, clock, 2 ** 18 - 1);
       store.hold = deferred().promise;
       clock.pass(waitMs);
@@ -185,7 +196,7 @@ describe('entity ids', () => {
         if (id <= last) expect.fail(`${id} follows ${last}`);
         last = id;
       }
-      expect(partsOfId(last).nodeNumber).toBe(2 ** 18 - 1);
+      expect(splitEntityId(last).nodeNumber).toBe(2 ** 18 - 1);
       store.hold = undefined;
       expect((await started(store, clock, 2 ** 18 - 1)).next() > last).toBe(true);
     }
@@ -207,50 +218,50 @@ describe('entity ids', () => {
     expect(given).toBeGreaterThan(300_000);
     disk.resolve();
     store.hold = undefined;
-    await settled();
+    await flushEventLoop();
     expect(source.next()).toMatch(/^[0-9a-f]{16}$/);
   });
 
   it('retry saving the horizon after a write failure', async () => {
     const store = new MemoryStore();
-    const clock = new HandClock();
+    const clock = new SteppedTestClock();
     const source = await started(store, clock);
     store.failing = true;
     clock.pass(6000);
     source.next();
-    await settled();
+    await flushEventLoop();
     store.failing = false;
     clock.pass(1000);
-    await settled();
+    await flushEventLoop();
     clock.pass(60_000);
     source.next();
-    await settled();
-    expect(partsOfId(source.next()).at).toBe(clock.now());
+    await flushEventLoop();
+    expect(splitEntityId(source.next()).at).toBe(clock.now());
   });
 
   it('of a standalone node use a node number from the upper half, which survives a restart', async () => {
     const store = new MemoryStore();
-    const clock = new HandClock();
-    const first = new IdSource(
+    const clock = new SteppedTestClock();
+    const first = new EntityIdGenerator(
       { clock, store, random: seededRandom(3), log: silentLogger },
       { namespace: 'ids', nodeNumber: undefined },
     );
     await first.start();
-    const number = partsOfId(first.next()).nodeNumber;
+    const number = splitEntityId(first.next()).nodeNumber;
     expect(number).toBeGreaterThanOrEqual(2 ** 17);
     await first.stop();
-    const second = new IdSource(
+    const second = new EntityIdGenerator(
       { clock, store, random: seededRandom(4), log: silentLogger },
       { namespace: 'ids', nodeNumber: undefined },
     );
     await second.start();
     expect(second.nodeNumber).toBe(number);
     second.setNodeNumber(12);
-    expect(partsOfId(second.next()).nodeNumber).toBe(12);
+    expect(splitEntityId(second.next()).nodeNumber).toBe(12);
   });
 
   it('are not issued before start or after stop', async () => {
-    const source = sourceOn(new MemoryStore(), new HandClock());
+    const source = sourceOn(new MemoryStore(), new SteppedTestClock());
     expect(() => source.next()).toThrow(/between start and stop/);
     await source.start();
     await source.stop();

@@ -1,7 +1,7 @@
 /** Splits an id from `IdSource` into its timestamp, node number and sequence. */
 import { ID_EPOCH_MS } from '../../../../protocol/wire/ids.js';
 
-export function partsOfId(id: string): { at: number; nodeNumber: number; sequence: number } {
+export function splitEntityId(id: string): { at: number; nodeNumber: number; sequence: number } {
   const value = BigInt(`0x${id}`);
   return {
     /** The id's timestamp, in milliseconds since the Unix epoch. */

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { hashApiKey } from '../../../../../node/accounts/auth/api-keys.js';
-import { type Door, MASTER_KEY, openDoor } from '../../../../fixtures/node/api/auth/door.js';
+import { type AuthFixture, MASTER_KEY, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
 
 const ada = { email: 'ada@example.org', username: 'ada', password: 'correct horse' };
 const bob = { email: 'bob@example.org', username: 'bob', password: 'battery staple' };
 
-let fixture: Door;
+let fixture: AuthFixture;
 let adaId: string;
 let bobId: string;
 
@@ -18,7 +18,7 @@ const basic = (login: string, password: string) => ({
 });
 
 beforeEach(async () => {
-  fixture = await openDoor();
+  fixture = await openAuthFixture();
   adaId = (await post('/api/users', asMaster, ada)).json().id;
   bobId = (await post('/api/users', asMaster, bob)).json().id;
 });
@@ -142,7 +142,7 @@ describe('the master key', () => {
   });
 
   it('is rejected when none is configured', async () => {
-    const without = await openDoor({ options: { masterApiKey: null } });
+    const without = await openAuthFixture({ options: { masterApiKey: null } });
     expect((await without.inject({ method: 'GET', url: '/api/users', headers: asMaster })).statusCode).toBe(401);
     await without.close();
   });

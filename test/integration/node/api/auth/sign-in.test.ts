@@ -3,17 +3,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { accountHomeErrors } from '../../../../../node/network/homes/home-errors.js';
-import { type Door, openDoor } from '../../../../fixtures/node/api/auth/door.js';
-import { makeClientFolder } from '../../../../fixtures/node/web/client-folder.js';
+import { type AuthFixture, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
+import { createFakeWebClient } from '../../../../fixtures/node/web/client-folder.js';
 
 const ada = { email: 'Ada@example.org', username: 'ada', password: 'correct horse' };
 
-let fixture: Door;
+let fixture: AuthFixture;
 let client: string;
 
 beforeEach(async () => {
-  client = await makeClientFolder(await mkdtemp(join(tmpdir(), 'galaxy-client-')));
-  fixture = await openDoor({ clientFolder: client });
+  client = await createFakeWebClient(await mkdtemp(join(tmpdir(), 'galaxy-client-')));
+  fixture = await openAuthFixture({ clientFolder: client });
 });
 afterEach(async () => {
   await fixture.close();
@@ -74,7 +74,7 @@ describe('sign-up', () => {
   });
 
   it('can be disabled', async () => {
-    const closed = await openDoor({ clientFolder: client, options: { allowRegistration: false } });
+    const closed = await openAuthFixture({ clientFolder: client, options: { allowRegistration: false } });
     const response = await closed.browser().signUp(ada);
     expect(response.statusCode).toBe(403);
     expect(response.json().err_msg).toMatch(/registration is disabled/);
@@ -179,7 +179,7 @@ describe('a session', () => {
   it('is rejected if another node signed it or its token was altered', async () => {
     const browser = fixture.browser();
     await browser.signUp(ada);
-    const other = await openDoor({ clientFolder: client });
+    const other = await openAuthFixture({ clientFolder: client });
     const stranger = other.browser();
     await stranger.signUp(ada);
     const foreign = fixture.browser();
@@ -225,7 +225,10 @@ describe('cross-site requests', () => {
   });
 
   it('are allowed from the network’s own origin', async () => {
-    const networked = await openDoor({ clientFolder: client, server: { origins: () => ['https://net.example'] } });
+    const networked = await openAuthFixture({
+      clientFolder: client,
+      server: { origins: () => ['https://net.example'] },
+    });
     const browser = networked.browser();
     await browser.signUp(ada);
     const headers = { origin: 'https://net.example' };
@@ -272,7 +275,7 @@ describe('in a network', () => {
     const whenHere = async () => {
       if (moved) throw accountHomeErrors('moved');
     };
-    const networked = await openDoor({ clientFolder: client, server: { whenHere, networkUrl: () => network } });
+    const networked = await openAuthFixture({ clientFolder: client, server: { whenHere, networkUrl: () => network } });
     const browser = networked.browser();
     await browser.signUp(ada);
     const key = await networked.accounts.keys.create((await browser.get('/api/users/current')).json().id);

@@ -3,14 +3,19 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DatasetFiles } from '../../../../../node/data/datasets/dataset-files.js';
-import { FETCH_LINGER_MS, REFETCH_DELAY_MS } from '../../../../../protocol/blobs/read-through.js';
+import { BLOB_REFETCH_DELAY_MS, IDLE_BLOB_FETCH_LINGER_MS } from '../../../../../protocol/blobs/read-through.js';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
-import { content, MiB, put, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
+import {
+  generateTestBytes,
+  MiB,
+  putTestBlob,
+  readStreamToBuffer,
+} from '../../../../fixtures/protocol/blobs/fixture.js';
 import { TransferFixture, type TransferNode } from '../../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const WAIT_MS = 30_000;
-const bytes = someBytes(20 * MiB + 5);
+const bytes = generateTestBytes(20 * MiB + 5);
 let clock: ManualClock;
 let net: TransferFixture;
 let local: TransferNode;
@@ -30,7 +35,7 @@ beforeEach(async () => {
 afterEach(() => net.remove());
 
 async function addHolder(name: string): Promise<void> {
-  id = (await put((await net.node(name)).blobs, bytes, MiB)).blob;
+  id = (await putTestBlob((await net.node(name)).blobs, bytes, MiB)).blob;
   holders.push(name);
 }
 
@@ -51,7 +56,7 @@ function hangsAfter(peer: string, chunks: number): void {
 }
 
 async function expectRange(read: Awaited<ReturnType<typeof open>>, start: number, end: number): Promise<void> {
-  expect(Buffer.compare(await content(read({ start, end })), bytes.subarray(start, end))).toBe(0);
+  expect(Buffer.compare(await readStreamToBuffer(read({ start, end })), bytes.subarray(start, end))).toBe(0);
 }
 
 describe('a dataset stored only on other nodes', () => {
@@ -82,7 +87,7 @@ describe('a dataset stored only on other nodes', () => {
     await expect(fetches[0]).rejects.toMatchObject({ code: 'blobs/unavailable' });
     await addHolder('b');
     await untilReleased();
-    clock.advance(REFETCH_DELAY_MS);
+    clock.advance(BLOB_REFETCH_DELAY_MS);
     await whole;
   });
 
@@ -99,7 +104,7 @@ describe('a dataset stored only on other nodes', () => {
     await expect(open()).rejects.toMatchObject({ code: 'datasets/elsewhere' });
     holders = all;
     hangsAfter('a', 0);
-    const whole = content((await open())());
+    const whole = readStreamToBuffer((await open())());
     clock.advance(WAIT_MS);
     await expect(whole).rejects.toMatchObject({ code: 'datasets/elsewhere' });
   });
@@ -107,7 +112,7 @@ describe('a dataset stored only on other nodes', () => {
   it('stops being fetched when no reader is left', async () => {
     hangsAfter('a', 3);
     await expectRange(await open(), 0, 10);
-    clock.advance(FETCH_LINGER_MS);
+    clock.advance(IDLE_BLOB_FETCH_LINGER_MS);
     await expect(fetches[0]).rejects.toThrow('the fetch has no readers left');
   });
 
@@ -116,7 +121,7 @@ describe('a dataset stored only on other nodes', () => {
     const read = await open();
     await expectRange(read, 0, 10);
     await writeFile(join(local.fixture.folder, 'partial', `${id}.data`), 'rotten', { flag: 'r+' });
-    await expect(content(read())).rejects.toMatchObject({ cause: { code: 'blobs/damaged' } });
+    await expect(readStreamToBuffer(read())).rejects.toMatchObject({ cause: { code: 'blobs/damaged' } });
     await untilReleased();
     await expectRange(read, 0, 10);
   });

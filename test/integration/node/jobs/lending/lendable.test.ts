@@ -13,8 +13,8 @@ import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { lentJobRecordsSchema } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { ANNA, HISTORY, nextId } from '../../../../fixtures/node/jobs/world.js';
-import { Pair } from './pair.js';
+import { ANNA_ACCOUNT_ID, JOB_HISTORY_ID, nextId } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { LendingNodePair } from './pair.js';
 
 const DATA = '<param name="i" type="data" format="txt"/>';
 const WRAPPERS = {
@@ -53,35 +53,49 @@ beforeAll(async () => {
   toolbox = await createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [folder] });
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
-afterEach(() => Pair.removeAll());
+afterEach(() => LendingNodePair.removeAll());
 
 /** Creates a home node and a lender that both have the wrappers, and fills the home node's only slot. */
-async function createBusyPair(): Promise<Pair> {
-  const pair = await Pair.create(({ home, peer }) => {
+async function createBusyPair(): Promise<LendingNodePair> {
+  const pair = await LendingNodePair.create(({ home, peer }) => {
     home.deps = { toolbox, tables };
     peer.deps = { toolbox };
   });
-  const account = { id: ANNA, email: 'anna@example.org', username: 'anna', passwordHash: 'secret', createdAt: 1 };
-  await pair.home.log.append(ANNA, () => [{ type: 'account.created', payload: account }]);
+  const account = {
+    id: ANNA_ACCOUNT_ID,
+    email: 'anna@example.org',
+    username: 'anna',
+    passwordHash: 'secret',
+    createdAt: 1,
+  };
+  await pair.home.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'account.created', payload: account }]);
   await run(pair, 'index', { g: 'phix' });
   return pair;
 }
 
-async function run({ home }: Pair, id: string, inputs: JsonObject): Promise<string> {
-  const context = createToolContext(await home.view(), HISTORY, { blobs: home.blobs, tables });
+async function run({ home }: LendingNodePair, id: string, inputs: JsonObject): Promise<string> {
+  const context = createToolContext(await home.view(), JOB_HISTORY_ID, { blobs: home.blobs, tables });
   const plan = planToolRun(toolbox, toolbox.tool(id) as Tool, inputs, context);
   if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
-  return (await home.jobs.submit(ANNA, plan.submissions, plan.implicit))[0]?.job ?? '';
+  return (await home.jobs.submit(ANNA_ACCOUNT_ID, plan.submissions, plan.implicit))[0]?.job ?? '';
 }
 
-async function createList(pair: Pair): Promise<JsonObject> {
+async function createList(pair: LendingNodePair): Promise<JsonObject> {
   const elements = [{ identifier: 'sample7', kind: 'dataset', id: await pair.dataset('abc') }];
-  const payload = { id: nextId(), history: HISTORY, hid: 2, name: 'l', collectionType: 'list', elements, createdAt: 1 };
-  await pair.home.log.append(ANNA, () => [{ type: 'collection.created', payload }]);
+  const payload = {
+    id: nextId(),
+    history: JOB_HISTORY_ID,
+    hid: 2,
+    name: 'l',
+    collectionType: 'list',
+    elements,
+    createdAt: 1,
+  };
+  await pair.home.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'collection.created', payload }]);
   return { src: 'hdca', id: payload.id };
 }
 
-async function waitForLenderCommand(pair: Pair, job: string): Promise<string> {
+async function waitForLenderCommand(pair: LendingNodePair, job: string): Promise<string> {
   const findStayReason = () =>
     pair.home.jobs
       .lendingOf(job)

@@ -1,23 +1,24 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { REMOTE_JOB_GRACE_MS } from '../../../../../node/jobs/handover/remote-runs.js';
-import { LOAN_FETCH_TIMEOUT_MS_MIN, LOAN_RENEW_INTERVAL_MS } from '../../../../../node/jobs/lending/lender.js';
+import { LOAN_INPUT_FETCH_TIMEOUT_MS_MIN, LOAN_RENEW_INTERVAL_MS } from '../../../../../node/jobs/lending/lender.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
-import { fromConf } from '../../../../fixtures/node/jobs/routing/support.js';
-import { ANNA, BERT } from '../../../../fixtures/node/jobs/world.js';
-import { Pair } from './pair.js';
+import { ANNA_ACCOUNT_ID, BERT_ACCOUNT_ID } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { loadJobConfText } from '../../../../fixtures/node/jobs/routing/support.js';
+import { LendingNodePair } from './pair.js';
 
-afterEach(() => Pair.removeAll());
+afterEach(() => LendingNodePair.removeAll());
 
 /** Counts the events in which the home node reported the job as finished. */
-const countFinishEvents = ({ home }: Pair, job: string) =>
+const countFinishEvents = ({ home }: LendingNodePair, job: string) =>
   home.changes.filter((one) => one.job === job && ['ok', 'error', 'deleted'].includes(one.state)).length;
-const waitUntilQueued = (pair: Pair, job: string) => pair.until(() => pair.home.jobs.local(job)?.state === 'queued');
-const waitForExplanation = (pair: Pair, job: string, text: string) =>
+const waitUntilQueued = (pair: LendingNodePair, job: string) =>
+  pair.until(() => pair.home.jobs.local(job)?.state === 'queued');
+const waitForExplanation = (pair: LendingNodePair, job: string, text: string) =>
   pair.until(() => pair.home.jobs.lendingOf(job).join(' ').includes(text));
 
 /** Lends a job, then disconnects the lender until the home node reclaims the job and runs it locally. */
 async function lendAndReclaim() {
-  const pair = await Pair.create();
+  const pair = await LendingNodePair.create();
   const { first, job, output } = await pair.lent();
   pair.isCut = true;
   pair.setLenderStatus({ routable: false });
@@ -32,7 +33,7 @@ async function lendAndReclaim() {
 
 describe('a job that would wait for a slot', () => {
   it("runs on a peer without the account's log, reports where it runs, and returns its output", async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { home, peer } = pair;
     const { job, output } = await pair.lent();
     expect(home.jobs.local(job)).toEqual({ state: 'running', reason: 'running at Lyon, which has lent a job slot' });
@@ -46,30 +47,30 @@ describe('a job that would wait for a slot', () => {
     expect(outcome.digests?.tool).toBe(String(pair.offers[0]?.toolDigest));
     expect(String(await home.bytes(output))).toBe('made in Lyon');
     await pair.peerIsFree();
-    expect([await peer.log.vector(ANNA), peer.changes, peer.jobs.busySince()]).toEqual([{}, [], undefined]);
+    expect([await peer.log.vector(ANNA_ACCOUNT_ID), peer.changes, peer.jobs.busySince()]).toEqual([{}, [], undefined]);
   });
 
-  it.each<[string, (pair: Pair) => void]>([
+  it.each<[string, (pair: LendingNodePair) => void]>([
     ['it does not lend slots (jobs.lend)', (pair) => Object.assign(pair.lenderOptions, { slots: 0 })],
     ['(replication.mayHoldFrom)', (pair) => Object.assign(pair.lenderOptions, { mayHoldFrom: ['Oslo'] })],
     ['not listed in replication.maySendTo', (pair) => Object.assign(pair, { maySendTo: ['Oslo'] })],
     ['sh 1 is not installed', (pair) => Object.assign(pair.peer.toolbox, { tool: () => ({ version: '2' }) })],
     ['it is leaving the network', (pair) => pair.setLenderStatus({ state: 'draining' })],
   ])('is not offered, with the reason: %s', async (text, prepare) => {
-    const pair = await Pair.create(prepare);
+    const pair = await LendingNodePair.create(prepare);
     await waitForExplanation(pair, (await pair.waiting()).job, text);
     expect(pair.offers).toEqual([]);
   });
 
   it('is not offered to a lender that answers without a tool digest, as 0.2.0 does', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     pair.lender.slot = () => ({ lackingBytes: 0 });
     await waitForExplanation(pair, (await pair.waiting()).job, 'could change the result');
     expect(pair.offers).toEqual([]);
   });
 
   it('is rejected if the tool digest differs, or is missing for a bundled tool', async () => {
-    const { lender, peer } = await Pair.create();
+    const { lender, peer } = await LendingNodePair.create();
     const request = { tool: 'sh', toolVersion: '1', files: [] };
     expect(lender.slot('node-a', { ...request, toolDigest: 'other' })).toMatchObject({ refusal: { of: 'tool' } });
     expect(lender.slot('node-a', request)).toMatchObject({ lackingBytes: 0 });
@@ -78,14 +79,14 @@ describe('a job that would wait for a slot', () => {
   });
 
   it("is not offloaded beyond the lender's slot limit", async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     await pair.lent();
     await waitForExplanation(pair, (await pair.home.submit('third')).job, 'jobs.lendSlots');
   });
 
   it("counts against its home node's limits wherever it runs", async () => {
-    const routing = await fromConf('limits: [{type: anonymous_user_concurrent_jobs, value: 2}]');
-    const pair = await Pair.create((created) => Object.assign(created.home.deps, { routing }));
+    const routing = await loadJobConfText('limits: [{type: anonymous_user_concurrent_jobs, value: 2}]');
+    const pair = await LendingNodePair.create((created) => Object.assign(created.home.deps, { routing }));
     const { job } = await pair.lent();
     const { job: third } = await pair.home.submit('third');
     pair.home.fake.grow(3);
@@ -95,14 +96,14 @@ describe('a job that would wait for a slot', () => {
   });
 
   it('is required for any offloading timer to run', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     await pair.until(() => pair.clock.timersLeft === 0);
   });
 });
 
 describe('a rejection by the lender', () => {
   it('requeues the job, which is not offered to that lender again', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     pair.beforeOffer = async () => pair.peer.jobs.lock(true);
     const { first, job } = await pair.waiting();
     await waitForExplanation(pair, job, 'it has already been offered this job');
@@ -114,9 +115,9 @@ describe('a rejection by the lender', () => {
   });
 
   it("occurs if the lender's own users fill its slots during the input transfer", async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     pair.beforeBlob = async () => {
-      for (const script of ['a', 'b', 'c']) await pair.peer.submit(script, { account: BERT });
+      for (const script of ['a', 'b', 'c']) await pair.peer.submit(script, { account: BERT_ACCOUNT_ID });
     };
     const { job } = await pair.waiting();
     await pair.until(() => pair.givenBack.includes('that node no longer has a free slot'));
@@ -125,18 +126,18 @@ describe('a rejection by the lender', () => {
   });
 
   it('occurs if the inputs do not arrive in time', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     pair.beforeBlob = () => Promise.reject(new Error('nobody has it'));
     const { job } = await pair.waiting();
     await pair.until(() => pair.peer.jobs.local(job));
-    pair.clock.setBy(LOAN_FETCH_TIMEOUT_MS_MIN);
+    pair.clock.setBy(LOAN_INPUT_FETCH_TIMEOUT_MS_MIN);
     pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
     await pair.until(() => pair.givenBack.includes("the job's inputs did not arrive in time"));
     await waitUntilQueued(pair, job);
   });
 
   it("occurs instead of a job failure if the run exceeds the lender's resource limits", async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     pair.peer.fake.finish(job, { state: 'error', failure: 'memory_limit_reached' });
     await waitUntilQueued(pair, job);
@@ -144,7 +145,7 @@ describe('a rejection by the lender', () => {
   });
 
   it('is assumed if the response to the offer is lost, and the remote run is stopped', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.waiting();
     pair.afterOffer = async () => {
       await pair.until(() => pair.runs(pair.peer, job));
@@ -158,7 +159,7 @@ describe('a rejection by the lender', () => {
 
 describe('faults', () => {
   it('if the home node is killed, the run continues and its outcome is delivered after the restart', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job, output } = await pair.lent();
     await pair.kill(pair.home);
     pair.finish(pair.peer, job, 'meanwhile');
@@ -171,18 +172,18 @@ describe('faults', () => {
   });
 
   it('if the lender is killed and restarted, it reattaches to the run instead of repeating it', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     await pair.kill(pair.peer);
     await pair.startPeer();
-    expect(await pair.peer.jobs.across.wordsOn(ANNA, [job])).toEqual(new Map([[job, 'running']]));
+    expect(await pair.peer.jobs.across.wordsOn(ANNA_ACCOUNT_ID, [job])).toEqual(new Map([[job, 'running']]));
     pair.finish(pair.peer, job, 'found again');
     expect(await pair.outcome(job)).toMatchObject({ state: 'ok', executor: 'node-b', epoch: 1, attempt: 1 });
     expect(pair.peer.fake.given).toEqual([]);
   });
 
   it("if the lender's machine reboots, the job returns to its home node's queue", async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     await pair.kill(pair.peer);
     await pair.startPeer(new FakeExecutor());
@@ -200,7 +201,7 @@ describe('faults', () => {
   });
 
   it('a brief disconnection does not run the job twice', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
     pair.clock.advance(LOAN_RENEW_INTERVAL_MS);
@@ -223,12 +224,12 @@ describe('faults', () => {
   });
 
   it('a cancelled job finishes immediately and is killed on the lender', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     const [run] = pair.peer.fake.runs;
     // Stop the lender's renewals, so that only the recall can stop the run.
     await pair.lender.stop();
-    await pair.home.jobs.cancel(ANNA, job);
+    await pair.home.jobs.cancel(ANNA_ACCOUNT_ID, job);
     await pair.peerIsFree();
     expect([run?.cancelled, countFinishEvents(pair, job)]).toEqual([true, 1]);
     const message = 'The job was cancelled while it was running at Lyon.';
@@ -238,7 +239,7 @@ describe('faults', () => {
 
 describe('a drain', () => {
   it('of the lender returns the job at the deadline', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     pair.peer.jobs.stopTaking({ keepUploads: true });
     await pair.peer.jobs.abandon(job);
@@ -247,7 +248,7 @@ describe('a drain', () => {
   });
 
   it('of the lender is not blocked by an undeliverable outcome', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { job } = await pair.lent();
     pair.isCut = true;
     pair.finish(pair.peer, job, 'nobody listens');
@@ -258,19 +259,19 @@ describe('a drain', () => {
   });
 
   it('of the home node does not wait for the run, which reports to the next home node even if that is the lender', async () => {
-    const pair = await Pair.create();
+    const pair = await LendingNodePair.create();
     const { home, peer } = pair;
     const { first, job } = await pair.lent();
     pair.finish(home, first, 'first');
     await pair.outcome(first);
     await home.idle();
-    home.leases.set(ANNA, undefined);
-    await home.jobs.across.release(ANNA);
+    home.leases.set(ANNA_ACCOUNT_ID, undefined);
+    await home.jobs.across.release(ANNA_ACCOUNT_ID);
     expect([home.jobs.running(), home.jobs.local(job)]).toEqual([[], undefined]);
-    const run = await home.log.read({ account: ANNA, epoch: 1, writer: home.log.writer }, 1, 2 ** 20);
+    const run = await home.log.read({ account: ANNA_ACCOUNT_ID, epoch: 1, writer: home.log.writer }, 1, 2 ** 20);
     if (run !== undefined) await peer.log.receive(run);
-    peer.leases.set(ANNA, 2);
-    await peer.jobs.across.adopt(ANNA);
+    peer.leases.set(ANNA_ACCOUNT_ID, 2);
+    await peer.jobs.across.adopt(ANNA_ACCOUNT_ID);
     pair.finish(peer, job, 'at its new home');
     expect(await pair.outcome(job, peer)).toMatchObject({ state: 'ok', attempt: 1 });
     expect(peer.fake.given).toHaveLength(1);

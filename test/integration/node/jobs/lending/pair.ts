@@ -8,32 +8,38 @@ import { RemoteJobMonitor } from '../../../../../node/jobs/handover/remote-runs.
 import type { LenderCandidate } from '../../../../../node/jobs/lending/choice.js';
 import { Lender, type LenderOptions } from '../../../../../node/jobs/lending/lender.js';
 import { JobOffloader } from '../../../../../node/jobs/lending/offloader.js';
-import type { RunEvents, RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobRunCallbacks, RunSpec } from '../../../../../node/jobs/run-spec.js';
 import { type LendingJobOffer, offerJobCall } from '../../../../../protocol/calls/lending.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { FakeExecutor } from '../../../../fixtures/node/jobs/fakes.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 /** A fake executor that saves its runs to disk, so that they are recovered after a restart like real ones. */
 class PersistentExecutor extends FakeExecutor {
-  override run(spec: RunSpec, events: RunEvents): boolean {
+  override run(spec: RunSpec, events: JobRunCallbacks): boolean {
     mkdirSync(runStateFolder(spec.folder), { recursive: true });
     saveRun({ spec, machineBoot: '', givenAt: 0 });
     return super.run(spec, events);
   }
 
-  follow(spec: RunSpec, events: RunEvents): void {
+  follow(spec: RunSpec, events: JobRunCallbacks): void {
     this.runs.push({ spec, events, cancelled: false });
   }
 }
 
 type LendingService = Lender | JobOffloader | RemoteJobMonitor;
 
-const pairs: Pair[] = [];
+const pairs: LendingNodePair[] = [];
 
-export class Pair {
+export class LendingNodePair {
   readonly clock = new ManualClock();
   readonly offers: LendingJobOffer[] = [];
   /** The reasons that the lender gave for returning jobs. The home node may detect a return earlier by polling. */
@@ -48,19 +54,22 @@ export class Pair {
   afterOffer = async () => {};
   beforeBlob = async () => {};
   lender!: Lender;
-  private readonly services = new Map<World, LendingService[]>();
+  private readonly services = new Map<JobManagerFixture, LendingService[]>();
   private readonly changes = new Listeners();
 
   private constructor(
-    readonly home: World,
-    readonly peer: World,
+    readonly home: JobManagerFixture,
+    readonly peer: JobManagerFixture,
   ) {}
 
   /** Creates and starts both nodes. `prepare` is called before either node starts. */
-  static async create(prepare: (pair: Pair) => void = () => {}): Promise<Pair> {
-    const pair = new Pair(await World.create('node-a'), await World.create('node-b'));
+  static async create(prepare: (pair: LendingNodePair) => void = () => {}): Promise<LendingNodePair> {
+    const pair = new LendingNodePair(
+      await JobManagerFixture.create('node-a'),
+      await JobManagerFixture.create('node-b'),
+    );
     pairs.push(pair);
-    pair.peer.leases.set(ANNA, undefined);
+    pair.peer.leases.set(ANNA_ACCOUNT_ID, undefined);
     prepare(pair);
     await pair.startPeer();
     await pair.startHome();
@@ -78,7 +87,7 @@ export class Pair {
       ask: (_peer, jobs) =>
         this.callPeer(() =>
           peer.jobs.across.wordsOn(
-            ANNA,
+            ANNA_ACCOUNT_ID,
             jobs.map(({ job }) => job),
           ),
         ),
@@ -139,7 +148,7 @@ export class Pair {
     await this.startServices(peer, [this.lender]);
   }
 
-  async kill(fixture: World): Promise<void> {
+  async kill(fixture: JobManagerFixture): Promise<void> {
     const parts = this.services.get(fixture) ?? [];
     this.services.delete(fixture);
     await Promise.all([fixture.crash(), ...parts.map((service) => service.stop())]);
@@ -168,8 +177,19 @@ export class Pair {
     const details = { peek: '', blurb: '', info: '', metadata: {} };
     const content = { state: 'ok', extension: 'txt', files, size, ...details, ...contentFields };
     const id = nextId();
-    const payload = { id, history: HISTORY, hid: 1, uuid: id, createdAt: 1, name: 'in', extension: 'txt', content };
-    await this.home.log.append(ANNA, () => [{ type: 'dataset.created', payload: { ...payload, ...fields } }]);
+    const payload = {
+      id,
+      history: JOB_HISTORY_ID,
+      hid: 1,
+      uuid: id,
+      createdAt: 1,
+      name: 'in',
+      extension: 'txt',
+      content,
+    };
+    await this.home.log.append(ANNA_ACCOUNT_ID, () => [
+      { type: 'dataset.created', payload: { ...payload, ...fields } },
+    ]);
     return id;
   }
 
@@ -180,18 +200,18 @@ export class Pair {
   }
 
   /** Submits two jobs to the home node, and waits until the second is running on the lender. */
-  async lent(): ReturnType<Pair['waiting']> {
+  async lent(): ReturnType<LendingNodePair['waiting']> {
     const jobs = await this.waiting();
     await this.until(() => this.runs(this.peer, jobs.job));
     return jobs;
   }
 
-  runs(fixture: World, job: string): boolean {
+  runs(fixture: JobManagerFixture, job: string): boolean {
     return fixture.fake.runs.some(({ spec }) => spec.job === job);
   }
 
   /** Finishes the job's run successfully, with `text` as its output. */
-  finish(fixture: World, job: string, text: string): void {
+  finish(fixture: JobManagerFixture, job: string, text: string): void {
     const spec = fixture.fake.runs.find((run) => run.spec.job === job)?.spec;
     const [output] = spec ? getDeclaredRunOutputs(spec) : [];
     if (output === undefined) throw new Error(`${job} is not running on ${fixture.node}`);
@@ -218,7 +238,7 @@ export class Pair {
     return this.until(() => jobs.jobSide.keeper.loans.size === 0 && jobs.running().length === 0);
   }
 
-  private async startServices(fixture: World, parts: LendingService[]): Promise<void> {
+  private async startServices(fixture: JobManagerFixture, parts: LendingService[]): Promise<void> {
     this.services.set(fixture, parts);
     for (const service of parts) await service.start();
   }
@@ -228,13 +248,13 @@ export class Pair {
     return call();
   }
 
-  private async copy(blob: string, from: World, to: World): Promise<void> {
+  private async copy(blob: string, from: JobManagerFixture, to: JobManagerFixture): Promise<void> {
     await this.beforeBlob();
     await this.callPeer(() => to.blobs.put(from.blobs.read(blob)));
   }
 
   static async removeAll(): Promise<void> {
     for (const pair of pairs.splice(0)) for (const service of [...pair.services.values()].flat()) await service.stop();
-    await removeWorlds();
+    await removeJobFixtures();
   }
 }

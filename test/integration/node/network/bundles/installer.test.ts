@@ -7,10 +7,10 @@ import { LocalBundleStore } from '../../../../../node/network/bundles/held.js';
 import { BundleInstaller } from '../../../../../node/network/bundles/installer.js';
 import type { LocalToolboxAccess } from '../../../../../node/network/bundles/local-tools.js';
 import { publishBundle } from '../../../../../node/network/bundles/publisher.js';
-import { type BundleSource, listBundleSources } from '../../../../../node/network/bundles/sources.js';
+import { listBundleSources, type PublishableBundleSource } from '../../../../../node/network/bundles/sources.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
-import { ReferenceData } from '../../../../../node/toolbox/data-tables/reference-data.js';
+import { ReferenceDataDigests } from '../../../../../node/toolbox/data-tables/reference-data.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { queryHeldBlobs } from '../../../../../protocol/blobs/held.js';
 import { serveBlobs } from '../../../../../protocol/blobs/serve.js';
@@ -19,7 +19,7 @@ import { silentLogger as log } from '../../../../../protocol/runtime/logging/log
 import { TransferFixture, type TransferNode } from '../../../../fixtures/protocol/blobs/transfer-fixture.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 import { scratchFolder } from '../../../../support/processes.js';
-import { wrapperOf } from '../../../../support/tool-shed.js';
+import { buildEchoToolWrapper } from '../../../../support/tool-shed.js';
 
 const [TOOL, DATA] = ['tool:mapper@1', 'data:all_fasta/g1'];
 const SIGNATURE = { institution: 'Uppsala', publisher: 'publisher', signed: { statement: '', credential: '' } };
@@ -35,7 +35,7 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
   const [toolsFolder, tablesPlace] = [join(dataFolder, 'tools'), { folder: join(dataFolder, 'tool-data') }];
   const toolbox = await createToolbox({ datatypes, log }, { folders: [], installed: toolsFolder, bundled: false });
   const tables = createDataTables(tablesPlace);
-  const references = new ReferenceData({ tables, store: new MemoryStore(), clock, log }, { peerId: name });
+  const references = new ReferenceDataDigests({ tables, store: new MemoryStore(), clock, log }, { peerId: name });
   const capabilities = { references, refresh: () => {} };
   const local: LocalToolboxAccess = {
     datatypes,
@@ -58,8 +58,8 @@ async function start(name: string, store = new MemoryStore(), minFreeBytes = 0) 
   return { store, local, held, installer, usable };
 }
 
-async function requestFor(name: string, change = (source: BundleSource) => source) {
-  const source = (await listBundleSources(publisher.local)).find((one) => one.name === name) as BundleSource;
+async function requestFor(name: string, change = (source: PublishableBundleSource) => source) {
+  const source = (await listBundleSources(publisher.local)).find((one) => one.name === name) as PublishableBundleSource;
   const bundle = {
     ...(await publishBundle({ held: publisher.held, sign: () => SIGNATURE }, change(source), () => {}, signal)),
     ...SIGNATURE,
@@ -99,7 +99,7 @@ beforeEach(async () => {
   here = await net.node('here');
   const at = (path: string) => join(scratch.path, 'publisher', path);
   mkdirSync(at('tools/lab'), { recursive: true });
-  for (const id of ['mapper', 'other']) writeFileSync(at(`tools/lab/${id}.xml`), wrapperOf(id, '1'));
+  for (const id of ['mapper', 'other']) writeFileSync(at(`tools/lab/${id}.xml`), buildEchoToolWrapper(id, '1'));
   writeFileSync(at('g1.fa'), '>g1\n');
   await addDataTableRow(at('tool-data'), 'all_fasta', { value: 'g1', path: at('g1.fa') });
   publisher = await start('publisher');

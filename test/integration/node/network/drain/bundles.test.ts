@@ -2,7 +2,12 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { LocalBundle } from '../../../../../node/network/bundles/held.js';
 import { drainCommand } from '../../../../../node/network/drain/command.js';
 import type { BundleOfferResponse } from '../../../../../protocol/calls/bundles.js';
-import { drive, driveUntil, HOUR_MS, smallWorld } from '../../../../fixtures/node/network/drain/world.js';
+import {
+  advanceClockUntil,
+  advanceUntilSettled,
+  createSmallDrainFixture,
+  HOUR_MS,
+} from '../../../../fixtures/node/network/drain/fixture.js';
 
 const MINUTE_MS = 60_000;
 const GENOME: LocalBundle = {
@@ -30,7 +35,7 @@ const fetchesFor =
 
 /** Drains with a deadline of two hours. `minutes` is the simulated time until the first account moved. */
 async function drain(members: Record<string, Member>) {
-  const fixture = await smallWorld();
+  const fixture = await createSmallDrainFixture();
   const { clock } = fixture;
   const startedAt = clock.monotonic();
   const elapsed = () => (clock.monotonic() - startedAt) / MINUTE_MS;
@@ -61,8 +66,8 @@ async function drain(members: Record<string, Member>) {
   onTestFinished(() => node.stop());
   const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: 'receipt.txt' });
   const result = command({}, () => {}, new AbortController().signal);
-  await driveUntil(clock, () => fixture.coordinator.calls.some((call) => call.startsWith('rehome')), 1000);
-  return { minutes: Math.floor(elapsed()), ...((await drive(clock, result)) as object) };
+  await advanceClockUntil(clock, () => fixture.coordinator.calls.some((call) => call.startsWith('rehome')), 1000);
+  return { minutes: Math.floor(elapsed()), ...((await advanceUntilSettled(clock, result)) as object) };
 }
 
 it('does not hand over accounts until every subscriber has the bundle', async () => {

@@ -5,31 +5,31 @@ import { drainCommand } from '../../../../../node/network/drain/command.js';
 import type { DrainProgress } from '../../../../../node/network/drain/report.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import {
-  drive,
-  driveUntil,
+  advanceClockUntil,
+  advanceUntilSettled,
+  createSmallDrainFixture,
+  DRAINING_NODE_ID,
   FakeHolder,
   HOUR_MS,
-  type Life,
-  NODE,
-  smallWorld,
-  World,
-} from '../../../../fixtures/node/network/drain/world.js';
+  NodeDrainFixture,
+  type RunningDrainNode,
+} from '../../../../fixtures/node/network/drain/fixture.js';
 
-const runningNodes: Life[] = [];
+const runningNodes: RunningDrainNode[] = [];
 
-async function start(fixture: World, change: { noNetwork?: boolean } = {}): Promise<Life> {
+async function start(fixture: NodeDrainFixture, change: { noNetwork?: boolean } = {}): Promise<RunningDrainNode> {
   const node = await fixture.start(change);
   runningNodes.push(node);
   return node;
 }
 
 /** Simulates a crash: stops the node and retains its disk. */
-async function kill(node: Life): Promise<void> {
+async function kill(node: RunningDrainNode): Promise<void> {
   runningNodes.splice(runningNodes.indexOf(node), 1);
   await node.stop();
 }
 
-function requestDrain(node: Life, args: Record<string, unknown> = {}, progress: DrainProgress[] = []) {
+function requestDrain(node: RunningDrainNode, args: Record<string, unknown> = {}, progress: DrainProgress[] = []) {
   const command = drainCommand({ drain: node.drain, leaving: () => node.leaving, receiptPath: '/data/receipt.txt' });
   const response = command(args, (line) => progress.push(line as DrainProgress), new AbortController().signal);
   return response as Promise<{ text: string[]; safe: boolean; [fact: string]: unknown }>;
@@ -43,13 +43,16 @@ afterEach(async () => {
 
 describe('a drain', () => {
   it('obeys bandwidth limits and replication hours until `--now`, which survives a restart but not a cancellation', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     for (const peer of ['b', 'c']) fixture.holder(peer).freeBytes = 0;
     const setCopies = vi.spyOn(BlobReplicator.prototype, 'setCopies');
     onTestFinished(() => setCopies.mockRestore());
-    const isUrgentAfter = async (node: Life, args?: Record<string, unknown>) => {
+    const isUrgentAfter = async (node: RunningDrainNode, args?: Record<string, unknown>) => {
       if (args) void requestDrain(node, args);
-      await driveUntil(fixture.clock, () => setCopies.mock.calls.length > 0 && node.drain.status().step === 'data');
+      await advanceClockUntil(
+        fixture.clock,
+        () => setCopies.mock.calls.length > 0 && node.drain.status().step === 'data',
+      );
       const isUrgent = setCopies.mock.lastCall?.[1];
       setCopies.mockClear();
       return isUrgent;
@@ -60,15 +63,15 @@ describe('a drain', () => {
     await kill(first);
     const second = await start(fixture);
     expect(await isUrgentAfter(second)).toBe(true);
-    await drive(fixture.clock, requestDrain(second, { cancel: true }));
+    await advanceUntilSettled(fixture.clock, requestDrain(second, { cancel: true }));
     expect(await isUrgentAfter(second, {})).toBe(false);
   });
 
   it('hands over accounts and data in order, saves the receipt, and finishes', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const progress: DrainProgress[] = [];
-    const response = await drive(fixture.clock, requestDrain(node, {}, progress));
+    const response = await advanceUntilSettled(fixture.clock, requestDrain(node, {}, progress));
     expect(response.safe).toBe(true);
     expect(response.text[0]).toBe('All data has been handed over and verified.');
     expect(response.text.join('\n')).toContain('12 objects');
@@ -102,12 +105,12 @@ describe('a drain', () => {
   });
 
   it('reports its current and completed steps in its status', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.jobs.list = [{ job: 'j1', isUpload: false }];
     const node = await start(fixture);
     expect(node.drain.status()).toMatchObject({ state: 'serving', step: null, text: [] });
     await node.drain.begin();
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'jobs');
     const status = node.drain.status();
     expect(status.steps.filter(({ done }) => done).map(({ name }) => name)).toEqual([
       'announce',
@@ -123,24 +126,24 @@ describe('a drain', () => {
       undefined,
     ]);
     fixture.jobs.list = [];
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(node.gate.refusal('entries')).toContain('leaving');
   });
 
   it('waits for open pages to stop polling, for at most a minute', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.quiet = (signal) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
     const node = await start(fixture);
-    await drive(fixture.clock, requestDrain(node));
+    await advanceUntilSettled(fixture.clock, requestDrain(node));
     const before = fixture.clock.now();
-    await drive(fixture.clock, node.drain.done, 1000);
+    await advanceUntilSettled(fixture.clock, node.drain.done, 1000);
     expect(fixture.clock.now() - before).toBeGreaterThan(55_000);
     expect(fixture.clock.now() - before).toBeLessThan(70_000);
   });
 
   it('finishes immediately on a standalone node', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture, { noNetwork: true });
     const command = drainCommand({ drain: node.drain, leaving: () => undefined, receiptPath: '' });
     const response = await command({}, () => {}, new AbortController().signal);
@@ -150,12 +153,12 @@ describe('a drain', () => {
   });
 
   it('is rejected without side effects when too few institutions serve', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('b').serving = false;
     fixture.holder('c').serving = false;
     const node = await start(fixture);
     const rows = new Map(fixture.disk.rows);
-    await expect(drive(fixture.clock, requestDrain(node))).rejects.toMatchObject({
+    await expect(advanceUntilSettled(fixture.clock, requestDrain(node))).rejects.toMatchObject({
       code: 'handover/too-few-domains',
       data: { domains: 1, copies: 2 },
     });
@@ -167,17 +170,19 @@ describe('a drain', () => {
   });
 
   it('proceeds with fewer copies only when the operator accepts that', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('c').serving = false;
     fixture.holder('b').domain = 'the repository';
     const node = await start(fixture);
-    await expect(drive(fixture.clock, requestDrain(node))).rejects.toMatchObject({ code: 'handover/too-few-domains' });
-    const response = await drive(fixture.clock, requestDrain(node, { acceptCopies: 1 }));
+    await expect(advanceUntilSettled(fixture.clock, requestDrain(node))).rejects.toMatchObject({
+      code: 'handover/too-few-domains',
+    });
+    const response = await advanceUntilSettled(fixture.clock, requestDrain(node, { acceptCopies: 1 }));
     expect(response.safe).toBe(true);
   });
 
   it('rejects invalid arguments', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     await expect(requestDrain(node, { acceptCopies: 'many' })).rejects.toMatchObject({ code: 'drain/bad-arguments' });
   });
@@ -185,7 +190,7 @@ describe('a drain', () => {
 
 describe('a dry run', () => {
   it('reports what would be handed over and changes nothing', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.paused = true;
     fixture.jobs.list = [{ job: 'j1', isUpload: false }];
     fixture.jobs.queued = 4;
@@ -218,7 +223,7 @@ describe('a dry run', () => {
   });
 
   it("uses the network's required number of copies, not the node's own setting", async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.coordinator.wanted = 4;
     const node = await start(fixture);
     const response = await requestDrain(node, { dryRun: true });
@@ -234,7 +239,7 @@ describe('a dry run', () => {
   });
 
   it('reports why a drain cannot complete', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('b').serving = false;
     fixture.holder('c').serving = false;
     const node = await start(fixture);
@@ -249,12 +254,12 @@ describe('a dry run', () => {
 
 describe('a blocked drain', () => {
   it('continues serving while the coordinator is unreachable, reports that, and resumes automatically', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     fixture.coordinator.isAway = true;
     const progress: DrainProgress[] = [];
     const response = requestDrain(node, {}, progress);
-    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    await advanceClockUntil(fixture.clock, () => node.drain.status().waiting !== null);
     expect(node.drain.state).toBe('draining');
     expect(node.drain.status().waiting).toContain('coordinator is unreachable');
     expect(
@@ -265,11 +270,11 @@ describe('a blocked drain', () => {
     expect(node.sealed.size).toBe(0);
     fixture.coordinator.isAway = false;
     node.drain.wake();
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
   });
 
   it('unseals the remaining accounts if the coordinator becomes unreachable during the handover', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const { coordinator } = fixture;
     const rehome = coordinator.rehome.bind(coordinator);
@@ -280,28 +285,28 @@ describe('a blocked drain', () => {
       return rehome(account);
     };
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    await advanceClockUntil(fixture.clock, () => node.drain.status().waiting !== null);
     expect([...node.sealed]).toEqual(['00000000000000a1']);
     expect(node.leases.current('00000000000000a2')).toBeDefined();
     coordinator.isAway = false;
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
     expect(fixture.coordinator.homes.get('00000000000000a1')).toEqual({ home: 'b', epoch: 2 });
   });
 
   it('announces itself again after a coordinator restart', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     fixture.jobs.list = [{ job: 'j1', isUpload: false }];
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'jobs');
     fixture.coordinator.restart();
     fixture.jobs.list = [];
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
     expect(callNames(fixture.coordinator.calls).filter((call) => call === 'announce').length).toBe(2);
   });
 
   it('retries an account that no node could accept, and hands over the others meanwhile', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const { coordinator } = fixture;
     const rehome = coordinator.rehome.bind(coordinator);
@@ -314,49 +319,49 @@ describe('a blocked drain', () => {
       return rehome(account);
     };
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    await advanceClockUntil(fixture.clock, () => node.drain.status().waiting !== null);
     expect(coordinator.homes.get('00000000000000a2')?.home).toBe('b');
     expect(node.drain.status().waiting).toContain('No serving node can take over');
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
   });
 
   it('copies objects again that the coordinator cannot find, regardless of the ledger', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.liar = 'b';
     const node = await start(fixture);
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().unsafe !== null);
+    await advanceClockUntil(fixture.clock, () => node.drain.status().unsafe !== null);
     expect(node.drain.status().unsafe?.objects).toBeGreaterThan(0);
     expect(node.drain.status().text.join('\n')).toContain('Not safe elsewhere yet');
     fixture.liar = undefined;
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
     for (const blob of fixture.blobs.keys()) expect(fixture.coordinator.found({ kind: 'blob', id: blob })).toBe(2);
   });
 
   it('sends an account log to more holders when the coordinator finds too few copies', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('b').accounts.delete('00000000000000a3');
     const node = await start(fixture);
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
     expect(fixture.coordinator.found({ kind: 'account', id: '00000000000000a3' })).toBeGreaterThanOrEqual(2);
   });
 
   it('counts copies that other nodes have created meanwhile', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     for (const blob of fixture.blobs.keys()) for (const peer of ['b', 'c']) fixture.holder(peer).blobs.add(blob);
     const node = await start(fixture);
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
     expect(fixture.holder('repo').blobs.size).toBe(0);
   });
 
   it('waits when holders have no free space, reports unsafe data at the deadline, and continues', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.deadlineMs = HOUR_MS;
     fixture.holder('b').freeBytes = 0;
     fixture.holder('c').freeBytes = 0;
     const node = await start(fixture);
     const progress: DrainProgress[] = [];
-    const response = await drive(fixture.clock, requestDrain(node, {}, progress), 5000);
+    const response = await advanceUntilSettled(fixture.clock, requestDrain(node, {}, progress), 5000);
     expect(response.safe).toBe(false);
     expect(response.text.join('\n')).toContain('12 objects to copy');
     expect(response.text.join('\n')).toContain('The node keeps running and the drain continues');
@@ -364,17 +369,17 @@ describe('a blocked drain', () => {
     expect(node.drain.status().overdue).toBe(true);
     fixture.holder('b').freeBytes = 1e12;
     fixture.holdersChanged();
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(node.drain.state).toBe('drained');
   });
 
   it('fails at the deadline only with --abandon, and resumes after a restart', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.deadlineMs = HOUR_MS;
     fixture.holder('b').freeBytes = 0;
     fixture.holder('c').freeBytes = 0;
     const node = await start(fixture);
-    const response = await drive(fixture.clock, requestDrain(node, { abandon: true }), 5000);
+    const response = await advanceUntilSettled(fixture.clock, requestDrain(node, { abandon: true }), 5000);
     expect(response.safe).toBe(false);
     expect(response.text.join('\n')).toContain('The drain was abandoned');
     expect((await node.drain.done).safe).toBe(false);
@@ -383,30 +388,32 @@ describe('a blocked drain', () => {
     fixture.holder('b').freeBytes = 1e12;
     const next = await start(fixture);
     expect(next.drain.state).toBe('draining');
-    expect((await drive(fixture.clock, next.drain.done)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, next.drain.done)).safe).toBe(true);
   });
 
   it('applies the options of a second command', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('b').freeBytes = 0;
     fixture.holder('c').freeBytes = 0;
     const node = await start(fixture);
     const first = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'data');
     const second = requestDrain(node, { acceptCopies: 1 });
-    expect((await drive(fixture.clock, second)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, second)).safe).toBe(true);
     expect((await first).safe).toBe(true);
   });
 });
 
 describe('a repeated drain request', () => {
   /** Starts a drain that is stuck in the data step because no holder has free space. */
-  async function startStuckDrain(args: Record<string, unknown>): Promise<{ world: World; life: Life }> {
-    const fixture = await smallWorld();
+  async function startStuckDrain(
+    args: Record<string, unknown>,
+  ): Promise<{ world: NodeDrainFixture; life: RunningDrainNode }> {
+    const fixture = await createSmallDrainFixture();
     for (const holder of ['repo', 'b', 'c']) fixture.holder(holder).freeBytes = 0;
     const node = await start(fixture);
     requestDrain(node, args).catch(() => {});
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'data');
     return { world: fixture, life: node };
   }
 
@@ -417,10 +424,10 @@ describe('a repeated drain request', () => {
     const announced = () => world.coordinator.calls.filter((call) => call === 'announce').length;
     const before = announced();
     await life.drain.ensure();
-    await driveUntil(world.clock, () => life.drain.status().step === 'data');
+    await advanceClockUntil(world.clock, () => life.drain.status().step === 'data');
     expect(announced()).toBe(before);
     expect(life.drain.status().deadlineAt).toBe(deadlineAt);
-    const response = await drive(world.clock, requestDrain(life), 5000);
+    const response = await advanceUntilSettled(world.clock, requestDrain(life), 5000);
     // Options that the second request omits still apply.
     expect(response.text.join('\n')).toContain('The drain was abandoned');
   });
@@ -432,27 +439,27 @@ describe('a repeated drain request', () => {
     world.holder('c').serving = false;
     world.holder('repo').serving = false;
     world.holdersChanged();
-    expect((await drive(world.clock, second)).safe).toBe(true);
+    expect((await advanceUntilSettled(world.clock, second)).safe).toBe(true);
   });
 
   it('starts a drain on SIGTERM if none is in progress', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     await node.drain.ensure();
-    expect((await drive(fixture.clock, node.drain.done)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, node.drain.done)).safe).toBe(true);
   });
 });
 
 describe('cancelling a drain', () => {
   it('accepts replicas, uploads and jobs again, and leaves moved accounts at their new home nodes', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.paused = true;
     fixture.jobs.list = [{ job: 'j1', isUpload: false }];
     const node = await start(fixture);
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'jobs');
     expect(node.replicator.isPaused()).toBe(false);
-    const off = await drive(fixture.clock, requestDrain(node, { cancel: true }));
+    const off = await advanceUntilSettled(fixture.clock, requestDrain(node, { cancel: true }));
     expect(off.safe).toBe(true);
     expect((await response).text).toEqual(['The drain was cancelled.']);
     expect(node.drain.state).toBe('serving');
@@ -463,22 +470,22 @@ describe('cancelling a drain', () => {
     expect(fixture.coordinator.calls.at(-1)).toBe('cancel');
     expect(fixture.coordinator.homes.get('00000000000000a1')?.home).toBe('b');
     fixture.jobs.list = [];
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
   });
 
   it('works while the coordinator is unreachable', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     fixture.coordinator.isAway = true;
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => node.drain.status().waiting !== null);
-    await drive(fixture.clock, node.drain.cancel());
+    await advanceClockUntil(fixture.clock, () => node.drain.status().waiting !== null);
+    await advanceUntilSettled(fixture.clock, node.drain.cancel());
     expect(node.drain.state).toBe('serving');
     expect((await response).safe).toBe(false);
   });
 
   it('is rejected once the receipt may have been issued', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 1;
@@ -491,16 +498,18 @@ describe('cancelling a drain', () => {
       return response;
     };
     const response = requestDrain(node);
-    await driveUntil(fixture.clock, () => fixture.coordinator.isAway && node.drain.status().waiting !== null);
-    await expect(drive(fixture.clock, node.drain.cancel())).rejects.toMatchObject({ code: 'drain/receipt-pending' });
+    await advanceClockUntil(fixture.clock, () => fixture.coordinator.isAway && node.drain.status().waiting !== null);
+    await expect(advanceUntilSettled(fixture.clock, node.drain.cancel())).rejects.toMatchObject({
+      code: 'drain/receipt-pending',
+    });
     fixture.coordinator.isAway = false;
-    expect((await drive(fixture.clock, response)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, response)).safe).toBe(true);
     await expect(node.drain.cancel()).rejects.toMatchObject({ code: 'drain/receipt-issued' });
     expect(fixture.coordinator.receipts.length).toBe(1);
   });
 
   it('fails if no drain is in progress', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     await expect(node.drain.cancel()).rejects.toMatchObject({ code: 'drain/not-draining' });
   });
@@ -508,7 +517,7 @@ describe('cancelling a drain', () => {
 
 describe('the receipt', () => {
   it("is accepted only with the coordinator's signature, for this node and this inventory", async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     const forged: ((root: string) => string)[] = [
@@ -526,7 +535,7 @@ describe('the receipt', () => {
       if (forge === undefined) return receipt(root);
       return forge(root);
     };
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
     expect(problems.join(' ')).toContain('another inventory');
     expect(problems.join(' ')).toContain('another node');
     expect(problems.join(' ')).toContain('incomplete, changed');
@@ -534,7 +543,7 @@ describe('the receipt', () => {
   });
 
   it('is requested again after a lost response, and is issued only once', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
     const receipt = fixture.coordinator.receipt.bind(fixture.coordinator);
     let lost = 2;
@@ -543,14 +552,14 @@ describe('the receipt', () => {
       if (lost-- > 0) throw new Error('the answer was lost');
       return response;
     };
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
     expect([fixture.saved]).toEqual(fixture.coordinator.receipts);
   });
 
   it('is no longer valid after the next start', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await start(fixture);
-    await drive(fixture.clock, requestDrain(node));
+    await advanceUntilSettled(fixture.clock, requestDrain(node));
     await kill(node);
     const next = await start(fixture);
     expect(next.drain.state).toBe('serving');
@@ -562,12 +571,12 @@ describe('the receipt', () => {
 
 describe('a drain interrupted by a crash', () => {
   it('restores its restrictions at the next start, before any request is served', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.holder('b').freeBytes = 0;
     fixture.holder('c').freeBytes = 0;
     const node = await start(fixture);
     await node.drain.begin();
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'data');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'data');
     await kill(node);
     fixture.coordinator.isAway = true;
     const next = await start(fixture);
@@ -577,7 +586,7 @@ describe('a drain interrupted by a crash', () => {
     expect(fixture.jobs.taking).toBe(false);
     fixture.coordinator.isAway = false;
     fixture.holder('b').freeBytes = 1e12;
-    expect((await drive(fixture.clock, next.drain.done)).safe).toBe(true);
+    expect((await advanceUntilSettled(fixture.clock, next.drain.done)).safe).toBe(true);
   });
 
   it('resumes from any point, loses no data, moves each account once, and finishes with a valid receipt', async () => {
@@ -586,13 +595,13 @@ describe('a drain interrupted by a crash', () => {
         fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 6 }),
         fc.boolean(),
         async (lifespans, withJob) => {
-          const fixture = await smallWorld();
+          const fixture = await createSmallDrainFixture();
           if (withJob) fixture.jobs.list = [{ job: 'j1', isUpload: false }];
           let node = await fixture.start();
           await node.drain.begin();
           for (const acts of lifespans) {
             fixture.disk.dieAfter(acts);
-            await driveUntil(fixture.clock, () => fixture.disk.isDead || node.drain.state === 'drained');
+            await advanceClockUntil(fixture.clock, () => fixture.disk.isDead || node.drain.state === 'drained');
             if (!fixture.disk.isDead) break;
             await node.stop();
             if (withJob) fixture.jobs.list = [];
@@ -605,7 +614,7 @@ describe('a drain interrupted by a crash', () => {
           if (node.drain.state === 'serving') expect(before).toBeGreaterThan(0);
           else {
             fixture.disk.revive();
-            expect(await drive(fixture.clock, node.drain.done)).toEqual({ safe: true });
+            expect(await advanceUntilSettled(fixture.clock, node.drain.done)).toEqual({ safe: true });
             expect(fixture.saved).toBe(fixture.coordinator.receipts.at(-1));
           }
           await node.stop();
@@ -628,11 +637,11 @@ describe('a drain interrupted by a crash', () => {
   });
 
   it('also completes when the only holders are two institutions and no repository', async () => {
-    const fixture = await World.create([new FakeHolder('repo', 'Uppsala'), new FakeHolder('b', 'Freiburg')]);
+    const fixture = await NodeDrainFixture.create([new FakeHolder('repo', 'Uppsala'), new FakeHolder('b', 'Freiburg')]);
     fixture.addAccount('00000000000000a1');
     fixture.blobs.set('blob-00', 5);
     const node = await start(fixture);
-    expect((await drive(fixture.clock, requestDrain(node))).safe).toBe(true);
-    expect(fixture.coordinator.homes.get('00000000000000a1')?.home).not.toBe(NODE);
+    expect((await advanceUntilSettled(fixture.clock, requestDrain(node))).safe).toBe(true);
+    expect(fixture.coordinator.homes.get('00000000000000a1')?.home).not.toBe(DRAINING_NODE_ID);
   });
 });

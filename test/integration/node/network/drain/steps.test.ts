@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findInventoryOrderError, signReceipt } from '../../../../../coordinator/drains/receipts.js';
 import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
-import type { UnsafeDataSummary } from '../../../../../node/network/drain/handover.js';
+import type { UnderReplicatedDataSummary } from '../../../../../node/network/drain/handover.js';
 import {
   InventoryDrainStep,
   listDrainInventory,
@@ -20,7 +20,11 @@ import {
   ReceiptDrainStep,
   verifyOwnDrainReceipt,
 } from '../../../../../node/network/drain/receipt.js';
-import { OUTDATED_RECEIPT_FILE, RECEIPT_FILE, ReceiptFile } from '../../../../../node/network/drain/receipt-file.js';
+import {
+  DrainReceiptFile,
+  OUTDATED_RECEIPT_FILE,
+  RECEIPT_FILE,
+} from '../../../../../node/network/drain/receipt-file.js';
 import type { DrainStepContext, RemainingDrainWork } from '../../../../../node/network/drain/step.js';
 import { UploadsDrainStep } from '../../../../../node/network/drain/uploads.js';
 import { ACCOUNT_ARRIVAL_WAIT_MS, AccountHomeManager } from '../../../../../node/network/homes/homes.js';
@@ -31,11 +35,11 @@ import type { DraftEntry } from '../../../../../protocol/account/entry.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import type { BlobStore } from '../../../../../protocol/blobs/blob.js';
 import {
-  formatInventoryLine,
+  type DrainInventoryItem,
   handoverCalls,
   INVENTORY_ITEMS_MAX,
   type InventoryComparisonResponse,
-  type InventoryItem,
+  toInventoryMerkleLeaf,
 } from '../../../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../../../protocol/calls/handover-errors.js';
 import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
@@ -46,22 +50,22 @@ import { ProgressRateMeter } from '../../../../../protocol/runtime/rate-meter.js
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { defineRpcHandler, serveCalls } from '../../../../../protocol/wire/rpc.js';
 import {
-  Disk,
-  drive,
-  driveUntil,
-  evenRandom,
+  advanceClockUntil,
+  advanceUntilSettled,
+  CrashableStore,
+  collectAsyncItems,
+  computeInventoryRoot,
+  constantRandom,
+  createSmallDrainFixture,
+  DRAINING_NODE_ID,
   FakeHolder,
   FakeJobs,
   FakeUploads,
   HOUR_MS,
-  inventoryRoot,
-  listed,
-  NODE,
-  smallWorld,
-} from '../../../../fixtures/node/network/drain/world.js';
+} from '../../../../fixtures/node/network/drain/fixture.js';
 import {
+  createFakeAuthenticator,
   datasetCreated,
-  fakeTrust,
   HISTORY,
   historyCreated,
   leaseToken,
@@ -99,11 +103,11 @@ describe('the uploads step', () => {
     expect(uploads.closed).toBeUndefined();
     const { reports, ...rest } = context(clock);
     const run = step.run(rest);
-    await driveUntil(clock, () => reports.length > 2);
+    await advanceClockUntil(clock, () => reports.length > 2);
     uploads.inProgress = 0;
-    await driveUntil(clock, () => reports.at(-1)?.objects === 2);
+    await advanceClockUntil(clock, () => reports.at(-1)?.objects === 2);
     jobs.uploadsLeft = 0;
-    await drive(clock, run);
+    await advanceUntilSettled(clock, run);
   });
 
   it('stops waiting at its deadline, which a restart does not extend', async () => {
@@ -132,7 +136,7 @@ describe('the time limit of a step', () => {
       .run(context(clock, { since, signal: stop.signal }))
       .catch(() => {});
     clock.setBy(ms);
-    await driveUntil(clock, () => {
+    await advanceClockUntil(clock, () => {
       if (jobs.abandoned.length > 0 && ends.length < 2) ends.push(clock.monotonic() - began);
       return ends.length === 2 || clock.monotonic() - began > 20_000;
     });
@@ -140,7 +144,7 @@ describe('the time limit of a step', () => {
     expect(ends).toHaveLength(2);
     await uploading;
     stop.abort(new Error('the test ends'));
-    await drive(clock, running);
+    await advanceUntilSettled(clock, running);
   });
 });
 
@@ -157,16 +161,16 @@ describe('the jobs step', () => {
     const step = new JobsDrainStep({ uploads: new FakeUploads(), jobs, clock }, { jobsMs: 5000 });
     const { reports, ...rest } = context(clock);
     const run = step.run(rest);
-    await driveUntil(clock, () => jobs.abandoned.length > 0);
+    await advanceClockUntil(clock, () => jobs.abandoned.length > 0);
     expect(clock.now() - rest.since).toBeGreaterThanOrEqual(5000);
-    await driveUntil(clock, () => reports.at(-1)?.objects === 2);
+    await advanceClockUntil(clock, () => reports.at(-1)?.objects === 2);
     expect(reports.at(-1)?.say).toBe(
       '1 upload being processed, 1 job result not yet acknowledged by the new home nodes',
     );
     jobs.list = [];
     jobs.uploadsLeft = 0;
     jobs.undelivered = 0;
-    await drive(clock, run);
+    await advanceUntilSettled(clock, run);
     expect(jobs.abandoned).toEqual(['run']);
   });
 });
@@ -181,15 +185,15 @@ describe('linked files', () => {
 
   it('are listed with their owners, and each file is counted once', async () => {
     const datasets = [
-      dataset('reads', NODE, 'gxfiles://runs/a'),
-      dataset('reads again', NODE, 'gxfiles://runs/a'),
+      dataset('reads', DRAINING_NODE_ID, 'gxfiles://runs/a'),
+      dataset('reads again', DRAINING_NODE_ID, 'gxfiles://runs/a'),
       dataset('others', 'elsewhere', 'gxfiles://runs/b'),
     ];
     const view = { list: () => datasets, get: () => ({ username: 'anna' }) } as unknown as AccountView;
     const listedFor = async function* () {
       yield { kind: 'dataset' as const, id: '00000000000000d1', account: '00000000000000a1' };
     };
-    const summary = await summarizeLinkedFiles({ listedFor, view: async () => view }, NODE);
+    const summary = await summarizeLinkedFiles({ listedFor, view: async () => view }, DRAINING_NODE_ID);
     expect(summary).toMatchObject({ files: 1, bytes: 1000, datasets: 2 });
     const text = formatLinkedFilesSummary(summary).join('\n');
     expect(text).toContain('Not handed over: 1 linked file, 1.0 kB');
@@ -205,15 +209,30 @@ describe('linked files', () => {
     });
     const id = (number: number) => number.toString(16).padStart(16, '0');
     const outcome = {
-      ...{ epoch: 1, attempt: 1, state: 'ok', executor: NODE, exitCode: 0, commandLine: '', stdout: '', stderr: '' },
-      ...{ startedAt: 1, endedAt: 2, outputs: { out: content(NODE) } },
+      ...{
+        epoch: 1,
+        attempt: 1,
+        state: 'ok',
+        executor: DRAINING_NODE_ID,
+        exitCode: 0,
+        commandLine: '',
+        stdout: '',
+        stderr: '',
+      },
+      ...{ startedAt: 1, endedAt: 2, outputs: { out: content(DRAINING_NODE_ID) } },
     };
     const job = { tool: 'upload', toolVersion: '1', history: HISTORY, params: {}, inputs: {}, outputs: {} };
     const draftsByAccount: [number, DraftEntry[]][] = [
-      [1, [datasetCreated(id(11), 1, { content: content(NODE) })]],
+      [1, [datasetCreated(id(11), 1, { content: content(DRAINING_NODE_ID) })]],
       [2, [datasetCreated(id(12), 1, { content: content('elsewhere') })]],
       [3, [datasetCreated(id(13), 1)]],
-      [4, [datasetCreated(id(14), 1, { content: content(NODE) }), { type: 'dataset.purged', payload: { id: id(14) } }]],
+      [
+        4,
+        [
+          datasetCreated(id(14), 1, { content: content(DRAINING_NODE_ID) }),
+          { type: 'dataset.purged', payload: { id: id(14) } },
+        ],
+      ],
       [
         5,
         [
@@ -229,19 +248,22 @@ describe('linked files', () => {
       read.push(account);
       return log.view(account);
     };
-    const summary = await summarizeLinkedFiles({ listedFor: (whom, kind) => log.listedFor(whom, kind), view }, NODE);
+    const summary = await summarizeLinkedFiles(
+      { listedFor: (whom, kind) => log.listedFor(whom, kind), view },
+      DRAINING_NODE_ID,
+    );
     expect(summary).toMatchObject({ files: 1, datasets: 2 });
     expect(read).toEqual([id(1), id(5)]);
     await removeTestLogs();
   });
 
   it('are reported before and after a drain', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.staying = { files: 3, bytes: 10, datasets: 3, owners: [] };
     const node = await fixture.start();
     expect(formatDrainPlan(await node.leaving.plan(undefined)).join('\n')).toContain('Not handed over: 3 linked files');
     await node.drain.begin();
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
       'Not handed over: 3 linked files',
     );
@@ -253,12 +275,12 @@ describe('linked files', () => {
 
 describe('local accounts that are not in the directory', () => {
   it('are sealed and copied without getting a new home node, and the summary reports that', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.accounts.set('00000000000000ff', { '00000000000000ff/0/aa': 1 });
     for (const peer of ['repo', 'b']) fixture.holder(peer).accounts.add('00000000000000ff');
     const node = await fixture.start();
     await node.drain.begin();
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(node.sealed.has('00000000000000ff')).toBe(true);
     expect((await node.leaving.explain(fixture.saved as string)).join('\n')).toContain(
       '1 local account(s) could not move to another node',
@@ -267,14 +289,14 @@ describe('local accounts that are not in the directory', () => {
   });
 
   it('are unsealed when the drain is cancelled', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.accounts.set('00000000000000ff', {});
     fixture.jobs.list = [{ job: 'j', isUpload: false }];
     const node = await fixture.start();
     await node.drain.begin();
-    await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+    await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'jobs');
     expect(node.sealed.has('00000000000000ff')).toBe(true);
-    await drive(fixture.clock, node.drain.cancel());
+    await advanceUntilSettled(fixture.clock, node.drain.cancel());
     expect(node.sealed.has('00000000000000ff')).toBe(false);
     await node.stop();
   });
@@ -288,15 +310,15 @@ describe('the freeze step', () => {
     'hands over an account that arrived after the accounts step %s, before sending the inventory',
     async (_, isHeld) => {
       const late = '00000000000000a9';
-      const fixture = await smallWorld();
+      const fixture = await createSmallDrainFixture();
       fixture.jobs.list = [{ job: 'j', isUpload: false }];
       const node = await fixture.start();
       await node.drain.begin();
-      await driveUntil(fixture.clock, () => node.drain.status().step === 'jobs');
-      fixture.addAccount(late, NODE, isHeld);
+      await advanceClockUntil(fixture.clock, () => node.drain.status().step === 'jobs');
+      fixture.addAccount(late, DRAINING_NODE_ID, isHeld);
       if (isHeld) await node.leases.grant(late, 1, 'lease');
       fixture.jobs.list = [];
-      await drive(fixture.clock, node.drain.done);
+      await advanceUntilSettled(fixture.clock, node.drain.done);
       const { calls } = fixture.coordinator;
       expect(calls.slice(0, calls.indexOf('inventory 0'))).toContain(`rehome ${late}`);
       expect(node.leases.current(late)).toBeUndefined();
@@ -315,7 +337,7 @@ describe('the inventory', () => {
       }),
       { selector: ({ kind, id }) => `${kind} ${id}`, maxLength: 60 },
     )
-    .map((items): InventoryItem[] =>
+    .map((items): DrainInventoryItem[] =>
       items.sort((a, b) => (a.kind === b.kind ? (a.id < b.id ? -1 : 1) : a.kind < b.kind ? -1 : 1)),
     );
 
@@ -326,7 +348,7 @@ describe('the inventory', () => {
         fc.integer({ min: 1, max: 9 }),
         fc.integer({ min: 1, max: 400 }),
         async (items, itemsMax, bytesMax) => {
-          const pages = await listed(paginateInventory(items, { itemsMax, bytesMax }));
+          const pages = await collectAsyncItems(paginateInventory(items, { itemsMax, bytesMax }));
           expect(pages.flatMap((page) => page.items)).toEqual(items);
           expect(pages.map(({ page }) => page)).toEqual(pages.map((_, index) => index));
           expect(pages.map(({ last }) => last)).toEqual(pages.map((_, index) => index === pages.length - 1));
@@ -340,20 +362,20 @@ describe('the inventory', () => {
   });
 
   it('lists sorted accounts before sorted blobs, with version vectors and sizes, and has a Merkle root', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.accounts.set('0000000000000001', { b: 2, a: 1 });
-    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
+    const items = await collectAsyncItems(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
     expect(items[0]).toEqual({ kind: 'account', id: '0000000000000001', bytes: 0, vector: { a: 1, b: 2 } });
     expect(items.map(({ kind, id }) => `${kind} ${id}`)).toEqual(items.map(({ kind, id }) => `${kind} ${id}`).sort());
-    expect(inventoryRoot(items)).toMatch(/^[0-9a-f]{64}$/);
-    expect(inventoryRoot(items.slice(1))).not.toBe(inventoryRoot(items));
-    expect(formatInventoryLine(items[0] as InventoryItem)).toBe('account 0000000000000001 0 a=1 b=2');
+    expect(computeInventoryRoot(items)).toMatch(/^[0-9a-f]{64}$/);
+    expect(computeInventoryRoot(items.slice(1))).not.toBe(computeInventoryRoot(items));
+    expect(toInventoryMerkleLeaf(items[0] as DrainInventoryItem)).toBe('account 0000000000000001 0 a=1 b=2');
   });
 });
 
 describe('an inventory that is too large', () => {
   it('is not sent, and the step fails with the reason', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const sent: number[] = [];
     const handover = { inventory: async (page: number) => sent.push(page) };
     const source = { log: fixture.log, blobs: fixture.blobStore, handover };
@@ -369,7 +391,7 @@ describe('an inventory that is too large', () => {
   });
 
   it('is detected by the plan before the drain starts', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     const node = await fixture.start();
     expect((await node.leaving.plan(undefined)).possible).toBe(true);
     const { blobStore } = fixture;
@@ -424,12 +446,12 @@ describe("during the coordinator's comparison", () => {
       check: (receipt) => checkedReceipts.push(receipt),
       clock,
     });
-    const unsafe: (UnsafeDataSummary | undefined)[] = [];
+    const unsafe: (UnderReplicatedDataSummary | undefined)[] = [];
     const { reports, ...rest } = context(clock, { unsafe: (one) => unsafe.push(one) });
     const first = step.run(rest);
-    await driveUntil(clock, () => reports.length === 2);
+    await advanceClockUntil(clock, () => reports.length === 2);
     expect(step.binding()).toBe(false);
-    expect(await drive(clock, first)).toEqual({ backTo: 'data' });
+    expect(await advanceUntilSettled(clock, first)).toEqual({ backTo: 'data' });
     expect(reports.map(({ objects, bytesDone, bytesTotal, say }) => [objects, bytesDone, bytesTotal, say])).toEqual([
       [4, 0, 40, '0 of 4 objects checked'],
       [2, 20, 40, '2 of 4 objects checked, 1 not yet safe'],
@@ -443,7 +465,7 @@ describe("during the coordinator's comparison", () => {
   });
 
   it('all holders are queried for all blobs again if more objects are unsafe than the response can list', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.paused = true;
     const node = await fixture.start();
     for (const blob of fixture.blobs.keys()) {
@@ -458,7 +480,7 @@ describe("during the coordinator's comparison", () => {
       return { ...response, missing: { ...response.missing, first: response.missing.first.slice(0, 1) } };
     };
     await node.drain.begin();
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(fixture.coordinator.calls.filter((call) => call === 'receipt')).toHaveLength(1);
     // Two rounds of two calls: the first listed one of twelve unsafe blobs, and the second found all copies.
     expect(fixture.coordinator.calls.filter((call) => call === 'compare')).toHaveLength(4);
@@ -468,23 +490,26 @@ describe("during the coordinator's comparison", () => {
 
 describe('a blob that is damaged on this node', () => {
   it('is listed in the inventory and reported as unsafe, and blocks the drain until other nodes hold it', async () => {
-    const fixture = await smallWorld();
+    const fixture = await createSmallDrainFixture();
     fixture.damaged.set('rotten', 700);
-    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
+    const items = await collectAsyncItems(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
     expect(items).toContainEqual({ kind: 'blob', id: 'rotten', bytes: 700 });
     const node = await fixture.start();
     await node.drain.begin();
-    await driveUntil(fixture.clock, () => node.drain.status().unsafe !== null && node.drain.status().step === 'data');
+    await advanceClockUntil(
+      fixture.clock,
+      () => node.drain.status().unsafe !== null && node.drain.status().step === 'data',
+    );
     expect(node.drain.status().unsafe).toMatchObject({
       objects: 1,
       bytes: 700,
       first: [{ kind: 'blob', id: 'rotten' }],
     });
-    await driveUntil(fixture.clock, () => node.drain.status().left?.objects === 1);
+    await advanceClockUntil(fixture.clock, () => node.drain.status().left?.objects === 1);
     expect(node.drain.progress()).toMatchObject({ objectsLeft: 1, bytesLeft: 700 });
     expect(fixture.saved).toBeUndefined();
     for (const peer of ['repo', 'b']) fixture.holder(peer).blobs.add('rotten');
-    await drive(fixture.clock, node.drain.done);
+    await advanceUntilSettled(fixture.clock, node.drain.done);
     expect(fixture.saved).toBeDefined();
     await node.stop();
   });
@@ -492,15 +517,15 @@ describe('a blob that is damaged on this node', () => {
 
 describe("the coordinator's real code", () => {
   it("accepts the node's inventory order, and signs a receipt that the node can verify", async () => {
-    const fixture = await smallWorld();
-    const items = await listed(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
-    let before: InventoryItem | undefined;
+    const fixture = await createSmallDrainFixture();
+    const items = await collectAsyncItems(listDrainInventory({ log: fixture.log, blobs: fixture.blobStore }));
+    let before: DrainInventoryItem | undefined;
     for await (const page of paginateInventory(items, { itemsMax: 4 })) {
       expect(findInventoryOrderError(before, page.items)).toBeUndefined();
       before = page.items.at(-1);
     }
     const [coordinator, node] = [await NodeKey.generate(), await NodeKey.generate()];
-    const root = inventoryRoot(items);
+    const root = computeInventoryRoot(items);
     const text = signReceipt(coordinator, {
       number: 7,
       network: 'testing',
@@ -543,14 +568,14 @@ describe('finishing a drain', () => {
     await waitUntilPagesStopPolling(deps, signal);
     expect(clock.now()).toBe(startedAt);
     polledAt = clock.monotonic() - 10_000;
-    await drive(clock, waitUntilPagesStopPolling(deps, signal));
+    await advanceUntilSettled(clock, waitUntilPagesStopPolling(deps, signal));
     expect(clock.now() - startedAt).toBeLessThanOrEqual(5500);
     const again = clock.now();
     polledAt = clock.monotonic();
     const stop = clock.every(1000, () => {
       polledAt = clock.monotonic();
     });
-    await drive(clock, waitUntilPagesStopPolling(deps, signal));
+    await advanceUntilSettled(clock, waitUntilPagesStopPolling(deps, signal));
     stop();
     expect(clock.now() - again).toBeGreaterThanOrEqual(60_000);
     expect(clock.now() - again).toBeLessThan(61_000);
@@ -559,7 +584,7 @@ describe('finishing a drain', () => {
   it('saves the receipt in the data folder, and marks it as outdated at the next start', async () => {
     const path = await mkdtemp(join(tmpdir(), 'galaxy-receipt-'));
     try {
-      const file = new ReceiptFile({ path, file: (...parts) => join(path, ...parts) });
+      const file = new DrainReceiptFile({ path, file: (...parts) => join(path, ...parts) });
       file.retire();
       file.save('a.b.c');
       expect(await readFile(join(path, RECEIPT_FILE), 'utf8')).toBe('a.b.c\n');
@@ -638,11 +663,11 @@ describe('an account sealed for handover', () => {
 
   async function homes() {
     const clock = new ManualClock();
-    const store = new Disk();
+    const store = new CrashableStore();
     const leases = new HeldLeases({ store, own: { current: () => undefined }, isOwn: () => false });
     await leases.grant(ACCOUNT, 1, leaseToken(ACCOUNT, 1, 'node'));
     const log = await openAccountLog(
-      { store, clock, random: systemRandom, log: silentLogger, leases, trust: fakeTrust('node') },
+      { store, clock, random: systemRandom, log: silentLogger, leases, trust: createFakeAuthenticator('node') },
       { folder: '' },
     );
     const offered: string[] = [];
@@ -714,7 +739,7 @@ describe('an account sealed for handover', () => {
 describe('replication in a drain', () => {
   it('sends blobs without any copy first, and creates the agreed number of copies', async () => {
     const clock = new ManualClock();
-    const ledger = new Ledger({ store: new Disk(), clock });
+    const ledger = new Ledger({ store: new CrashableStore(), clock });
     const holders = ['repo', 'b', 'c'].map(
       (peer) => new FakeHolder(peer, peer, peer === 'repo' ? 'repository' : 'node'),
     );
@@ -734,7 +759,7 @@ describe('replication in a drain', () => {
         },
         holders: { list: () => holders.map(({ holder }) => holder), onChange: () => () => {} },
         clock,
-        random: evenRandom,
+        random: constantRandom,
         logger: silentLogger,
       },
       { copies: 2, maySendTo: null, pushDeadlineMs: 60_000, paused: true },
@@ -745,9 +770,9 @@ describe('replication in a drain', () => {
     await replicator.start();
     replicator.setCopies(3);
     replicator.setPaused(false);
-    await driveUntil(clock, () => sent.length >= 8);
+    await advanceClockUntil(clock, () => sent.length >= 8);
     expect(sent.slice(0, 2).sort()).toEqual(['b', 'd']);
-    await driveUntil(clock, () => ledger.count(3, (peer) => peer).safe.blobs === 4);
+    await advanceClockUntil(clock, () => ledger.count(3, (peer) => peer).safe.blobs === 4);
     await replicator.stop();
   });
 });

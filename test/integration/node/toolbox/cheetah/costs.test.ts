@@ -3,21 +3,25 @@
  * memory.
  */
 import { describe, expect, it } from 'vitest';
-import { StepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
-import { faultOf, type Names, render } from '../../../../fixtures/node/toolbox/cheetah/render.js';
+import { InterpreterStepBudget } from '../../../../../node/toolbox/cheetah/pattern.js';
+import {
+  catchTemplateError,
+  render,
+  type TemplateVariablesJson,
+} from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 const text = (length: number, char = 'x') => char.repeat(length);
 const items = (length: number) => Array.from({ length }, (_, index) => index);
 
 /** Returns the number of steps that rendering a template uses. */
-function steps(template: string, names: Names = {}): number {
-  const effort = new StepBudget(10_000_000);
+function steps(template: string, names: TemplateVariablesJson = {}): number {
+  const effort = new InterpreterStepBudget(10_000_000);
   render(template, names, { effort });
   return 10_000_000 - effort.left;
 }
 
 describe('step cost grows with operand size', () => {
-  it.each<[work: string, names: (length: number) => Names]>([
+  it.each<[work: string, names: (length: number) => TemplateVariablesJson]>([
     ['${($a == $b)}', (length) => ({ a: `${text(length)}a`, b: `${text(length)}b` })],
     ['${($a < $b)}', (length) => ({ a: `${text(length)}a`, b: `${text(length)}b` })],
     ['${($a < $b)}', (length) => ({ a: `${text(length / 2, '😀')}a`, b: `${text(length / 2, '😀')}b` })],
@@ -72,7 +76,7 @@ describe('step cost grows with operand size', () => {
 
   it('an infinite loop of long comparisons stops at the step limit', () => {
     const names = { a: `${text(250_000, '😀')}a`, b: `${text(250_000, '😀')}b` };
-    const fault = faultOf(() => render('#while $a < $b\n#end while', names));
+    const fault = catchTemplateError(() => render('#while $a < $b\n#end while', names));
     expect([fault.fault, fault.reason]).toEqual(['limit', 'more than 2000000 steps']);
   });
 });
@@ -87,7 +91,7 @@ describe('total allocation per render is limited', () => {
     ['texts', '#set $l = []\n#for $i in range(900)\n#silent $l.append("a" * 1000000)\n#end for'],
   ])('%s', (_, template) => {
     const before = process.memoryUsage();
-    const fault = faultOf(() => render(template, {}, { stepsMax: 1_000_000_000 }));
+    const fault = catchTemplateError(() => render(template, {}, { stepsMax: 1_000_000_000 }));
     expect([fault.fault, fault.reason]).toEqual(['limit', 'values that together have more than 20000000 items']);
     const { heapUsed, external } = process.memoryUsage();
     expect(heapUsed + external - before.heapUsed - before.external).toBeLessThan(1_000_000_000);
@@ -102,10 +106,10 @@ describe('total allocation per render is limited', () => {
 
 describe('a step budget shared by several renders', () => {
   it('limits their combined steps', () => {
-    const effort = new StepBudget(1000);
+    const effort = new InterpreterStepBudget(1000);
     render('#for $i in range(100)\n#silent $i\n#end for', {}, { effort });
     expect(effort.left).toBeLessThan(1000);
-    const fault = faultOf(() => render('#while 1\n#end while', {}, { effort }));
+    const fault = catchTemplateError(() => render('#while 1\n#end while', {}, { effort }));
     expect([fault.fault, fault.reason]).toEqual(['limit', 'the step limit for this request was exceeded']);
     expect(effort.left).toBe(0);
   });

@@ -1,6 +1,6 @@
 /** Generates random Cheetah templates from a grammar of nested directives and typed expressions. */
 import fc from 'fast-check';
-import type { Names } from '../../../../fixtures/node/toolbox/cheetah/render.js';
+import type { TemplateVariablesJson } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 type Text = fc.Arbitrary<string>;
 
@@ -8,7 +8,7 @@ type Text = fc.Arbitrary<string>;
  * Generates template variables: integers `a` and `b`, strings `s` and `u`, integer list `l`, string list `w`,
  * dictionary `d`.
  */
-export const names: fc.Arbitrary<Names> = fc.record({
+export const arbitraryTemplateVariables: fc.Arbitrary<TemplateVariablesJson> = fc.record({
   a: fc.integer({ min: -20, max: 20 }),
   b: fc.oneof(fc.integer({ min: -3, max: 3 }), fc.integer({ min: 2 ** 40, max: 2 ** 52 })),
   s: fc.constantFrom('', 'abc', 'a,b,c', 'Hello World', "it's", 'é-ü', ' pad ', 'x'.repeat(5)),
@@ -179,6 +179,6 @@ const statements = fc.letrec<{ block: string; line: string }>((tie) => {
   };
 });
 
-export const templates: Text = fc
+export const arbitraryTemplate: Text = fc
   .array(statements.line, { minLength: 1, maxLength: 4 })
   .map((lines) => `#import re\n${lines.join('')}`);

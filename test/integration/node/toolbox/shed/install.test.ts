@@ -3,37 +3,37 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { isToolShedReference } from '../../../../../bin/node-commands/shed-commands.js';
-import { installRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
+import { installShedRepositories } from '../../../../../node/commands/tool-admin/shed-offline.js';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
-import { unpackRepository } from '../../../../../node/toolbox/shed/archive.js';
+import { unpackToolShedArchive } from '../../../../../node/toolbox/shed/archive.js';
 import { shedErrors } from '../../../../../node/toolbox/shed/errors.js';
-import { getRevisionApiId } from '../../../../../node/toolbox/shed/installed.js';
-import { Installer, type RepositoryInstallRequest } from '../../../../../node/toolbox/shed/installer.js';
+import { getShedRevisionApiId } from '../../../../../node/toolbox/shed/installed.js';
+import { ToolShedInstaller, type ToolShedInstallRequest } from '../../../../../node/toolbox/shed/installer.js';
 import {
   buildToolInstallHint,
   MAIN_TOOL_SHED_URL,
   tryParseShedOrigin,
 } from '../../../../../node/toolbox/shed/names.js';
-import { ShedService } from '../../../../../node/toolbox/shed/shed-service.js';
+import { ToolShedInstallService } from '../../../../../node/toolbox/shed/shed-service.js';
 import { readToolList, serializeToolList } from '../../../../../node/toolbox/shed/tool-list-file.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { scratchFolder } from '../../../../support/processes.js';
-import { itWith } from '../../../../support/programs.js';
-import { type TarEntry, tar } from '../../../../support/tar.js';
-import { revisionOf, ToolShed, wrapperOf } from '../../../../support/tool-shed.js';
+import { itWithPrograms } from '../../../../support/programs.js';
+import { buildTarArchive, type TarEntry } from '../../../../support/tar.js';
+import { buildEchoToolWrapper, FakeToolShed, getFakeRevisionHash } from '../../../../support/tool-shed.js';
 
 const scratch = scratchFolder('shed-');
 const datatypes = createDatatypes();
 const quiet = { signal: new AbortController().signal, say: () => {} };
-let shed: ToolShed;
+let shed: FakeToolShed;
 let folderCount = 0;
 let folder: string;
 
 beforeAll(async () => {
-  shed = await ToolShed.start();
+  shed = await FakeToolShed.start();
 });
 beforeEach(() => {
   folder = join(scratch.path, String(folderCount++));
@@ -51,16 +51,16 @@ const options = () => ({
   tables: { folder: join(folder, 'tool-data') },
   sheds: [shed.url],
 });
-const installer = (path?: string) => new Installer(deps(path), options());
-const installRequest = (repository: string, more: Partial<RepositoryInstallRequest> = {}): RepositoryInstallRequest => {
+const installer = (path?: string) => new ToolShedInstaller(deps(path), options());
+const installRequest = (repository: string, more: Partial<ToolShedInstallRequest> = {}): ToolShedInstallRequest => {
   const [owner = '', name = ''] = repository.split('/');
   return { shed: shed.url, owner, name, withDependencies: true, ...more };
 };
-const install = (repository: string, more?: Partial<RepositoryInstallRequest>) =>
+const install = (repository: string, more?: Partial<ToolShedInstallRequest>) =>
   installer().install(installRequest(repository, more), quiet);
 const toolbox = () =>
   createToolbox({ datatypes, log: silentLogger }, { folders: [], bundled: false, installed: join(folder, 'tools') });
-const one = (id: string, version = '1') => ({ [`${id}.xml`]: wrapperOf(id, version) });
+const one = (id: string, version = '1') => ({ [`${id}.xml`]: buildEchoToolWrapper(id, version) });
 const leftoverFiles = () => readdirSync(join(folder, 'tools/.shed'));
 
 describe('a repository', () => {
@@ -71,7 +71,7 @@ describe('a repository', () => {
     await install('ada/sort', { revision: first, section: { label: 'Order' } });
     await install('ada/sort');
     await install('bob/sort');
-    writeFileSync(join(folder, 'tools/sort.xml'), wrapperOf('sort', '0.1'));
+    writeFileSync(join(folder, 'tools/sort.xml'), buildEchoToolWrapper('sort', '0.1'));
     const tools = await toolbox();
     const lineage = `${shed.host}/repos/ada/sort/sort`;
     const found = (id: string, version?: string) => tools.tool(id, version)?.id;
@@ -89,7 +89,7 @@ describe('a repository', () => {
     const revision = shed.publish('ada/suite', { files: { README: 'all' }, needs: ['ada/hen', 'ada/egg', 'ada/odd'] });
     shed.publish('ada/hen', { files: one('hen'), needs: ['ada/egg'] });
     shed.publish('ada/egg', { files: one('egg'), needs: ['ada/hen'] });
-    shed.publish('ada/odd', { files: { 'odd.xml': wrapperOf('odd', '1', '<action/>') } });
+    shed.publish('ada/odd', { files: { 'odd.xml': buildEchoToolWrapper('odd', '1', '<action/>') } });
     expect((await install('ada/suite', { withDependencies: false })).added).toHaveLength(1);
     const { added } = await install('ada/suite');
     expect(added.map(({ name }) => name)).toEqual(['egg', 'hen', 'odd']);
@@ -118,11 +118,14 @@ describe('a repository', () => {
 
   it('that fails to install reports the reason and leaves no files', async () => {
     shed.publish('ada/fine', { files: one('fine') });
-    shed.publish('ada/cut', { files: {}, archive: gzipSync(tar([{ path: 'a/b', text: 'x' }])).subarray(0, 30) });
+    shed.publish('ada/cut', {
+      files: {},
+      archive: gzipSync(buildTarArchive([{ path: 'a/b', text: 'x' }])).subarray(0, 30),
+    });
     shed.publish('ada/needy', { files: one('needy'), needs: ['ada/fine', 'ada/cut'] });
     shed.publish('ada/far', { files: one('far'), needs: [['http://127.0.0.1:1', 'ada/fine']] });
     shed.publish('ada/marked', { files: one('marked'), malicious: true });
-    shed.publish('ada/unusable', { files: { 'a.xml': wrapperOf('a', '1', '<action/>') } });
+    shed.publish('ada/unusable', { files: { 'a.xml': buildEchoToolWrapper('a', '1', '<action/>') } });
     const codes = { needy: 'bad-archive', far: 'not-listed', marked: 'malicious', unusable: 'no-tool-loads' };
     for (const [name, code] of Object.entries({ ...codes, gone: 'no-repository' })) {
       await expect(install(`ada/${name}`)).rejects.toMatchObject({ code: `shed/${code}` });
@@ -160,7 +163,7 @@ describe('a repository', () => {
     expect(existsSync(join(folder, 'tool-data/twobit.loc'))).toBe(false);
   });
 
-  itWith('hg')('without an archive is cloned if hg is installed', async () => {
+  itWithPrograms('hg')('without an archive is cloned if hg is installed', async () => {
     const files = { ...one('cloned'), 'bin/run.sh': 'true\n' };
     const revision = await shed.publishByMercurial('ada/cloned', files, join(scratch.path, 'mercurial'));
     await expect(installer(folder).install(installRequest('ada/cloned'), quiet)).rejects.toThrow(
@@ -172,7 +175,10 @@ describe('a repository', () => {
   });
 
   it('is listed while being installed; a failed installation is only found by id', async () => {
-    const service = new ShedService({ ...deps(), toolbox: { reload: async () => {} }, log: silentLogger }, options());
+    const service = new ToolShedInstallService(
+      { ...deps(), toolbox: { reload: async () => {} }, log: silentLogger },
+      options(),
+    );
     const revision = shed.publish('ada/slow', { files: one('slow') });
     let meanwhile: unknown;
     shed.beforeArchive = async () => {
@@ -182,16 +188,16 @@ describe('a repository', () => {
     const gone = { ...installRequest('ada/gone'), revision };
     await expect(service.install(gone)).rejects.toThrow();
     expect([meanwhile, await service.list()]).toMatchObject([[{ status: 'Cloning' }], [{ status: 'Installed' }]]);
-    expect(await service.get(getRevisionApiId(gone))).toMatchObject({ status: 'Error' });
+    expect(await service.get(getShedRevisionApiId(gone))).toMatchObject({ status: 'Error' });
   });
 });
 
 describe('an archive', () => {
   const unpacked = (entries: TarEntry[]) => {
-    writeFileSync(join(folder, 'a.tar.gz'), gzipSync(tar(entries)));
-    const of = { ...installRequest('ada/a'), revision: revisionOf('ada/a') };
+    writeFileSync(join(folder, 'a.tar.gz'), gzipSync(buildTarArchive(entries)));
+    const of = { ...installRequest('ada/a'), revision: getFakeRevisionHash('ada/a') };
     const bounds = { filesMax: 4, bytesMax: 1000 };
-    return unpackRepository(join(folder, 'a.tar.gz'), join(folder, 'files'), { of, signal: quiet.signal, bounds });
+    return unpackToolShedArchive(join(folder, 'a.tar.gz'), join(folder, 'files'), { of, signal: quiet.signal, bounds });
   };
 
   it.each<[string, TarEntry[]]>([
@@ -269,7 +275,7 @@ tools:
   it('stops contacting a Tool Shed after it was unreachable three times', async () => {
     let requests = 0;
     const unreachable = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++requests) })) };
-    const outcomes = await installRepositories(
+    const outcomes = await installShedRepositories(
       unreachable,
       new Array(6).fill({ wish: installRequest('ada/a') }),
       quiet,

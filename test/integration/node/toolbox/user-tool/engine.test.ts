@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type EvaluationRequest,
-  type EvaluationResult,
-  ISOLATE_LIMITS,
+  JS_ISOLATE_LIMITS,
+  type JsEvaluationRequest,
+  type JsEvaluationResult,
 } from '../../../../../node/toolbox/user-tool/evaluation.js';
-import { ThreadIsolate } from '../../../../../node/toolbox/user-tool/isolate.js';
+import { WorkerJsIsolate } from '../../../../../node/toolbox/user-tool/isolate.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
-import { hereIsolate } from '../../../../fixtures/node/toolbox/user-tool/here-isolate.js';
+import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
 
-const engine = hereIsolate();
+const engine = createInThreadIsolate();
 
-function request(code: string, inputs: unknown = {}, more: Partial<EvaluationRequest> = {}): EvaluationRequest {
+function request(code: string, inputs: unknown = {}, more: Partial<JsEvaluationRequest> = {}): JsEvaluationRequest {
   const json = JSON.stringify(inputs);
   return {
     libraries: [],
@@ -23,13 +23,13 @@ function request(code: string, inputs: unknown = {}, more: Partial<EvaluationReq
   };
 }
 
-async function value(code: string, inputs: unknown = {}, more: Partial<EvaluationRequest> = {}): Promise<string> {
+async function value(code: string, inputs: unknown = {}, more: Partial<JsEvaluationRequest> = {}): Promise<string> {
   const result = await engine.evaluate(request(code, inputs, more));
   if ('fault' in result) throw new Error(result.fault.reason);
   return result.values[0]?.plain ?? '';
 }
 
-const fault = (result: EvaluationResult) => ('fault' in result ? result.fault : undefined);
+const fault = (result: JsEvaluationResult) => ('fault' in result ? result.fault : undefined);
 
 describe('the JavaScript engine', () => {
   it('returns strings unchanged and other values as JSON', async () => {
@@ -41,7 +41,7 @@ describe('the JavaScript engine', () => {
   });
 
   it('evaluates function bodies with access to library functions', async () => {
-    const expressions: EvaluationRequest['expressions'] = [
+    const expressions: JsEvaluationRequest['expressions'] = [
       { kind: 'body', code: 'const x = twice(inputs.n); return x;' },
     ];
     const libraries = ['function twice(n) { return 2 * n; }'];
@@ -110,7 +110,7 @@ describe('the JavaScript engine', () => {
   });
 
   it('has enough memory for the largest allowed inputs', async () => {
-    const elements = Array.from({ length: ISOLATE_LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
+    const elements = Array.from({ length: JS_ISOLATE_LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
     expect(await value('inputs.elements.length', { elements })).toBe(String(elements.length));
   });
 
@@ -138,8 +138,8 @@ describe('the JavaScript engine', () => {
 });
 
 describe('the isolate', () => {
-  const isolate = (wallMs: number = ISOLATE_LIMITS.wallMs) =>
-    new ThreadIsolate(
+  const isolate = (wallMs: number = JS_ISOLATE_LIMITS.wallMs) =>
+    new WorkerJsIsolate(
       { clock: systemClock },
       { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs },
     );

@@ -1,30 +1,36 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { nonceHash } from '../../../../../protocol/trust/ticket.js';
-import { ada, json, NETWORK, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
-import type { Browser } from '../../../../support/browser.js';
+import {
+  ACCEPT_JSON_HEADERS,
+  FAKE_NETWORK_URL,
+  type MemberApiFixture,
+  openMemberApi,
+  SAMPLE_USER,
+} from '../../../../fixtures/node/web/follow/member-api.js';
+import type { InProcessBrowser } from '../../../../support/browser.js';
 
-let fixture: World;
+let fixture: MemberApiFixture;
 let account: string;
 
 beforeEach(async () => {
-  fixture = await openWorld();
+  fixture = await openMemberApi();
   account = await fixture.signUp(fixture.browser());
 });
 afterEach(() => fixture.close());
 
 /** Starts a ticket sign-in and returns the nonce hash that the node passes to the network. */
-async function begin(browser: Browser, to = '/histories/list'): Promise<string> {
+async function begin(browser: InProcessBrowser, to = '/histories/list'): Promise<string> {
   const response = await browser.get(`/galaxy-node/enter?to=${encodeURIComponent(to)}`);
   expect(response.statusCode).toBe(303);
   return new URL(response.headers.location as string).searchParams.get('nonce') as string;
 }
 
-const enter = (browser: Browser, ticket: string, to = '/histories/list') =>
+const enter = (browser: InProcessBrowser, ticket: string, to = '/histories/list') =>
   browser.get(`/galaxy-node/enter?to=${encodeURIComponent(to)}&ticket=${ticket}`);
 
-const whoami = async (browser: Browser) =>
-  (await browser.send({ method: 'GET', url: '/api/whoami', headers: json })).json()?.username;
+const whoami = async (browser: InProcessBrowser) =>
+  (await browser.send({ method: 'GET', url: '/api/whoami', headers: ACCEPT_JSON_HEADERS })).json()?.username;
 
 describe('ticket sign-in', () => {
   it('sets a nonce cookie limited to its path, and requests a ticket with the nonce’s hash', async () => {
@@ -33,7 +39,7 @@ describe('ticket sign-in', () => {
     const cookie = response.cookies.find(({ name }) => name === 'galaxynonce');
     expect(cookie).toMatchObject({ httpOnly: true, sameSite: 'Lax', path: '/galaxy-node/enter', maxAge: 300 });
     const ticketUrl = new URL(response.headers.location as string);
-    expect(ticketUrl.origin + ticketUrl.pathname).toBe(`${NETWORK}/network/ticket`);
+    expect(ticketUrl.origin + ticketUrl.pathname).toBe(`${FAKE_NETWORK_URL}/network/ticket`);
     expect(Object.fromEntries(ticketUrl.searchParams)).toEqual({
       node: fixture.node.peerId,
       nonce: nonceHash(cookie?.value as string),
@@ -68,12 +74,12 @@ describe('ticket sign-in', () => {
 });
 
 describe('a ticket is rejected', () => {
-  const expectRejected = async (browser: Browser, ticket: string, reason: string) => {
+  const expectRejected = async (browser: InProcessBrowser, ticket: string, reason: string) => {
     const response = await enter(browser, ticket);
     expect(response.statusCode).toBe(403);
     expect(response.headers['content-type']).toContain('text/html');
     expect(response.body).toContain(reason);
-    expect(response.body).toContain(`${NETWORK}/network/go?to=${encodeURIComponent('/histories/list')}`);
+    expect(response.body).toContain(`${FAKE_NETWORK_URL}/network/go?to=${encodeURIComponent('/histories/list')}`);
     expect(browser.cookies.has('galaxysession')).toBe(false);
   };
 
@@ -187,11 +193,11 @@ describe('the redirect target', () => {
   it('is the network’s address if the URL was meant for another node', async () => {
     const other = await NodeKey.generate();
     const response = await fixture.browser().get(`/galaxy-node/enter?node=${other.peerId}&to=/x`);
-    expect(response.headers.location).toBe(`${NETWORK}/network/go?to=%2Fx`);
+    expect(response.headers.location).toBe(`${FAKE_NETWORK_URL}/network/go?to=%2Fx`);
   });
 
   it('is the requested page on a standalone node', async () => {
-    const standalone = await openWorld({ alone: true });
+    const standalone = await openMemberApi({ alone: true });
     expect((await standalone.browser().get('/galaxy-node/enter?to=/x')).headers.location).toBe('/x');
     await standalone.close();
   });
@@ -207,7 +213,7 @@ describe('an account that has not arrived yet', () => {
       expect(response.statusCode).toBe(503);
       expect(response.headers['retry-after']).toBe('3');
       expect(response.body).toContain('<script src="/static/galaxy-node/again.js" data-seconds="3" defer>');
-      expect(response.body).toContain(`${NETWORK}/network/go?to=`);
+      expect(response.body).toContain(`${FAKE_NETWORK_URL}/network/go?to=`);
       expect(browser.cookies.has('galaxysession')).toBe(false);
     },
   );
@@ -218,17 +224,17 @@ describe('the client page', () => {
     const browser = fixture.browser();
     await enter(browser, fixture.ticket(account, { nonceHash: await begin(browser) }));
     const { body } = await browser.get('/');
-    expect(body).toContain(`window.galaxyNetwork={"url":"${NETWORK}","account":"${account}"}`);
+    expect(body).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":"${account}"}`);
     expect(body.indexOf('/static/galaxy-node/follow.js')).toBeLessThan(body.indexOf('libs.bundled.js'));
     expect((await fixture.inject({ method: 'GET', url: '/static/galaxy-node/follow.js' })).body).toContain(
       'galaxyNetwork',
     );
     const anonymous = (await fixture.browser().get('/login/start')).body;
-    expect(anonymous).toContain(`window.galaxyNetwork={"url":"${NETWORK}","account":null}`);
+    expect(anonymous).toContain(`window.galaxyNetwork={"url":"${FAKE_NETWORK_URL}","account":null}`);
 
-    const standalone = await openWorld({ alone: true });
+    const standalone = await openMemberApi({ alone: true });
     const other = standalone.browser();
-    await standalone.signUp(other, ada);
+    await standalone.signUp(other, SAMPLE_USER);
     expect((await other.get('/')).body).not.toMatch(/galaxyNetwork|follow\.js/);
     await standalone.close();
   });

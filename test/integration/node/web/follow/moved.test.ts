@@ -6,18 +6,23 @@ import {
   SwitchableAccountHomeGate,
   waitForAccountArrival,
 } from '../../../../../node/network/homes/home-gate.js';
-import { REACHABILITY_KIND, reachabilitySchema } from '../../../../../protocol/calls/join.js';
+import { REACHABILITY_TOKEN_KIND, reachabilityProofSchema } from '../../../../../protocol/calls/join.js';
 import { verifySignedToken } from '../../../../../protocol/trust/signed.js';
-import { json, NETWORK, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
-import type { Browser } from '../../../../support/browser.js';
+import {
+  ACCEPT_JSON_HEADERS,
+  FAKE_NETWORK_URL,
+  type MemberApiFixture,
+  openMemberApi,
+} from '../../../../fixtures/node/web/follow/member-api.js';
+import type { InProcessBrowser } from '../../../../support/browser.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-let fixture: World;
-let browser: Browser;
+let fixture: MemberApiFixture;
+let browser: InProcessBrowser;
 let account: string;
 
 beforeEach(async () => {
-  fixture = await openWorld();
+  fixture = await openMemberApi();
   browser = fixture.browser();
   account = await fixture.signUp(browser);
   for (const name of ['galaxyhandoff', 'galaxyhandoffdue']) browser.cookies.delete(name);
@@ -25,14 +30,14 @@ beforeEach(async () => {
 afterEach(() => fixture.close());
 
 const leave = () => fixture.leases.lose(account, 2, fixture.coordinator.peerId);
-const GO_URL = `${NETWORK}/network/go`;
+const GO_URL = `${FAKE_NETWORK_URL}/network/go`;
 
 it('a node serves only static files until its network services have started', async () => {
   let open = () => {};
   const opening = new Promise<void>((resolve) => {
     open = resolve;
   });
-  const early = await openWorld({ opening });
+  const early = await openMemberApi({ opening });
   const order: string[] = [];
   const asked = early.inject({ method: 'GET', url: '/api/users/current' }).then(() => order.push('answered'));
   for (const url of ['/robots.txt', '/static/galaxy-node/follow.js']) await early.inject({ method: 'GET', url });
@@ -54,7 +59,11 @@ describe('an account that moved', () => {
 
   it('responds to the client’s requests with 410 and an X-Galaxy-Moved header, never a redirect', async () => {
     await leave();
-    for (const headers of [json, { accept: 'text/html', 'sec-fetch-dest': 'iframe' }, { accept: '*/*' }]) {
+    for (const headers of [
+      ACCEPT_JSON_HEADERS,
+      { accept: 'text/html', 'sec-fetch-dest': 'iframe' },
+      { accept: '*/*' },
+    ]) {
       const response = await browser.send({ method: 'GET', url: '/datasets/0123456789abcdef/display', headers });
       expect(response.statusCode).toBe(410);
       expect(response.headers['x-galaxy-moved']).toBe(GO_URL);
@@ -64,7 +73,12 @@ describe('an account that moved', () => {
         moved: { url: GO_URL },
       });
     }
-    const change = await browser.send({ method: 'POST', url: '/api/histories', headers: json, payload: {} });
+    const change = await browser.send({
+      method: 'POST',
+      url: '/api/histories',
+      headers: ACCEPT_JSON_HEADERS,
+      payload: {},
+    });
     expect([change.statusCode, change.headers['x-galaxy-moved']]).toEqual([410, GO_URL]);
     expect(browser.cookies.has('galaxysession')).toBe(true);
   });
@@ -100,7 +114,7 @@ describe('an account that moved', () => {
   it('responds with 503 and Retry-After while it is arriving or leaving', async () => {
     for (const at of ['arriving', 'leaving'] as const) {
       fixture.statuses.set(account, { at });
-      const response = await browser.send({ method: 'GET', url: '/api/whoami', headers: json });
+      const response = await browser.send({ method: 'GET', url: '/api/whoami', headers: ACCEPT_JSON_HEADERS });
       expect([response.statusCode, response.headers['retry-after']]).toEqual([503, '5']);
     }
   });
@@ -108,7 +122,7 @@ describe('an account that moved', () => {
   it('responds with 410 to a change that was in progress when it left', async () => {
     fixture.statuses.set(account, { at: 'here' });
     await leave();
-    const response = await browser.send({ method: 'GET', url: '/user/logout', headers: json });
+    const response = await browser.send({ method: 'GET', url: '/user/logout', headers: ACCEPT_JSON_HEADERS });
     expect([response.statusCode, response.headers['x-galaxy-moved']]).toEqual([410, GO_URL]);
   });
 });
@@ -147,7 +161,7 @@ describe('a change to an account that is moving', () => {
         return 'done';
       });
     };
-    fixture = await openWorld({ routes: [steps] });
+    fixture = await openMemberApi({ routes: [steps] });
     account = await fixture.signUp(fixture.browser());
   });
 
@@ -212,7 +226,11 @@ describe('reachability', () => {
   it('is proven to any caller by signing a nonce', async () => {
     const response = await send('0123456789abcdef0123456789abcdef');
     expect([response.statusCode, response.headers['cache-control']]).toEqual([200, 'no-store']);
-    const { payload, signer } = verifySignedToken(response.json().token, REACHABILITY_KIND, reachabilitySchema);
+    const { payload, signer } = verifySignedToken(
+      response.json().token,
+      REACHABILITY_TOKEN_KIND,
+      reachabilityProofSchema,
+    );
     expect([signer, payload.nonce]).toEqual([fixture.node.peerId, '0123456789abcdef0123456789abcdef']);
   });
 

@@ -3,13 +3,20 @@ import type { DirectoryAccount } from '../../../../../node/accounts/directory.js
 import { getVerifiedOwnUrl } from '../../../../../node/api/http/hand-off.js';
 import { verifyReturnUrlToken } from '../../../../../protocol/trust/return-url.js';
 import { nonceHash } from '../../../../../protocol/trust/ticket.js';
-import { ada, HAND_OFF, json, NETWORK, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
-import { type Browser, ORIGIN } from '../../../../support/browser.js';
+import {
+  ACCEPT_JSON_HEADERS,
+  FAKE_HAND_OFF_TOKEN,
+  FAKE_NETWORK_URL,
+  type MemberApiFixture,
+  openMemberApi,
+  SAMPLE_USER,
+} from '../../../../fixtures/node/web/follow/member-api.js';
+import { type InProcessBrowser, TEST_BROWSER_ORIGIN } from '../../../../support/browser.js';
 
-let fixture: World;
+let fixture: MemberApiFixture;
 
 beforeEach(async () => {
-  fixture = await openWorld();
+  fixture = await openMemberApi();
 });
 afterEach(() => fixture.close());
 
@@ -21,22 +28,25 @@ const STATE = 'a'.repeat(64);
 const getRedirectTarget = (address: unknown) => {
   const url = new URL(String(address));
   const back = verifyReturnUrlToken(url.searchParams.get('back') ?? '', fixture.clock.now());
-  expect(back).toEqual({ url: ORIGIN, node: fixture.node.peerId });
-  expect([url.origin + url.pathname, url.searchParams.has('token')]).toEqual([`${NETWORK}/network/signed-in`, false]);
+  expect(back).toEqual({ url: TEST_BROWSER_ORIGIN, node: fixture.node.peerId });
+  expect([url.origin + url.pathname, url.searchParams.has('token')]).toEqual([
+    `${FAKE_NETWORK_URL}/network/signed-in`,
+    false,
+  ]);
   return url.searchParams.get('to');
 };
-const whoami = async (browser: Browser) =>
-  (await browser.send({ method: 'GET', url: '/api/whoami', headers: json })).json()?.username;
+const whoami = async (browser: InProcessBrowser) =>
+  (await browser.send({ method: 'GET', url: '/api/whoami', headers: ACCEPT_JSON_HEADERS })).json()?.username;
 
-async function signIn(browser: Browser, redirect: string | null = null, password = ada.password) {
+async function signIn(browser: InProcessBrowser, redirect: string | null = null, password = SAMPLE_USER.password) {
   const payload = { login: 'ada', password, redirect, session_csrf_token: await browser.csrf() };
-  return browser.send({ method: 'POST', url: '/user/login', payload, headers: json });
+  return browser.send({ method: 'POST', url: '/user/login', payload, headers: ACCEPT_JSON_HEADERS });
 }
 
 describe('sign-up in a network', () => {
   it('returns a redirect through the network’s address, and repeats it on the next page load for the web client', async () => {
     const browser = fixture.browser();
-    const response = await browser.signUp(ada);
+    const response = await browser.signUp(SAMPLE_USER);
     expect(getRedirectTarget(response.json().redirect)).toBe('/');
     expect(response.cookies.find(({ name }) => name === 'galaxyhandoff')).toMatchObject({
       httpOnly: true,
@@ -66,12 +76,12 @@ describe('sign-up in a network', () => {
     expect(getRedirectTarget((await browser.get('/login/start?redirect=/x')).headers.location)).toBe('/');
     browser.cookies.set('galaxyhandoff', 'x&to=https://evil.example');
     const back = await browser.get(`/galaxy-node/hand-off?state=${STATE}&to=/`);
-    expect(back.headers.location).toBe(`${NETWORK}/network/go?to=%2F`);
+    expect(back.headers.location).toBe(`${FAKE_NETWORK_URL}/network/go?to=%2F`);
   });
 
   it('is rejected while the directory is unreachable', async () => {
     fixture.directory.away = true;
-    const response = await fixture.browser().signUp(ada);
+    const response = await fixture.browser().signUp(SAMPLE_USER);
     expect([response.statusCode, response.json().err_code]).toEqual([503, 503001]);
   });
 });
@@ -120,7 +130,9 @@ describe('sign-in in a network', () => {
     const browser = fixture.browser();
     expect((await signIn(browser)).json()).toEqual({ message: 'Success.', redirect: null });
     expect(await whoami(browser)).toBe('ada');
-    expect((await browser.send({ method: 'GET', url: `/api/users/${account}`, headers: json })).statusCode).toBe(200);
+    expect(
+      (await browser.send({ method: 'GET', url: `/api/users/${account}`, headers: ACCEPT_JSON_HEADERS })).statusCode,
+    ).toBe(200);
     expect((await signIn(fixture.browser(), null, 'wrong password')).statusCode).toBe(401);
     await fixture.leases.lose(account, 2, fixture.coordinator.peerId);
     expect((await signIn(fixture.browser())).statusCode).toBe(503);
@@ -147,7 +159,7 @@ describe('sign-in in a network', () => {
 describe('the sign-in hand-off to the network', () => {
   beforeEach(() => fixture.signUp(fixture.browser()));
 
-  const requestHandOff = (browser: Browser, more = '') =>
+  const requestHandOff = (browser: InProcessBrowser, more = '') =>
     browser.get(`/galaxy-node/hand-off?node=${fixture.node.peerId}&state=${STATE}&to=/histories/list${more}`);
 
   it('passes the token and the network’s state on once, for the browser that signed in', async () => {
@@ -155,19 +167,25 @@ describe('the sign-in hand-off to the network', () => {
     await signIn(browser);
     const response = await requestHandOff(browser);
     const to = new URL(String(response.headers.location));
-    expect([response.statusCode, to.origin + to.pathname]).toEqual([303, `${NETWORK}/network/signed-in`]);
-    expect(Object.fromEntries(to.searchParams)).toEqual({ token: HAND_OFF, state: STATE, to: '/histories/list' });
+    expect([response.statusCode, to.origin + to.pathname]).toEqual([303, `${FAKE_NETWORK_URL}/network/signed-in`]);
+    expect(Object.fromEntries(to.searchParams)).toEqual({
+      token: FAKE_HAND_OFF_TOKEN,
+      state: STATE,
+      to: '/histories/list',
+    });
     expect([response.headers['referrer-policy'], response.headers['cache-control']]).toEqual([
       'no-referrer',
       'no-store',
     ]);
-    expect((await requestHandOff(browser)).headers.location).toBe(`${NETWORK}/network/go?to=%2Fhistories%2Flist`);
+    expect((await requestHandOff(browser)).headers.location).toBe(
+      `${FAKE_NETWORK_URL}/network/go?to=%2Fhistories%2Flist`,
+    );
   });
 
   it('gives no token to another browser', async () => {
     await signIn(fixture.browser());
     const response = await requestHandOff(fixture.browser());
-    expect(response.headers.location).toBe(`${NETWORK}/network/go?to=%2Fhistories%2Flist`);
+    expect(response.headers.location).toBe(`${FAKE_NETWORK_URL}/network/go?to=%2Fhistories%2Flist`);
     expect(response.cookies).toEqual([]);
   });
 
@@ -175,9 +193,9 @@ describe('the sign-in hand-off to the network', () => {
     const browser = fixture.browser();
     await signIn(browser);
     const other = await browser.get(`/galaxy-node/hand-off?node=${fixture.coordinator.peerId}&state=${STATE}&to=/`);
-    expect(other.headers.location).toBe(`${NETWORK}/network/go?to=%2F`);
+    expect(other.headers.location).toBe(`${FAKE_NETWORK_URL}/network/go?to=%2F`);
     expect((await browser.get('/galaxy-node/hand-off?to=/')).statusCode).toBe(400);
-    expect(browser.cookies.get('galaxyhandoff')).toBe(HAND_OFF);
+    expect(browser.cookies.get('galaxyhandoff')).toBe(FAKE_HAND_OFF_TOKEN);
   });
 
   it('is skipped if the Host header is not one of this node’s addresses', async () => {
@@ -186,8 +204,8 @@ describe('the sign-in hand-off to the network', () => {
     const response = await browser.send({
       method: 'POST',
       url: '/user/login',
-      payload: { login: 'ada', password: ada.password, redirect: '/tool', session_csrf_token },
-      headers: { ...json, host: 'evil.example', origin: 'http://evil.example' },
+      payload: { login: 'ada', password: SAMPLE_USER.password, redirect: '/tool', session_csrf_token },
+      headers: { ...ACCEPT_JSON_HEADERS, host: 'evil.example', origin: 'http://evil.example' },
     });
     expect(response.json()).toEqual({ message: 'Success.', redirect: '/tool' });
     expect(browser.cookies.has('galaxyhandoff')).toBe(false);
@@ -199,7 +217,7 @@ describe('getVerifiedOwnUrl', () => {
   const getOwnUrl = (host: string, socket: object = {}, forwarded?: string) =>
     getVerifiedOwnUrl(
       { headers: { host, ...(forwarded ? { 'x-forwarded-host': forwarded } : {}) }, raw: { socket } } as never,
-      NETWORK,
+      FAKE_NETWORK_URL,
       'https://uppsala.example/',
     );
 
@@ -207,7 +225,7 @@ describe('getVerifiedOwnUrl', () => {
     expect(getOwnUrl('uppsala.example')).toBe('https://uppsala.example');
     expect(getOwnUrl('Uppsala.example:443')).toBe('https://uppsala.example');
     expect(getOwnUrl('10.0.0.1:8080', {}, 'uppsala.example')).toBe('https://uppsala.example');
-    expect(getOwnUrl('net.example')).toBe(NETWORK);
+    expect(getOwnUrl('net.example')).toBe(FAKE_NETWORK_URL);
     expect(getOwnUrl('127.0.0.1:8080', { localAddress: '127.0.0.1', localPort: 8080 })).toBe('http://127.0.0.1:8080');
     expect(getOwnUrl('localhost:8080', { localAddress: '::ffff:127.0.0.1', localPort: 8080 })).toBe(
       'http://localhost:8080',
@@ -227,8 +245,11 @@ describe('sign-out in a network', () => {
   it('ends the session on this node and redirects to the network’s sign-out page', async () => {
     const browser = fixture.browser();
     await fixture.signUp(browser);
-    const response = await browser.send({ method: 'GET', url: '/user/logout', headers: json });
-    expect(response.json()).toEqual({ message: 'Success.', redirect_uri: `${NETWORK}/network/signed-out?to=/` });
+    const response = await browser.send({ method: 'GET', url: '/user/logout', headers: ACCEPT_JSON_HEADERS });
+    expect(response.json()).toEqual({
+      message: 'Success.',
+      redirect_uri: `${FAKE_NETWORK_URL}/network/signed-out?to=/`,
+    });
     expect([...browser.cookies.keys()]).toEqual(['galaxyvisit']);
   });
 });
@@ -240,17 +261,29 @@ describe('an account whose name was already in use in the network when its node 
     await fixture.local.claim({ account: id, email: 'local@example.org', username: 'local', passwordHash });
     const browser = fixture.browser();
     const payload = { login: 'local', password: 'wrong password', session_csrf_token: await browser.csrf() };
-    expect((await browser.send({ method: 'POST', url: '/user/login', payload, headers: json })).statusCode).toBe(401);
+    expect(
+      (await browser.send({ method: 'POST', url: '/user/login', payload, headers: ACCEPT_JSON_HEADERS })).statusCode,
+    ).toBe(401);
     await fixture.accounts.changePassword(id, { password: 'of her own', confirm: 'of her own' });
     const right = { ...payload, password: 'of her own' };
-    const response = await browser.send({ method: 'POST', url: '/user/login', payload: right, headers: json });
+    const response = await browser.send({
+      method: 'POST',
+      url: '/user/login',
+      payload: right,
+      headers: ACCEPT_JSON_HEADERS,
+    });
     expect(response.json()).toEqual({ message: 'Success.', redirect: null });
     expect(await whoami(browser)).toBe('local');
     const key = await fixture.accounts.keys.create(id);
     const byKey = await fixture.inject({ method: 'GET', url: '/api/whoami', headers: { 'x-api-key': key } });
     expect(byKey.json().username).toBe('local');
     fixture.directory.away = true;
-    const again = await browser.send({ method: 'POST', url: '/user/login', payload: right, headers: json });
+    const again = await browser.send({
+      method: 'POST',
+      url: '/user/login',
+      payload: right,
+      headers: ACCEPT_JSON_HEADERS,
+    });
     expect(again.statusCode).toBe(200);
   });
 });

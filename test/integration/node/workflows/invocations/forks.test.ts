@@ -8,36 +8,42 @@ import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { WorkflowStep } from '../../../../../node/workflows/definition.js';
 import { deriveStepJobId, getAllInvocationJobs } from '../../../../../node/workflows/invocations/progress.js';
 import { createDraftEntry } from '../../../../../protocol/account/entries.js';
-import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import {
-  connections,
-  dataset,
-  type Engine,
-  engineOf,
-  step,
-  toolStep,
-  workflow,
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  buildDatasetInput,
+  buildStepConnections,
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+  startWorkflowEngine,
+  type TestWorkflowEngine,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 
-type Home = { fixture: World; engine: Engine; epoch: number };
+type Home = { fixture: JobManagerFixture; engine: TestWorkflowEngine; epoch: number };
 let toolbox: Toolbox;
 let former: Home;
 let home: Home;
 
 beforeAll(async () => {
-  toolbox = await collectionTools({ bundled: true });
+  toolbox = await createCollectionToolbox({ bundled: true });
 });
 afterAll(removeCollectionTools);
 
 async function start(epoch: number): Promise<Home> {
-  const fixture = await World.create(`node-${epoch}`);
-  fixture.leases.set(ANNA, epoch);
+  const fixture = await JobManagerFixture.create(`node-${epoch}`);
+  fixture.leases.set(ANNA_ACCOUNT_ID, epoch);
   fixture.fake.slotCount = 0;
   const bringBlob = async (_: string, blob: string) => void (await fixture.blobs.put(former.fixture.blobs.read(blob)));
   fixture.deps = { toolbox, bringBlob };
   await fixture.open();
-  return { fixture, epoch, engine: await engineOf(fixture, toolbox, { bringBlob, hasMoved: epoch > 1 }) };
+  return { fixture, epoch, engine: await startWorkflowEngine(fixture, toolbox, { bringBlob, hasMoved: epoch > 1 }) };
 }
 
 beforeEach(async () => {
@@ -45,27 +51,27 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   for (const { engine } of [former, home]) await engine.scheduler.stop();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
 async function merge(): Promise<void> {
   const { log } = former.fixture;
-  const run = await log.read({ account: ANNA, epoch: 1, writer: log.writer }, 1, 2 ** 20);
+  const run = await log.read({ account: ANNA_ACCOUNT_ID, epoch: 1, writer: log.writer }, 1, 2 ** 20);
   if (run) await home.fixture.log.receive(run);
-  await home.fixture.jobs.across.adopt(ANNA);
+  await home.fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
 }
 
 /** Creates an unfinished dataset. The test finishes its job by calling the returned `end` function. */
 async function createPendingDataset(name: string, extension = 'txt') {
   const [job, id] = [nextId(), nextId()];
-  const place = { history: HISTORY, createdAt: 1 };
-  await former.fixture.log.append(ANNA, (view) => [
+  const place = { history: JOB_HISTORY_ID, createdAt: 1 };
+  await former.fixture.log.append(ANNA_ACCOUNT_ID, (view) => [
     createDraftEntry('dataset.created', {
       ...place,
       id,
       job,
       output: 'out',
-      hid: view.nextHid(HISTORY),
+      hid: view.nextHid(JOB_HISTORY_ID),
       uuid: '',
       name,
       extension,
@@ -88,7 +94,7 @@ async function createPendingDataset(name: string, extension = 'txt') {
     const run = { id: job, epoch, attempt: 1, executor: fixture.node, startedAt: 1, endedAt: 2, exitCode: 0 };
     await appendOutcome(
       fixture.log,
-      ANNA,
+      ANNA_ACCOUNT_ID,
       { ...run, state, commandLine: '', stdout: '', stderr: '', outputs: { out } },
       undefined,
       [],
@@ -107,10 +113,10 @@ async function startFilterWorkflow(...steps: WorkflowStep[]): Promise<string> {
     [await createPendingDataset('a'), await createPendingDataset('b'), await createPendingDataset('c')],
   ];
   const elements = samples.map(({ id, name }) => ({ identifier: name, kind: 'dataset' as const, id }));
-  await former.fixture.log.append(ANNA, () => [
+  await former.fixture.log.append(ANNA_ACCOUNT_ID, () => [
     createDraftEntry('collection.created', {
       id: list,
-      history: HISTORY,
+      history: JOB_HISTORY_ID,
       hid: 4,
       name: 'samples',
       collectionType: 'list',
@@ -118,8 +124,8 @@ async function startFilterWorkflow(...steps: WorkflowStep[]): Promise<string> {
       elements,
     }),
   ]);
-  const filter = toolStep('__FILTER_FAILED_DATASETS__', { input: [0, 'output'] });
-  const id = await former.engine.run(workflow(step('data_collection_input'), filter, ...steps), {
+  const filter = buildToolStep('__FILTER_FAILED_DATASETS__', { input: [0, 'output'] });
+  const id = await former.engine.run(buildTestWorkflow(buildWorkflowStep('data_collection_input'), filter, ...steps), {
     inputs: { 0: { kind: 'collection', id: list } },
   });
   await former.fixture.until(async () => (await former.fixture.view()).get('job', deriveStepJobId(id, 1, 0)));
@@ -153,7 +159,10 @@ it('preserves the filtered list of each home node', async () => {
 
 it('never shows the result of one sample under the name of another', async () => {
   await endAndMerge(
-    await startFilterWorkflow(toolStep('double', { one: [1, 'output'] }), toolStep('double', { one: [2, 'out'] })),
+    await startFilterWorkflow(
+      buildToolStep('double', { one: [1, 'output'] }),
+      buildToolStep('double', { one: [2, 'out'] }),
+    ),
   );
   const view = await home.fixture.view();
   const findSampleName = (id = ''): string | undefined => {
@@ -170,13 +179,13 @@ it('never shows the result of one sample under the name of another', async () =>
 });
 
 it('fails a step that would pair lists from different home nodes', async () => {
-  const pause = step('pause', { connections: connections({ input: [1, 'output'] }) });
-  const pair = toolStep('both', { left: [3, 'out'], right: [4, 'output'] });
-  const id = await startFilterWorkflow(pause, toolStep('double', { one: [2, 'output'] }), pause, pair);
-  await former.engine.invocations.review(ANNA, id, 2, true);
+  const pause = buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'output'] }) });
+  const pair = buildToolStep('both', { left: [3, 'out'], right: [4, 'output'] });
+  const id = await startFilterWorkflow(pause, buildToolStep('double', { one: [2, 'output'] }), pause, pair);
+  await former.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   await former.fixture.until(async () => (await former.fixture.view()).get('job', deriveStepJobId(id, 3, 1)));
   await merge();
-  await home.engine.invocations.review(ANNA, id, 4, true);
+  await home.engine.invocations.review(ANNA_ACCOUNT_ID, id, 4, true);
   expect((await home.engine.ended(id)).messages).toMatchObject([{ details: expect.stringContaining('two nodes') }]);
 });
 
@@ -184,16 +193,23 @@ it('fails a step that would pair lists from different home nodes', async () => {
 async function startWithComputedValue(third: WorkflowStep) {
   const [file, value] = [await createPendingDataset('file'), await createPendingDataset('value', 'expression.json')];
   await file.end(former, 'text');
-  const inputs = { 0: dataset(file.id), 1: dataset(value.id) };
-  const id = await former.engine.run(workflow(step('data_input'), step('data_input'), third), { inputs });
+  const inputs = { 0: buildDatasetInput(file.id), 1: buildDatasetInput(value.id) };
+  const id = await former.engine.run(
+    buildTestWorkflow(buildWorkflowStep('data_input'), buildWorkflowStep('data_input'), third),
+    { inputs },
+  );
   await merge();
   return { id, value };
 }
 
-const labelled = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
-const conditional = toolStep('double', { one: [0, 'output'], when: [1, 'output'] }, { when: '$(inputs.when)' });
-const nested = step('subworkflow', {
-  subworkflow: workflow(step('data_input'), step('parameter_input', { state: { parameter_type: 'text' } }), labelled),
+const labelled = buildToolStep('double', { one: [0, 'output'], label: [1, 'output'] });
+const conditional = buildToolStep('double', { one: [0, 'output'], when: [1, 'output'] }, { when: '$(inputs.when)' });
+const nested = buildWorkflowStep('subworkflow', {
+  subworkflow: buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildWorkflowStep('parameter_input', { state: { parameter_type: 'text' } }),
+    labelled,
+  ),
   connections: labelled.connections.map((one, inner) => ({ ...one, inner })),
 });
 
@@ -242,11 +258,15 @@ async function createLargeInputs() {
     kind: 'dataset' as const,
     id: file.id,
   }));
-  const place = { history: HISTORY, hid: 3, createdAt: 1 };
-  await former.fixture.log.append(ANNA, () => [
+  const place = { history: JOB_HISTORY_ID, hid: 3, createdAt: 1 };
+  await former.fixture.log.append(ANNA_ACCOUNT_ID, () => [
     createDraftEntry('collection.created', { ...place, id: list, name: 'samples', collectionType: 'list', elements }),
   ]);
-  const inputs = { 0: dataset(file.id), 1: dataset(value.id), 3: { kind: 'collection' as const, id: list } };
+  const inputs = {
+    0: buildDatasetInput(file.id),
+    1: buildDatasetInput(value.id),
+    3: { kind: 'collection' as const, id: list },
+  };
   return { inputs, value, elements };
 }
 
@@ -260,7 +280,7 @@ function interruptStep(at: Home, label: string): () => Promise<void> {
   const { log, leases } = at.fixture;
   const append = log.append.bind(log);
   const leaving = vi.spyOn(log, 'append').mockImplementation(async (...args) => {
-    if ((await jobsLabelled(at, label)).length > 0) leases.set(ANNA, undefined);
+    if ((await jobsLabelled(at, label)).length > 0) leases.set(ANNA_ACCOUNT_ID, undefined);
     return append(...args);
   });
   return async () => {
@@ -268,7 +288,7 @@ function interruptStep(at: Home, label: string): () => Promise<void> {
     await at.engine.scheduler.stop();
     leaving.mockRestore();
     expect(await jobsLabelled(at, label)).toHaveLength(WORKFLOW_JOBS_PER_BATCH);
-    leases.set(ANNA, at.epoch);
+    leases.set(ANNA_ACCOUNT_ID, at.epoch);
   };
 }
 
@@ -276,10 +296,13 @@ it.each(['present', 'installed later'])(
   'completes a half-submitted fork of a scheduled run, with its tool %s',
   async (tool) => {
     const { inputs, value, elements } = await createLargeInputs();
-    const mapped = toolStep('double', { one: [0, 'output'], label: [1, 'output'] });
-    const id = await former.engine.run(workflow(step('data_collection_input'), step('data_input'), mapped), {
-      inputs: { 0: inputs[3], 1: inputs[1] },
-    });
+    const mapped = buildToolStep('double', { one: [0, 'output'], label: [1, 'output'] });
+    const id = await former.engine.run(
+      buildTestWorkflow(buildWorkflowStep('data_collection_input'), buildWorkflowStep('data_input'), mapped),
+      {
+        inputs: { 0: inputs[3], 1: inputs[1] },
+      },
+    );
     await merge();
     const interrupted = interruptStep(home, 'y');
     await value.end(home, '"y"');
@@ -288,7 +311,7 @@ it.each(['present', 'installed later'])(
     await former.engine.ended(id);
     await merge();
     const lookup = tool === 'present' ? undefined : vi.spyOn(toolbox, 'tool').mockReturnValue(undefined);
-    home.engine = await engineOf(home.fixture, toolbox, { hasMoved: true });
+    home.engine = await startWorkflowEngine(home.fixture, toolbox, { hasMoved: true });
     home.engine.scheduler.waits.add(() => lookup?.mockRestore());
     await home.fixture.until(async () => (await jobsLabelled(home, 'y'))[WORKFLOW_JOBS_PER_BATCH]);
     expect(await jobsLabelled(home, 'y')).toHaveLength(elements.length);
@@ -298,9 +321,15 @@ it.each(['present', 'installed later'])(
 it('completes a half-submitted step after a move, although an independent step is forked first', async () => {
   const { inputs, value, elements } = await createLargeInputs();
   const interrupted = interruptStep(former, 'end');
-  const mapped = toolStep('double', { one: [3, 'output'] });
+  const mapped = buildToolStep('double', { one: [3, 'output'] });
   const id = await former.engine.run(
-    workflow(step('data_input'), step('data_input'), labelled, step('data_collection_input'), mapped),
+    buildTestWorkflow(
+      buildWorkflowStep('data_input'),
+      buildWorkflowStep('data_input'),
+      labelled,
+      buildWorkflowStep('data_collection_input'),
+      mapped,
+    ),
     { inputs },
   );
   await interrupted();

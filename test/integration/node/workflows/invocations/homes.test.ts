@@ -1,22 +1,26 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { lastExecutor } from '../../../../../node/jobs/handover/job-handover.js';
-import type { JobExecutor, RunEvents, RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { JobExecutor, JobRunCallbacks, RunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { deriveStepJobId, resolveStepOutput } from '../../../../../node/workflows/invocations/progress.js';
 import type { AccountView } from '../../../../../protocol/account/records.js';
 import { viewToCanonicalJson } from '../../../../../protocol/log/view.js';
-import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
-import { ANNA, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import {
-  connections,
-  dataset,
-  type Engine,
-  engineOf,
-  step,
-  toolStep,
-  uploaded,
-  workflow,
+  ANNA_ACCOUNT_ID,
+  JobManagerFixture,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  buildDatasetInput,
+  buildStepConnections,
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+  startWorkflowEngine,
+  type TestWorkflowEngine,
+  uploadTextDataset,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { createHandlerPool } from '../../jobs/real-handlers.js';
@@ -26,7 +30,7 @@ const nodes: Home[] = [];
 let epoch = 1;
 
 beforeAll(async () => {
-  toolbox = await collectionTools({ bundled: true });
+  toolbox = await createCollectionToolbox({ bundled: true });
 });
 
 afterAll(() => {
@@ -35,7 +39,7 @@ afterAll(() => {
 
 afterEach(async () => {
   for (const node of nodes.splice(0)) await node.stop();
-  await removeWorlds();
+  await removeJobFixtures();
   epoch = 1;
 });
 
@@ -44,9 +48,9 @@ class HeldExecutor implements JobExecutor {
   private heldResults: (() => void)[] = [];
   isHeld = false;
 
-  constructor(private readonly pool: HandlerPool) {}
+  constructor(private readonly pool: JobHandlerPool) {}
 
-  run(spec: RunSpec, events: RunEvents): boolean {
+  run(spec: RunSpec, events: JobRunCallbacks): boolean {
     return this.pool.run(spec, {
       started: (at) => events.started(at),
       waiting: () => events.waiting(),
@@ -71,19 +75,20 @@ class HeldExecutor implements JobExecutor {
 
 class Home {
   private constructor(
-    readonly fixture: World,
+    readonly fixture: JobManagerFixture,
     readonly runs: HeldExecutor,
-    private readonly pool: HandlerPool,
-    public engine: Engine,
+    private readonly pool: JobHandlerPool,
+    public engine: TestWorkflowEngine,
   ) {}
 
   static async start(name: string, isHome = false): Promise<Home> {
-    const fixture = await World.create(name);
-    if (!isHome) fixture.leases.set(ANNA, undefined);
+    const fixture = await JobManagerFixture.create(name);
+    if (!isHome) fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
     const pool = createHandlerPool();
     const runs = new HeldExecutor(pool);
     const bringBlob = (_: string, blob: string) => copyBlob(fixture, blob);
-    const home = () => nodes.find((node) => node.fixture.leases.current(ANNA)?.epoch === epoch)?.fixture.jobs.across;
+    const home = () =>
+      nodes.find((node) => node.fixture.leases.current(ANNA_ACCOUNT_ID)?.epoch === epoch)?.fixture.jobs.across;
     fixture.executor = runs;
     fixture.deps = {
       toolbox,
@@ -95,7 +100,7 @@ class Home {
     };
     await pool.start();
     await fixture.open();
-    const node = new Home(fixture, runs, pool, await engineOf(fixture, toolbox, { bringBlob }));
+    const node = new Home(fixture, runs, pool, await startWorkflowEngine(fixture, toolbox, { bringBlob }));
     nodes.push(node);
     return node;
   }
@@ -104,23 +109,23 @@ class Home {
   async adopt(former?: Home): Promise<void> {
     const { fixture, engine } = this;
     epoch += 1;
-    fixture.leases.set(ANNA, epoch);
-    await fixture.log.adopted(ANNA);
+    fixture.leases.set(ANNA_ACCOUNT_ID, epoch);
+    await fixture.log.adopted(ANNA_ACCOUNT_ID);
     const peer = former?.fixture.node;
     const open = [...(await fixture.view()).list('job')].filter(({ outcome }) => outcome === undefined);
     const running = open.filter(({ attempts }) => peer !== undefined && lastExecutor(attempts) === peer);
-    await fixture.jobs.across.adopt(ANNA, new Map(running.map(({ id }) => [id, { peer: peer ?? '' }])));
-    await engine.scheduler.adopt(ANNA);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID, new Map(running.map(({ id }) => [id, { peer: peer ?? '' }])));
+    await engine.scheduler.adopt(ANNA_ACCOUNT_ID);
   }
 
   /** Hands the account over to `next`, in the same way as a drain. */
   async handOver(next: Home): Promise<void> {
     const { fixture, engine } = this;
     fixture.jobs.stopTaking({ keepUploads: true });
-    await fixture.log.seal(ANNA);
-    fixture.leases.set(ANNA, undefined);
-    engine.scheduler.release(ANNA);
-    await fixture.jobs.across.release(ANNA);
+    await fixture.log.seal(ANNA_ACCOUNT_ID);
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
+    engine.scheduler.release(ANNA_ACCOUNT_ID);
+    await fixture.jobs.across.release(ANNA_ACCOUNT_ID);
     await merge(fixture, next.fixture);
     await next.adopt(this);
   }
@@ -155,15 +160,15 @@ class Home {
   }
 }
 
-async function copyBlob(to: World, blob: string): Promise<void> {
+async function copyBlob(to: JobManagerFixture, blob: string): Promise<void> {
   const holder = nodes.find(({ fixture }) => fixture !== to && fixture.blobs.has(blob));
   if (holder === undefined) throw new Error('nobody has it');
   await to.blobs.put(holder.fixture.blobs.read(blob));
 }
 
 /** Copies the account log from one node to another. `through` is the last entry to copy from each segment. */
-async function merge(from: World, to: World, through?: number): Promise<void> {
-  for (const key of Object.keys(await from.log.vector(ANNA))) {
+async function merge(from: JobManagerFixture, to: JobManagerFixture, through?: number): Promise<void> {
+  for (const key of Object.keys(await from.log.vector(ANNA_ACCOUNT_ID))) {
     const [account = '', at, writer = ''] = key.split('/');
     const run = await from.log.read({ account, epoch: Number(at), writer }, 1, 1_000_000, through);
     if (run !== undefined) await to.log.receive(run);
@@ -171,27 +176,27 @@ async function merge(from: World, to: World, through?: number): Promise<void> {
 }
 
 /** Returns the number of log entries that the node has written. */
-async function countEntries({ log }: World): Promise<number> {
-  return Object.values(await log.vector(ANNA))[0]?.seq ?? 0;
+async function countEntries({ log }: JobManagerFixture): Promise<number> {
+  return Object.values(await log.vector(ANNA_ACCOUNT_ID))[0]?.seq ?? 0;
 }
 
-const scatterGather = workflow(
-  step('data_input'),
-  toolStep('pieces', { one: [0, 'output'] }),
-  step('pause', { connections: connections({ input: [1, 'parts'] }) }),
-  toolStep('double', { one: [2, 'output'] }, { state: { label: '-' } }),
-  toolStep('gather', { parts: [3, 'out'] }),
+const scatterGather = buildTestWorkflow(
+  buildWorkflowStep('data_input'),
+  buildToolStep('pieces', { one: [0, 'output'] }),
+  buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'parts'] }) }),
+  buildToolStep('double', { one: [2, 'output'] }, { state: { label: '-' } }),
+  buildToolStep('gather', { parts: [3, 'out'] }),
 );
 const GATHERED_TEXT = 'a:x\nx\n-\nb:y\ny\n-\n';
 
 it('continues an invocation on the next home node, waiting for a step still running on the former one', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.fixture, 'x\ny\n');
+  const input = await uploadTextDataset(first.fixture, 'x\ny\n');
   first.runs.isHeld = true;
-  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  const id = await first.engine.run(scatterGather, { inputs: { 0: buildDatasetInput(input) } });
   await first.fixture.untilState(deriveStepJobId(id, 1, 0), 'running');
   await first.handOver(second);
-  await second.engine.invocations.review(ANNA, id, 2, true);
+  await second.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   first.runs.release();
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
@@ -200,19 +205,19 @@ it('continues an invocation on the next home node, waiting for a step still runn
 
 it('resumes an invocation after a crash while it waits for discovered outputs, a condition and a review', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.fixture, 'x\ny\n');
+  const input = await uploadTextDataset(first.fixture, 'x\ny\n');
   first.runs.isHeld = true;
-  const waiting = workflow(
+  const waiting = buildTestWorkflow(
     ...scatterGather.steps,
-    toolStep('double', { one: [0, 'output'] }, { state: { label: 'yes' } }),
-    toolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("yes"))' }),
-    toolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("no"))' }),
+    buildToolStep('double', { one: [0, 'output'] }, { state: { label: 'yes' } }),
+    buildToolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("yes"))' }),
+    buildToolStep('double', { one: [0, 'output'], note: [5, 'out'] }, { when: '$(inputs.note.endsWith("no"))' }),
   );
-  const id = await first.engine.run(waiting, { inputs: { 0: dataset(input) } });
+  const id = await first.engine.run(waiting, { inputs: { 0: buildDatasetInput(input) } });
   await first.fixture.untilState(deriveStepJobId(id, 1, 0), 'running');
   await first.fixture.untilState(deriveStepJobId(id, 5, 0), 'running');
   await first.crash(second);
-  await second.engine.invocations.review(ANNA, id, 2, true);
+  await second.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
   expect(await second.text(id, 6)).toBe('x\ny\nx\ny\nend\n');
@@ -226,13 +231,13 @@ it('resumes an invocation after a crash while it waits for discovered outputs, a
 
 it('creates identical steps when two partitioned home nodes continue an invocation', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.fixture, 'x\ny\n');
-  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  const input = await uploadTextDataset(first.fixture, 'x\ny\n');
+  const id = await first.engine.run(scatterGather, { inputs: { 0: buildDatasetInput(input) } });
   await first.fixture.ended(deriveStepJobId(id, 1, 0));
   await merge(first.fixture, second.fixture);
   await second.adopt();
   const both = [first, second];
-  for (const { engine } of both) await engine.invocations.review(ANNA, id, 2, true);
+  for (const { engine } of both) await engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   for (const { engine } of both) expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   for (const node of both) expect(await node.text(id, 4)).toBe(GATHERED_TEXT);
   const before = summarizeRecords(await second.fixture.view());
@@ -246,11 +251,11 @@ it('creates identical steps when two partitioned home nodes continue an invocati
 
 it('reruns a job whose outcome was only partly replicated', async () => {
   const [first, second] = [await Home.start('node-a', true), await Home.start('node-b')];
-  const input = await uploaded(first.fixture, 'x\ny\n');
-  const id = await first.engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  const input = await uploadTextDataset(first.fixture, 'x\ny\n');
+  const id = await first.engine.run(scatterGather, { inputs: { 0: buildDatasetInput(input) } });
   await first.fixture.ended(deriveStepJobId(id, 1, 0));
   await first.crash(second, (await countEntries(first.fixture)) - 1);
-  await second.engine.invocations.review(ANNA, id, 2, true);
+  await second.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   expect(await second.engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await second.text(id, 4)).toBe(GATHERED_TEXT);
   expect(await second.ends()).toContain('pieces ok node-b');
@@ -258,33 +263,33 @@ it('reruns a job whose outcome was only partly replicated', async () => {
 
 it('completes a step that was half submitted, wherever the log was cut off', async () => {
   const first = await Home.start('node-a', true);
-  const input = await uploaded(first.fixture, 'x\ny\n');
-  const more = workflow(
+  const input = await uploadTextDataset(first.fixture, 'x\ny\n');
+  const more = buildTestWorkflow(
     ...scatterGather.steps,
-    step('parameter_input', { state: { parameter_type: 'boolean', optional: false } }),
-    toolStep('double', { one: [2, 'output'], deep: [5, 'output'] }, { when: '$(inputs.deep)' }),
+    buildWorkflowStep('parameter_input', { state: { parameter_type: 'boolean', optional: false } }),
+    buildToolStep('double', { one: [2, 'output'], deep: [5, 'output'] }, { when: '$(inputs.deep)' }),
   );
-  const inputs = { 0: dataset(input), 5: { kind: 'value' as const, value: false } };
+  const inputs = { 0: buildDatasetInput(input), 5: { kind: 'value' as const, value: false } };
   const id = await first.engine.run(more, { inputs });
   await first.fixture.ended(deriveStepJobId(id, 1, 0));
   first.fixture.jobs.lock(true);
   const begun = await countEntries(first.fixture);
-  await first.engine.invocations.review(ANNA, id, 2, true);
+  await first.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   await first.engine.ended(id);
   const [whole, last] = [summarizeRecords(await first.fixture.view()), await countEntries(first.fixture)];
   expect(last - begun).toBeGreaterThan(10);
   // A stride of three cuts the log after a job, after a dataset and inside a collection.
   for (let through = begun + 1; through < last; through += 3) {
-    const fixture = await World.create('node-b');
-    fixture.leases.set(ANNA, undefined);
+    const fixture = await JobManagerFixture.create('node-b');
+    fixture.leases.set(ANNA_ACCOUNT_ID, undefined);
     fixture.deps = { toolbox };
     await fixture.open();
     fixture.jobs.lock(true);
     await merge(first.fixture, fixture, through);
-    const engine = await engineOf(fixture, toolbox);
-    fixture.leases.set(ANNA, 2);
-    await fixture.jobs.across.adopt(ANNA);
-    await engine.scheduler.adopt(ANNA);
+    const engine = await startWorkflowEngine(fixture, toolbox);
+    fixture.leases.set(ANNA_ACCOUNT_ID, 2);
+    await fixture.jobs.across.adopt(ANNA_ACCOUNT_ID);
+    await engine.scheduler.adopt(ANNA_ACCOUNT_ID);
     expect(await engine.ended(id), `after ${through} entries`).toMatchObject({ state: 'scheduled' });
     expect(summarizeRecords(await fixture.view()), `after ${through} entries`).toEqual(whole);
     await engine.scheduler.stop();
@@ -293,12 +298,15 @@ it('completes a step that was half submitted, wherever the log was cut off', asy
 
 it('continues an invocation on the same node after an aborted handover', async () => {
   const { fixture, engine } = await Home.start('node-a', true);
-  const input = await uploaded(fixture, 'a\n');
+  const input = await uploadTextDataset(fixture, 'a\n');
   await engine.scheduler.stop();
-  const id = await engine.run(workflow(step('data_input'), toolStep('double', { one: [0, 'output'] })), {
-    inputs: { 0: dataset(input) },
-  });
-  await fixture.log.seal(ANNA);
+  const id = await engine.run(
+    buildTestWorkflow(buildWorkflowStep('data_input'), buildToolStep('double', { one: [0, 'output'] })),
+    {
+      inputs: { 0: buildDatasetInput(input) },
+    },
+  );
+  await fixture.log.seal(ANNA_ACCOUNT_ID);
   const clock = new ManualClock();
   const waits = new Promise<void>((resolve) => {
     const after = clock.after.bind(clock);
@@ -307,9 +315,9 @@ it('continues an invocation on the same node after an aborted handover', async (
       return after(...timer);
     };
   });
-  const again = await engineOf(fixture, toolbox, { clock });
+  const again = await startWorkflowEngine(fixture, toolbox, { clock });
   await waits;
-  fixture.log.unseal(ANNA);
+  fixture.log.unseal(ANNA_ACCOUNT_ID);
   clock.advance(60_000);
   expect(await again.ended(id)).toMatchObject({ state: 'scheduled' });
   await again.scheduler.stop();

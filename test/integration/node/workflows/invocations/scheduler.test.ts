@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import type { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import type { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
 import { shouldDeleteIntermediates } from '../../../../../node/workflows/invocations/cleanup.js';
@@ -10,27 +10,34 @@ import {
   resolveStepOutput,
 } from '../../../../../node/workflows/invocations/progress.js';
 import type { InvocationInput } from '../../../../../protocol/account/records.js';
-import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
-import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../../fixtures/node/jobs/world.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
 import {
-  connections,
-  dataset,
-  type Engine,
-  engineOf,
-  step,
-  toolStep,
-  uploaded,
-  workflow,
+  ANNA_ACCOUNT_ID,
+  buildShellSubmission,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  buildDatasetInput,
+  buildStepConnections,
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+  startWorkflowEngine,
+  type TestWorkflowEngine,
+  uploadTextDataset,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 import { createHandlerPool } from '../../jobs/real-handlers.js';
 
 let toolbox: Toolbox;
-let fixture: World;
-let pool: HandlerPool;
-let engine: Engine;
+let fixture: JobManagerFixture;
+let pool: JobHandlerPool;
+let engine: TestWorkflowEngine;
 
 beforeAll(async () => {
-  toolbox = await collectionTools({ bundled: true });
+  toolbox = await createCollectionToolbox({ bundled: true });
 });
 
 afterAll(() => {
@@ -38,23 +45,23 @@ afterAll(() => {
 });
 
 beforeEach(async () => {
-  fixture = await World.create();
+  fixture = await JobManagerFixture.create();
   pool = createHandlerPool();
   fixture.executor = pool;
   fixture.deps = { toolbox };
   await pool.start();
   await fixture.open();
-  engine = await engineOf(fixture, toolbox);
+  engine = await startWorkflowEngine(fixture, toolbox);
 });
 
 afterEach(async () => {
   await engine.scheduler.stop();
   await fixture.jobs.stop();
   await pool.stop();
-  await removeWorlds();
+  await removeJobFixtures();
 });
 
-const upload = (text: string) => uploaded(fixture, text);
+const upload = (text: string) => uploadTextDataset(fixture, text);
 
 async function getStepOutput(
   id: string,
@@ -81,10 +88,10 @@ async function createList(names: string[], collectionType = 'list'): Promise<Inv
   const all: string[] = [];
   for (const name of names) {
     const id = await upload(`${name}\n`);
-    await fixture.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id, name } }]);
+    await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.updated', payload: { id, name } }]);
     all.push(id);
   }
-  const place = { history: HISTORY, hid: 100, createdAt: 1 };
+  const place = { history: JOB_HISTORY_ID, hid: 100, createdAt: 1 };
   const id = nextId();
   const drafts = collectionType === 'list' ? [] : all.map((one, at) => ({ one, at, list: nextId() }));
   const elements = all.map((one, at) => {
@@ -93,7 +100,7 @@ async function createList(names: string[], collectionType = 'list'): Promise<Inv
       ? { identifier: names[at] as string, kind: 'collection', id: inner.list }
       : { identifier: names[at] as string, kind: 'dataset', id: one };
   });
-  await fixture.log.append(ANNA, () => [
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [
     ...drafts.map(({ one, list }) => ({
       type: 'collection.created',
       payload: {
@@ -119,12 +126,12 @@ async function texts(id: string, at: number, name = 'out'): Promise<string[]> {
 
 it('runs a chain of tools to completion', async () => {
   const input = await upload('a\n');
-  const chain = workflow(
-    step('data_input'),
-    toolStep('double', { one: [0, 'output'] }, { state: { label: 'first' } }),
-    toolStep('double', { one: [1, 'out'] }, { state: { label: 'second' } }),
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }, { state: { label: 'first' } }),
+    buildToolStep('double', { one: [1, 'out'] }, { state: { label: 'second' } }),
   );
-  const id = await engine.run(chain, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(chain, { inputs: { 0: buildDatasetInput(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 2)).toBe('a\na\nfirst\na\na\nfirst\nsecond\n');
 });
@@ -138,8 +145,10 @@ it('writes only the created and ended invocation entries for a chain of tools', 
       if (types.includes('invocation.ended')) resolve();
     });
   });
-  const steps = Array.from({ length: 20 }, (_, n) => toolStep('double', { one: [n, n === 0 ? 'output' : 'out'] }));
-  await engine.run(workflow(step('data_input'), ...steps), { inputs: { 0: dataset(input) } });
+  const steps = Array.from({ length: 20 }, (_, n) => buildToolStep('double', { one: [n, n === 0 ? 'output' : 'out'] }));
+  await engine.run(buildTestWorkflow(buildWorkflowStep('data_input'), ...steps), {
+    inputs: { 0: buildDatasetInput(input) },
+  });
   await notified;
   expect(types.filter((type) => type === 'job.submitted')).toHaveLength(20);
   expect(types.filter((type) => type.startsWith('invocation.'))).toEqual(['invocation.created', 'invocation.ended']);
@@ -147,30 +156,30 @@ it('writes only the created and ended invocation entries for a chain of tools', 
 
 it('waits for a collection to be populated before mapping over it, and passes it whole to a collection input', async () => {
   const input = await upload('x\ny\n');
-  const scatterGather = workflow(
-    step('data_input'),
-    toolStep('pieces', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'parts'] }, { state: { label: '-' } }),
-    toolStep('gather', { parts: [2, 'out'] }),
+  const scatterGather = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('pieces', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'parts'] }, { state: { label: '-' } }),
+    buildToolStep('gather', { parts: [2, 'out'] }),
   );
-  const id = await engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(scatterGather, { inputs: { 0: buildDatasetInput(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 3)).toBe('a:x\nx\n-\nb:y\ny\n-\n');
 });
 
 it('continues after a pause that the user approves, and cancels after one that the user rejects', async () => {
   const input = await upload('a\n');
-  const paused = workflow(
-    step('data_input'),
-    step('pause', { connections: connections({ input: [0, 'output'] }) }),
-    toolStep('double', { one: [1, 'output'] }),
+  const paused = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildWorkflowStep('pause', { connections: buildStepConnections({ input: [0, 'output'] }) }),
+    buildToolStep('double', { one: [1, 'output'] }),
   );
   const [first, second] = [
-    await engine.run(paused, { inputs: { 0: dataset(input) } }),
-    await engine.run(paused, { inputs: { 0: dataset(input) } }),
+    await engine.run(paused, { inputs: { 0: buildDatasetInput(input) } }),
+    await engine.run(paused, { inputs: { 0: buildDatasetInput(input) } }),
   ];
-  await engine.invocations.review(ANNA, first, 1, true);
-  await engine.invocations.review(ANNA, second, 1, false);
+  await engine.invocations.review(ANNA_ACCOUNT_ID, first, 1, true);
+  await engine.invocations.review(ANNA_ACCOUNT_ID, second, 1, false);
   expect(await engine.ended(first)).toMatchObject({ state: 'scheduled' });
   expect(await engine.ended(second)).toMatchObject({
     state: 'cancelled',
@@ -181,32 +190,35 @@ it('continues after a pause that the user approves, and cancels after one that t
 
 it('runs a subworkflow and passes its outputs to later steps', async () => {
   const input = await upload('a\n');
-  const inner = workflow(
-    step('data_input', { label: 'file' }),
-    toolStep(
+  const inner = buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'file' }),
+    buildToolStep(
       'double',
       { one: [0, 'output'] },
       { state: { label: 'inner' }, outputs: [{ output: 'out', label: 'twice', uuid: '' }] },
     ),
   );
-  const outer = workflow(
-    step('data_input'),
-    step('subworkflow', {
+  const outer = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildWorkflowStep('subworkflow', {
       subworkflow: inner,
       connections: [{ input: 'file', inner: 0, from: { step: 0, output: 'output' } }],
     }),
-    toolStep('double', { one: [1, 'twice'] }, { state: { label: 'outer' } }),
+    buildToolStep('double', { one: [1, 'twice'] }, { state: { label: 'outer' } }),
   );
-  const id = await engine.run(outer, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(outer, { inputs: { 0: buildDatasetInput(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 2)).toBe('a\na\ninner\na\na\ninner\nouter\n');
 });
 
 it("fails with a subworkflow's failure reason and step path", async () => {
-  const inner = workflow(step('data_input', { label: 'file' }), toolStep('double', {}));
+  const inner = buildTestWorkflow(buildWorkflowStep('data_input', { label: 'file' }), buildToolStep('double', {}));
   const connection = { input: 'file', inner: 0, from: { step: 0, output: 'output' } };
-  const outer = workflow(step('data_input'), step('subworkflow', { subworkflow: inner, connections: [connection] }));
-  const id = await engine.run(outer, { inputs: { 0: dataset(await upload('a\n')) } });
+  const outer = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildWorkflowStep('subworkflow', { subworkflow: inner, connections: [connection] }),
+  );
+  const id = await engine.run(outer, { inputs: { 0: buildDatasetInput(await upload('a\n')) } });
   expect(await engine.ended(id)).toMatchObject({
     state: 'failed',
     messages: [{ reason: 'unexpected_failure', workflow_step_id: 1, workflow_step_index_path: [1] }],
@@ -220,8 +232,11 @@ it('renames, tags and hides an output, using replacement parameters', async () =
     { type: 'TagDatasetAction', output: 'out', arguments: { tags: '#mapped' } },
     { type: 'HideDatasetAction', output: 'out', arguments: {} },
   ];
-  const named = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }, { actions }));
-  const id = await engine.run(named, { inputs: { 0: dataset(input) }, replacements: { sample: 'S1' } });
+  const named = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }, { actions }),
+  );
+  const id = await engine.run(named, { inputs: { 0: buildDatasetInput(input) }, replacements: { sample: 'S1' } });
   await engine.ended(id);
   const { id: found } = await getStepOutput(id, 1);
   expect((await fixture.view()).get('dataset', found)).toMatchObject({
@@ -236,7 +251,10 @@ it('renames each mapped output after its input, and the output list after the in
     { type: 'RenameDatasetAction', output: 'out', arguments: { newname: '#{one} twice' } },
   ];
   const list = await createList(['x', 'y']);
-  const named = workflow(step('data_collection_input'), toolStep('double', { one: [0, 'output'] }, { actions }));
+  const named = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildToolStep('double', { one: [0, 'output'] }, { actions }),
+  );
   const id = await engine.run(named, { inputs: { 0: list } });
   await engine.ended(id);
   const view = await fixture.view();
@@ -247,20 +265,26 @@ it('renames each mapped output after its input, and the output list after the in
 
 it('removes an inherited tag from an output', async () => {
   const input = await upload('a\n');
-  await fixture.log.append(ANNA, () => [
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [
     { type: 'dataset.updated', payload: { id: input, tags: ['name:old', 'name:kept'] } },
   ]);
   const actions: PostJobAction[] = [{ type: 'RemoveTagDatasetAction', output: 'out', arguments: { tags: 'name:old' } }];
-  const id = await engine.run(workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }, { actions })), {
-    inputs: { 0: dataset(input) },
-  });
+  const id = await engine.run(
+    buildTestWorkflow(buildWorkflowStep('data_input'), buildToolStep('double', { one: [0, 'output'] }, { actions })),
+    {
+      inputs: { 0: buildDatasetInput(input) },
+    },
+  );
   await engine.ended(id);
   expect((await fixture.view()).get('dataset', (await getStepOutput(id, 1)).id)?.tags).toEqual(['name:kept']);
 });
 
 it('reduces each inner list of a list:list separately for a multiple-dataset input', async () => {
   const nested = await createList(['x', 'y'], 'list:list');
-  const whole = workflow(step('data_collection_input'), toolStep('all_of', { many: [0, 'output'] }));
+  const whole = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildToolStep('all_of', { many: [0, 'output'] }),
+  );
   const id = await engine.run(whole, { inputs: { 0: nested } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await texts(id, 1)).toEqual(['x\n', 'y\n']);
@@ -268,16 +292,16 @@ it('reduces each inner list of a list:list separately for a multiple-dataset inp
 
 it('maps a subworkflow over a list without merging the elements', async () => {
   const marked = { outputs: [{ output: 'out', label: 'all', uuid: '' }] };
-  const inner = workflow(
-    step('data_input', { label: 'file' }),
-    toolStep('double', { one: [0, 'output'] }, { state: { label: '-' } }),
-    toolStep('all_of', { many: [1, 'out'] }, marked),
+  const inner = buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'file' }),
+    buildToolStep('double', { one: [0, 'output'] }, { state: { label: '-' } }),
+    buildToolStep('all_of', { many: [1, 'out'] }, marked),
   );
   const connection = { input: 'file', inner: 0, from: { step: 0, output: 'output' } };
-  const outer = workflow(
-    step('data_collection_input'),
-    step('subworkflow', { subworkflow: inner, connections: [connection] }),
-    toolStep('all_of', { many: [1, 'all'] }),
+  const outer = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildWorkflowStep('subworkflow', { subworkflow: inner, connections: [connection] }),
+    buildToolStep('all_of', { many: [1, 'all'] }),
   );
   const id = await engine.run(outer, { inputs: { 0: await createList(['x', 'y']) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
@@ -286,22 +310,28 @@ it('maps a subworkflow over a list without merging the elements', async () => {
 });
 
 it('cancels an invocation whose history is deleted, even at a pause step', async () => {
-  const paused = workflow(
-    step('data_input'),
-    step('pause', { connections: connections({ input: [0, 'output'] }) }),
-    toolStep('double', { one: [0, 'output'] }),
+  const paused = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildWorkflowStep('pause', { connections: buildStepConnections({ input: [0, 'output'] }) }),
+    buildToolStep('double', { one: [0, 'output'] }),
   );
-  const id = await engine.run(paused, { inputs: { 0: dataset(await upload('a\n')) } });
+  const id = await engine.run(paused, { inputs: { 0: buildDatasetInput(await upload('a\n')) } });
   expect(await fixture.ended(deriveStepJobId(id, 2, 0))).toMatchObject({ state: 'ok' });
-  const created = { type: 'history.created', payload: { id: HISTORY, createdAt: 1, name: 'all' } };
-  await fixture.log.append(ANNA, () => [created, { type: 'history.updated', payload: { id: HISTORY, deleted: true } }]);
+  const created = { type: 'history.created', payload: { id: JOB_HISTORY_ID, createdAt: 1, name: 'all' } };
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [
+    created,
+    { type: 'history.updated', payload: { id: JOB_HISTORY_ID, deleted: true } },
+  ]);
   expect(await engine.ended(id)).toMatchObject({ state: 'cancelled', messages: [{ reason: 'history_deleted' }] });
 });
 
 it('uses the default of a run-time parameter that was not supplied', async () => {
   const state = { label: { __class__: 'RuntimeValue' } };
-  const asking = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }, { state }));
-  const input = dataset(await upload('a\n'));
+  const asking = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }, { state }),
+  );
+  const input = buildDatasetInput(await upload('a\n'));
   const id = await engine.run(asking, { inputs: { 0: input } });
   await engine.ended(id);
   expect(await text(id, 1)).toBe('a\na\nend\n');
@@ -316,18 +346,18 @@ it('deletes intermediate datasets and requests an e-mail if the workflow has tho
     { type: 'DeleteIntermediatesAction', output: 'out', arguments: {} },
     { type: 'EmailAction', output: 'out', arguments: {} },
   ];
-  const chain = workflow(
-    step('data_input'),
-    toolStep('double', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'out'] }, { ...marked, actions }),
-    toolStep('double', { one: [1, 'out'] }),
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'] }, { ...marked, actions }),
+    buildToolStep('double', { one: [1, 'out'] }),
   );
   expect([
     shouldDeleteIntermediates(chain),
-    shouldDeleteIntermediates(workflow(toolStep('double', {}, { actions }))),
+    shouldDeleteIntermediates(buildTestWorkflow(buildToolStep('double', {}, { actions }))),
   ]).toEqual([true, false]);
   const input = await upload('a\n');
-  const id = await engine.run(chain, { inputs: { 0: dataset(input) }, isTidy: true });
+  const id = await engine.run(chain, { inputs: { 0: buildDatasetInput(input) }, isTidy: true });
   await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
   const view = await fixture.view();
   const isDeleted = async (at: number) => view.get('dataset', (await getStepOutput(id, at)).id)?.deleted ?? false;
@@ -337,8 +367,8 @@ it('deletes intermediate datasets and requests an e-mail if the workflow has tho
 });
 
 it('notifies the owner once when all jobs have finished, if requested', async () => {
-  const chain = workflow(step('data_input'), toolStep('double', { one: [0, 'output'] }));
-  const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTold: true });
+  const chain = buildTestWorkflow(buildWorkflowStep('data_input'), buildToolStep('double', { one: [0, 'output'] }));
+  const id = await engine.run(chain, { inputs: { 0: buildDatasetInput(await upload('a\n')) }, isTold: true });
   await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
   const view = await fixture.view();
   expect(view.get('job', deriveStepJobId(id, 1, 0))?.outcome).toMatchObject({ state: 'ok' });
@@ -351,12 +381,12 @@ it('notifies the owner once when all jobs have finished, if requested', async ()
 
 it('does not delete intermediate datasets if a job has failed', async () => {
   const marked = { outputs: [{ output: 'out_file1', label: 'result', uuid: '' }] };
-  const chain = workflow(
-    step('data_input'),
-    toolStep('double', { one: [0, 'output'] }),
-    toolStep('Show beginning1', { input: [1, 'out'] }, { ...marked, state: { lineNum: 0 } }),
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('Show beginning1', { input: [1, 'out'] }, { ...marked, state: { lineNum: 0 } }),
   );
-  const id = await engine.run(chain, { inputs: { 0: dataset(await upload('a\n')) }, isTidy: true });
+  const id = await engine.run(chain, { inputs: { 0: buildDatasetInput(await upload('a\n')) }, isTidy: true });
   await fixture.until(async () => (await fixture.view()).get('invocation', id)?.tidied || undefined);
   const view = await fixture.view();
   expect(view.get('job', deriveStepJobId(id, 2, 0))?.outcome).toMatchObject({ state: 'error' });
@@ -365,22 +395,22 @@ it('does not delete intermediate datasets if a job has failed', async () => {
 
 it("replaces an invalid stored value with the tool's default if corrections are allowed", async () => {
   const input = await upload('a\n');
-  const old = workflow(
-    step('data_input'),
-    toolStep('Show beginning1', { input: [0, 'output'] }, { state: { lineNum: 'all', header: 'false' } }),
+  const old = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('Show beginning1', { input: [0, 'output'] }, { state: { lineNum: 'all', header: 'false' } }),
   );
-  const refused = await engine.run(old, { inputs: { 0: dataset(input) } });
+  const refused = await engine.run(old, { inputs: { 0: buildDatasetInput(input) } });
   expect(await engine.ended(refused)).toMatchObject({
     state: 'failed',
     messages: [{ details: expect.stringContaining('"Select first" (lineNum): ') }],
   });
-  const id = await engine.run(old, { inputs: { 0: dataset(input) }, isCorrected: true });
+  const id = await engine.run(old, { inputs: { 0: buildDatasetInput(input) }, isCorrected: true });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 1, 'out_file1')).toBe('a\n');
 });
 
 it("fails with the reason if a tool's parameters are invalid", async () => {
-  const id = await engine.run(workflow(toolStep('double', {})));
+  const id = await engine.run(buildTestWorkflow(buildToolStep('double', {})));
   expect(await engine.ended(id)).toMatchObject({
     state: 'failed',
     messages: [
@@ -392,14 +422,14 @@ it("fails with the reason if a tool's parameters are invalid", async () => {
 it('cancels the jobs of a cancelled invocation', async () => {
   const input = await upload('a\n');
   fixture.jobs.lock(true);
-  const chain = workflow(
-    step('data_input'),
-    toolStep('double', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'out'] }),
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'] }),
   );
-  const id = await engine.run(chain, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(chain, { inputs: { 0: buildDatasetInput(input) } });
   await engine.ended(id);
-  await engine.invocations.cancel(ANNA, id);
+  await engine.invocations.cancel(ANNA_ACCOUNT_ID, id);
   const { id: last } = await getStepOutput(id, 2);
   const { job = '' } = (await fixture.view()).get('dataset', last) ?? {};
   expect(await fixture.ended(job)).toMatchObject({ state: 'deleted' });
@@ -409,13 +439,13 @@ it('cancels the jobs of a cancelled invocation', async () => {
 it('skips a step whose condition is false, and marks its job as skipped', async () => {
   const input = await upload('a\n');
   const conditional = (when: string) =>
-    workflow(
-      step('data_input'),
-      step('parameter_input', { label: 'deep', state: { parameter_type: 'integer', optional: false } }),
-      toolStep('double', { one: [0, 'output'], deep: [1, 'output'] }, { when }),
+    buildTestWorkflow(
+      buildWorkflowStep('data_input'),
+      buildWorkflowStep('parameter_input', { label: 'deep', state: { parameter_type: 'integer', optional: false } }),
+      buildToolStep('double', { one: [0, 'output'], deep: [1, 'output'] }, { when }),
     );
   const run = async (when: string, value: number) => {
-    const inputs = { 0: dataset(input), 1: { kind: 'value' as const, value } };
+    const inputs = { 0: buildDatasetInput(input), 1: { kind: 'value' as const, value } };
     const id = await engine.run(conditional(when), { inputs });
     return { id, ended: await engine.ended(id) };
   };
@@ -438,11 +468,11 @@ it('skips a step whose condition is false, and marks its job as skipped', async 
 it('skips a step with a missing optional input if its condition is false, and continues', async () => {
   const input = await upload('a\n');
   const lacking = (when: string) =>
-    workflow(
-      step('data_input', { state: { optional: true } }),
-      step('parameter_input', { state: { parameter_type: 'boolean' } }),
-      toolStep('double', { one: [0, 'output'], go: [1, 'output'] }, { when }),
-      toolStep('double', { one: [2, 'out'] }, { when: '$(inputs.one === null)' }),
+    buildTestWorkflow(
+      buildWorkflowStep('data_input', { state: { optional: true } }),
+      buildWorkflowStep('parameter_input', { state: { parameter_type: 'boolean' } }),
+      buildToolStep('double', { one: [0, 'output'], go: [1, 'output'] }, { when }),
+      buildToolStep('double', { one: [2, 'out'] }, { when: '$(inputs.one === null)' }),
     );
   const run = async (when: string, given: Partial<NewInvocation['inputs']>) => {
     const id = await engine.run(lacking(when), { inputs: { 1: { kind: 'value', value: false }, ...given } });
@@ -454,7 +484,7 @@ it('skips a step with a missing optional input if its condition is false, and co
     const { job = '' } = (await fixture.view()).get('dataset', (await getStepOutput(id, 2)).id) ?? {};
     expect(await fixture.ended(job)).toMatchObject({ state: 'skipped' });
   }
-  const { id } = await run('$(inputs.one !== null)', { 0: dataset(input) });
+  const { id } = await run('$(inputs.one !== null)', { 0: buildDatasetInput(input) });
   expect(await text(id, 2)).toBe('a\na\nend\n');
   expect((await run('$(!inputs.go)', {})).ended).toMatchObject({
     state: 'failed',
@@ -463,11 +493,14 @@ it('skips a step with a missing optional input if its condition is false, and co
 });
 
 it('skips a subworkflow for exactly the elements whose condition is false', async () => {
-  const inner = workflow(step('data_input', { label: 'file' }), toolStep('double', { one: [0, 'output'] }));
-  const outer = workflow(
-    step('data_collection_input'),
-    step('data_collection_input'),
-    step('subworkflow', {
+  const inner = buildTestWorkflow(
+    buildWorkflowStep('data_input', { label: 'file' }),
+    buildToolStep('double', { one: [0, 'output'] }),
+  );
+  const outer = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildWorkflowStep('data_collection_input'),
+    buildWorkflowStep('subworkflow', {
       ...{ subworkflow: inner, when: '$(inputs.go)' },
       connections: [
         { input: 'file', inner: 0, from: { step: 0, output: 'output' } },
@@ -491,16 +524,16 @@ it('skips a subworkflow for exactly the elements whose condition is false', asyn
 
 it('reuses cached jobs for consecutive steps on request', async () => {
   const input = await upload('a\n');
-  const one = workflow(
-    step('data_input'),
-    toolStep('double', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'out'] }),
+  const one = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'] }),
   );
-  const first = await engine.run(one, { inputs: { 0: dataset(input) } });
+  const first = await engine.run(one, { inputs: { 0: buildDatasetInput(input) } });
   await engine.ended(first);
   const before = await text(first, 2);
   fixture.jobs.lock(true);
-  const again = await engine.run(one, { inputs: { 0: dataset(input) }, useCached: true });
+  const again = await engine.run(one, { inputs: { 0: buildDatasetInput(input) }, useCached: true });
   await engine.ended(again);
   // The second step's input is a new dataset with the same content as before.
   expect(await text(again, 2)).toBe(before);
@@ -509,13 +542,13 @@ it('reuses cached jobs for consecutive steps on request', async () => {
 
 it('produces an empty collection when mapping over an empty one', async () => {
   const input = await upload('');
-  const scatterGather = workflow(
-    step('data_input'),
-    toolStep('pieces', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'parts'] }),
-    toolStep('gather', { parts: [2, 'out'] }),
+  const scatterGather = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('pieces', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'parts'] }),
+    buildToolStep('gather', { parts: [2, 'out'] }),
   );
-  const id = await engine.run(scatterGather, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(scatterGather, { inputs: { 0: buildDatasetInput(input) } });
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect((await fixture.view()).get('collection', (await getStepOutput(id, 2)).id)).toMatchObject({ elements: [] });
   expect(await text(id, 3)).toBe('');
@@ -523,14 +556,14 @@ it('produces an empty collection when mapping over an empty one', async () => {
 
 it('resumes after a crash with the same jobs, and runs none of them twice', async () => {
   const input = await upload('x\ny\n');
-  const paused = workflow(
-    step('data_input'),
-    toolStep('pieces', { one: [0, 'output'] }),
-    step('pause', { connections: connections({ input: [1, 'parts'] }) }),
-    toolStep('double', { one: [2, 'output'] }),
-    toolStep('gather', { parts: [3, 'out'] }),
+  const paused = buildTestWorkflow(
+    buildWorkflowStep('data_input'),
+    buildToolStep('pieces', { one: [0, 'output'] }),
+    buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'parts'] }) }),
+    buildToolStep('double', { one: [2, 'output'] }),
+    buildToolStep('gather', { parts: [3, 'out'] }),
   );
-  const id = await engine.run(paused, { inputs: { 0: dataset(input) } });
+  const id = await engine.run(paused, { inputs: { 0: buildDatasetInput(input) } });
   const { job = '' } =
     (await fixture.view()).get(
       'collection',
@@ -540,8 +573,8 @@ it('resumes after a crash with the same jobs, and runs none of them twice', asyn
   await engine.scheduler.stop();
   await fixture.crash();
   await fixture.open();
-  engine = await engineOf(fixture, toolbox);
-  await engine.invocations.review(ANNA, id, 2, true);
+  engine = await startWorkflowEngine(fixture, toolbox);
+  await engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
   expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
   expect(await text(id, 4)).toBe('a:x\nx\nend\nb:y\ny\nend\n');
   const jobs = [...(await fixture.view()).list('job')].filter(({ tool }) => tool !== '__DATA_FETCH__');
@@ -552,9 +585,9 @@ it('resumes after a crash with the same jobs, and runs none of them twice', asyn
 it('submits only the jobs of a step that are not yet in the log', async () => {
   const [first, second] = ['00000000000000f1', '00000000000000f2'];
   const implicit = { output: 'out', label: 'all', collectionType: 'list', hidden: false, identifiers: [['a'], ['b']] };
-  const both = [submission('true'), submission('true')];
-  await fixture.jobs.submit(ANNA, both.slice(0, 1), [implicit], { jobs: [first] });
-  const [only, ...more] = await fixture.jobs.submit(ANNA, both, [implicit], { jobs: [first, second] });
+  const both = [buildShellSubmission('true'), buildShellSubmission('true')];
+  await fixture.jobs.submit(ANNA_ACCOUNT_ID, both.slice(0, 1), [implicit], { jobs: [first] });
+  const [only, ...more] = await fixture.jobs.submit(ANNA_ACCOUNT_ID, both, [implicit], { jobs: [first, second] });
   expect(only?.job).toBe(second);
   expect(more).toEqual([]);
   const view = await fixture.view();

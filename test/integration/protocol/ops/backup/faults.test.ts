@@ -7,9 +7,14 @@ import { readBackupStatus } from '../../../../../protocol/ops/backup/record.js';
 import { blake3Hex } from '../../../../../protocol/ops/backup/snapshot.js';
 import { SnapshotTableWriter } from '../../../../../protocol/ops/backup/tables.js';
 import { BackupTarget } from '../../../../../protocol/ops/backup/target.js';
-import { DataFolder, FOLDER_FORMAT } from '../../../../../protocol/runtime/data-folder.js';
+import { DATA_FOLDER_FORMAT_VERSION, DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../../../protocol/trust/init-folder.js';
-import { bytesOf, flipByte, Running, Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
+import {
+  BackupFixture,
+  flipByte,
+  incompressibleBytes,
+  RunningBackupSource,
+} from '../../../../fixtures/protocol/ops/backup/fixture.js';
 
 const expectRejection = (work: Promise<unknown>, code: string, message = /./) =>
   expect(work).rejects.toMatchObject({ code, message: expect.stringMatching(message) });
@@ -18,7 +23,7 @@ const failWithEnospc = () =>
 
 /** Takes two snapshots; only the second contains the blob `late`. */
 async function twoSnapshots() {
-  const fixture = new Site();
+  const fixture = new BackupFixture();
   const process = await fixture.start();
   const early = await process.put('early');
   fixture.write('tools/tool.xml', '<tool/>');
@@ -37,7 +42,7 @@ describe('damage in a backup', () => {
 
     const { leftOut } = await site.restore({ skipDamaged: true });
     expect(leftOut).toEqual([{ what: `the user's file ${late}`, reason: 'the content does not match its checksum' }]);
-    const { blobs } = await Running.on(site.restored);
+    const { blobs } = await RunningBackupSource.on(site.restored);
     expect([blobs.has(early), blobs.damaged().map(({ id }) => id)]).toEqual([true, [late]]);
 
     expect(await site.verify()).toMatchObject({
@@ -120,11 +125,11 @@ describe('damage in the data folder', () => {
     expect(second).toMatchObject({ isGood: true, pruned: { kept: [4] }, lacking: first.lacking });
 
     expect((await site.restore()).leftOut).toMatchObject([{ what: `the user's file ${never}` }]);
-    expect(await (await Running.on(site.restored)).read(late)).toEqual(bytesOf('late', 1000));
+    expect(await (await RunningBackupSource.on(site.restored)).read(late)).toEqual(incompressibleBytes('late', 1000));
   });
 
   it('from a power cut does not lose a small file whose content is still in the database', async () => {
-    const fixture = new Site();
+    const fixture = new BackupFixture();
     const process = await fixture.start();
     const blob = await process.put('small');
     const path = process.blobs.path(blob);
@@ -134,13 +139,15 @@ describe('damage in the data folder', () => {
     flipByte(path);
     expect(await fixture.backup()).toMatchObject({ isGood: true, lacking: [] });
     await fixture.restore();
-    expect(await (await Running.on(fixture.restored)).read(blob)).toEqual(bytesOf('small', 1000));
+    expect(await (await RunningBackupSource.on(fixture.restored)).read(blob)).toEqual(
+      incompressibleBytes('small', 1000),
+    );
   });
 
   it('in a database table fails the backup instead of being copied', async () => {
-    const fixture = new Site();
+    const fixture = new BackupFixture();
     const process = await fixture.start();
-    await process.set('large', bytesOf('large', 100_000));
+    await process.set('large', incompressibleBytes('large', 100_000));
     await process.stop();
     await fixture.start();
     const table = readdirSync(join(fixture.data, 'store')).find((name) => name.endsWith('.ldb')) ?? '';
@@ -198,7 +205,7 @@ describe('an interrupted command', () => {
         'folder/not-empty',
       );
       await site.restore({ folder });
-      expect((await Running.on(folder)).blobs.has(late)).toBe(true);
+      expect((await RunningBackupSource.on(folder)).blobs.has(late)).toBe(true);
     }
   });
 });
@@ -211,7 +218,7 @@ describe('concurrent commands', () => {
       await expectRejection(site.backup(), 'backup/locked', new RegExp(`process ${globalThis.process.pid}`));
       await expectRejection(site.prune(1), 'backup/locked');
       await expectRejection(site.restore(), 'backup/locked');
-      const other = new Site();
+      const other = new BackupFixture();
       await expectRejection(other.backup({ folder: DataFolder.open(site.data, 'node') }), 'backup/under-way');
     });
     await site.backup();
@@ -246,7 +253,7 @@ it('rejects each kind of unsuitable folder with a specific error', async () => {
   await expectRejection(site.backup({ target: join(site.data, 'backups') }), 'backup/in-data-folder');
   await expectRejection(site.backup({ target: join(site.root, 'not-mounted/backups') }), 'backup/no-parent');
   await expectRejection(site.backup({ target: join(site.data, 'node.key') }), 'backup/in-data-folder');
-  const other = new Site();
+  const other = new BackupFixture();
   await expectRejection(site.backup({ target: other.data }), 'backup/not-a-target', /folder.json, node.key/);
   await expectRejection(site.backup({ target: join(other.data, 'node.key') }), 'backup/unusable');
   await expectRejection(other.restore(), 'backup/no-backups');
@@ -258,7 +265,7 @@ it('rejects each kind of unsuitable folder with a specific error', async () => {
     'backup/other-peer',
   );
 
-  const newer = { ...snapshot, id: 3, version: '9.0.0', folder: { format: FOLDER_FORMAT + 1 } };
+  const newer = { ...snapshot, id: 3, version: '9.0.0', folder: { format: DATA_FOLDER_FORMAT_VERSION + 1 } };
   await site.with('write', (target) => target.commit(newer));
   await expectRejection(site.restore(), 'backup/newer', /version 9\.0\.0/);
   writeFileSync(join(site.target, 'backup.json'), '{"format":2}');

@@ -9,36 +9,36 @@ import { join } from 'node:path';
 import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
 import { createNode } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
-import { openEventLoop } from '../../../../../protocol/runtime/event-loop.js';
+import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
-  holding,
   jobEnded,
   jobSubmitted,
+  singleFileContent,
+  toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
-import { newNodeOptions, QUIET, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
+import { JOBLESS_NODE_RUNTIME, newNodeOptions, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
 
-export interface Hold {
+export interface EventLoopBlockReport {
   work: string;
   ms: number;
 }
 
-export type Operation = readonly [name: string, method: string, path: string, body?: unknown];
+export type NamedApiRequest = readonly [name: string, method: string, path: string, body?: unknown];
 
 const TOOL = `<tool id="cat" name="cat" version="1"><command>cat '$input' > '$out'</command>
 <inputs><param name="input" type="data" format="data"/></inputs><outputs><data name="out" format="txt"/></outputs></tool>`;
 
-const datasetId = (index: number) => hex(0x10_0000 + index);
+const datasetId = (index: number) => toHexEntityId(0x10_0000 + index);
 
 /**
  * Creates an account with `items` datasets, of which `jobs` are job outputs, and restarts the node so that no record is
  * cached. `heldMs` computes the blocking threshold from the CPU time that writing the datasets took.
  */
-export async function largeAccount(
+export async function startNodeWithLargeAccount(
   folder: string,
   size: { items: number; jobs: number; heldMs(makingMs: number): number },
 ) {
@@ -49,7 +49,7 @@ export async function largeAccount(
     ...{ masterApiKey: TOKEN, passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 } },
     'tools.folders': [tools],
   });
-  const first = await createNode(options, DataFolder.open(folder, 'node'), QUIET);
+  const first = await createNode(options, DataFolder.open(folder, 'node'), JOBLESS_NODE_RUNTIME);
   await first.start();
   const admin = new SimulatedUser(first.describe().url);
   const headers = { 'x-api-key': TOKEN };
@@ -57,34 +57,34 @@ export async function largeAccount(
   const { id: account } = await admin.api<{ id: string }>('/api/users', { method: 'POST', json, headers });
   const key = await admin.api<string>(`/api/users/${account}/api_key`, { method: 'POST', headers });
   const drafts = Array.from({ length: size.items }, (_, index) => {
-    const [id, job, content] = [datasetId(index), hex(0x20_0000 + index), holding('a-blob')];
+    const [id, job, content] = [datasetId(index), toHexEntityId(0x20_0000 + index), singleFileContent('a-blob')];
     const name = `reads ${(index * 7919) % size.items}`;
     if (index >= size.jobs) return [datasetCreated(id, index + 1, { name, content })];
     const output = datasetCreated(id, index + 1, { name, job, output: 'out' });
     return [output, jobSubmitted(job, id), jobEnded(job, { outputs: { out: content } })];
   });
   await first.parts.log.append(account, () => [historyCreated()]);
-  const loop = openEventLoop(() => {});
+  const loop = openEventLoopProbe(() => {});
   const before = loop.cpuMs();
   while (drafts.length > 0) await first.parts.log.append(account, () => drafts.splice(0, 1000).flat());
   options['eventLoop.heldMs'] = Math.round(size.heldMs(loop.cpuMs() - before));
   loop.close();
   await first.stop();
 
-  const holds: Hold[] = [];
+  const holds: EventLoopBlockReport[] = [];
   const captureLog = (fields: object, message?: string) => {
-    if (message === 'the event loop was blocked') holds.push(fields as Hold);
+    if (message === 'the event loop was blocked') holds.push(fields as EventLoopBlockReport);
   };
   const logger = { ...silentLogger, info: captureLog, warn: captureLog, child: () => logger };
   const node = await createNode(options, DataFolder.open(folder, 'node'), {
-    ...QUIET,
+    ...JOBLESS_NODE_RUNTIME,
     logger,
-    eventLoop: openEventLoop,
+    eventLoop: openEventLoopProbe,
   });
   await node.start();
 
   /** Sends a request and only counts the response bytes, because the client shares the node's event loop. */
-  const ask = async ([, method, path, body]: Operation) => {
+  const ask = async ([, method, path, body]: NamedApiRequest) => {
     const isAdmin = path.startsWith('/api/users');
     const text = body === undefined ? '' : JSON.stringify(body);
     const own = { 'x-api-key': isAdmin ? TOKEN : key, 'content-type': 'application/json' };
@@ -99,11 +99,15 @@ export async function largeAccount(
 /**
  * Yields the large requests, ordered so that each still has work to do. Requests that list items list `many` of them.
  */
-export function* largeOperations(account: string, many: number, collection: () => string): Iterable<Operation> {
+export function* listLargeHistoryRequests(
+  account: string,
+  many: number,
+  collection: () => string,
+): Iterable<NamedApiRequest> {
   const history = `/api/histories/${HISTORY}`;
   const ids = Array.from({ length: many }, (_, index) => datasetId(index));
   const items = ids.map((id) => ({ id, history_content_type: 'dataset' }));
-  const bulk = (operation: string, params?: object): Operation => [
+  const bulk = (operation: string, params?: object): NamedApiRequest => [
     `bulk ${operation}`,
     'PUT',
     `${history}/contents/bulk`,

@@ -3,16 +3,22 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SimulatedUser } from '../../../../../bin/demo/simulated-user.js';
-import { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
+import { JobHandlerPool } from '../../../../../node/jobs/handler/handler-pool.js';
 import { createNode, type GalaxyNode, openCore } from '../../../../../node/node.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { FAST_CHANNEL_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { startCoordinator, type TestCoordinator } from '../../../../fixtures/coordinator/support.js';
-import { newNodeOptions, promtool, QUIET, seriesIn, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
+import {
+  JOBLESS_NODE_RUNTIME,
+  newNodeOptions,
+  parseMetricSeries,
+  promtool,
+  TOKEN,
+} from '../../../../fixtures/protocol/ops/monitor/support.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 import { scratchFolder } from '../../../../support/processes.js';
-import { itWith } from '../../../../support/programs.js';
+import { itWithPrograms } from '../../../../support/programs.js';
 import { eventually } from '../../../../support/stand-alone.js';
 
 const scratch = scratchFolder();
@@ -44,19 +50,19 @@ beforeAll(async () => {
     ...{ 'metrics.listen': '127.0.0.1:0', 'network.heartbeatMs': 100 },
     ...{ masterApiKey: TOKEN, passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 } },
   });
-  const core = await openCore(options, DataFolder.open(options.dataFolder, 'node'), QUIET);
+  const core = await openCore(options, DataFolder.open(options.dataFolder, 'node'), JOBLESS_NODE_RUNTIME);
   await core.join((await coordinator.invite({ name: 'Uppsala' })).line, () => {});
   await core.close();
   node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), {
-    ...QUIET,
-    createExecutor: (deps, given) => new HandlerPool(deps, { ...given, bounds: 'none', entry }),
+    ...JOBLESS_NODE_RUNTIME,
+    createExecutor: (deps, given) => new JobHandlerPool(deps, { ...given, bounds: 'none', entry }),
     // A member creates its host after its HTTP port starts listening but before start-up completes.
     createHost: async (...given) => {
       const { url, metricsUrl = '' } = node.describe();
       early.usual = await readinessAt(url);
       early.own = await readinessAt(metricsUrl);
       early.health = (await request(`${url}/healthz`)).status;
-      early.series = seriesIn(await nodeText());
+      early.series = parseMetricSeries(await nodeText());
       return (await import('../../../../../protocol/runtime/p2p/libp2p-host.js')).createLibp2pHost(...given);
     },
   });
@@ -75,7 +81,7 @@ beforeAll(async () => {
   await paste(TEXT);
   await ada.contents(history.id);
   await eventually('the upload is at the repository', async () => {
-    return seriesIn(await nodeText())['galaxy_replication_sent_bytes_total{purpose="copy"}'] === TEXT.length;
+    return parseMetricSeries(await nodeText())['galaxy_replication_sent_bytes_total{purpose="copy"}'] === TEXT.length;
   });
 });
 
@@ -123,7 +129,7 @@ describe('metrics', () => {
 
   it('of the node report the upload, and that it is at risk with one copy', async () => {
     const series = await eventually('the heartbeat has counted it', async () => {
-      const now = seriesIn(await nodeText());
+      const now = parseMetricSeries(await nodeText());
       return now.galaxy_copies_at_risk_bytes === TEXT.length && now['galaxy_jobs{state="ending"}'] === 0 && now;
     });
     expect(series).toMatchObject({
@@ -144,7 +150,7 @@ describe('metrics', () => {
 
   it('of the coordinator cover the node, the gateway, the repository, gossip and the DHT', async () => {
     const series = await eventually('gossip and the DHT know the node', async () => {
-      const now = seriesIn(await coordinatorText());
+      const now = parseMetricSeries(await coordinatorText());
       const subscribers = now['galaxy_gossip_subscribers{topic="/galaxy/testnet/heartbeat/1"}'];
       return subscribers === 1 && now.galaxy_dht_routing_table_peers === 1 && now;
     });
@@ -162,7 +168,7 @@ describe('metrics', () => {
     await request(`${url}/api/histories`, { headers: { 'x-api-key': 'wrong' } });
     for (const word of ['one', 'two']) await request(`${url}/api/made-up-${word}`, { method: 'PROPFIND' });
     const text = await nodeText();
-    expect(seriesIn(text)).toMatchObject({
+    expect(parseMetricSeries(text)).toMatchObject({
       'galaxy_http_requests_total{route="/api/histories",method="GET",status="4xx"}': 1,
       'galaxy_http_requests_total{route="unrouted",method="other",status="4xx"}': 2,
       galaxy_http_requests_in_flight: 0,
@@ -170,7 +176,7 @@ describe('metrics', () => {
     expect(text).not.toMatch(/made-up|route="[^"]*([0-9a-f]{16}|readyz)/);
   });
 
-  itWith('promtool')('of both programs follow the Prometheus conventions', async () => {
+  itWithPrograms('promtool')('of both programs follow the Prometheus conventions', async () => {
     for (const text of [await nodeText(), await coordinatorText()]) {
       expect(text).toContain('galaxy_build_info{');
       expect(promtool(['check', 'metrics'], text)).toEqual({ status: 0, said: '' });
@@ -180,10 +186,10 @@ describe('metrics', () => {
   it('show that a large file reached the repository over the fast transfer channel', async () => {
     await paste(`${'a'.repeat(1023)}\n`.repeat(FAST_CHANNEL_BYTES_MIN / 1024));
     await eventually('the repository has received it there', async () => {
-      const bytes = seriesIn(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
+      const bytes = parseMetricSeries(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
       return (bytes ?? 0) > FAST_CHANNEL_BYTES_MIN;
     });
-    expect(seriesIn(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
+    expect(parseMetricSeries(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
   });
 
   it('show when an absent node is expected back, and the metrics port closes when the node stops', async () => {
@@ -194,7 +200,7 @@ describe('metrics', () => {
     expect(node.parts.monitor.readiness().reasons[0]?.code).toBe('stopping');
     expect(node.describe().metricsUrl).toBeUndefined();
     const series = await eventually('it is down', async () => {
-      const now = seriesIn(await coordinatorText());
+      const now = parseMetricSeries(await coordinatorText());
       return now['galaxy_network_node_up{node="Uppsala",number="1"}'] === 0 && now;
     });
     expect(series['galaxy_network_node_away_until_timestamp_seconds{node="Uppsala",number="1"}']).toBeGreaterThan(0);

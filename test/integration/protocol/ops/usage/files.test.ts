@@ -11,18 +11,18 @@ import {
   USAGE_COLLECT_DELAY_MS,
   USAGE_MERGE_DELAY_MS,
 } from '../../../../../protocol/ops/usage/usage.js';
-import { hex, openTestLog, removeTestLogs } from '../../../../fixtures/protocol/log/fixture.js';
+import { openTestLog, removeTestLogs, toHexEntityId } from '../../../../fixtures/protocol/log/fixture.js';
 import {
+  appendTestEntries,
+  createUsageFixture,
   DAY,
-  ended,
-  idAt,
+  entityIdAtTime,
+  finishedJobDrafts,
+  jobOutcomeDraft,
+  jobSubmittedDrafts,
   NOW,
-  ran,
-  rowsIn,
-  submitted,
-  usageOn,
-  write,
-} from '../../../../fixtures/protocol/ops/usage/world.js';
+  queryUsageRows,
+} from '../../../../fixtures/protocol/ops/usage/fixture.js';
 import { eventually } from '../../../../support/stand-alone.js';
 
 afterAll(removeTestLogs);
@@ -30,7 +30,7 @@ afterAll(removeTestLogs);
 const COUNT = 'SELECT count(*), count(DISTINCT id), sum(bytes_out) FROM jobs';
 const jobOn = (daysAgo: number, number = 0) => {
   const createdAt = NOW - daysAgo * DAY;
-  return ran(idAt(createdAt, number), 1, { createdAt });
+  return finishedJobDrafts(entityIdAtTime(createdAt, number), 1, { createdAt });
 };
 
 describe('the files of the usage tables', () => {
@@ -41,14 +41,14 @@ describe('the files of the usage tables', () => {
       runs += 1;
       return executeDuckDbRequest(request);
     };
-    const lazy = usageOn(node, { runner });
+    const lazy = createUsageFixture(node, { runner });
     await lazy.usage.start();
-    await write(node, jobOn(0));
+    await appendTestEntries(node, jobOn(0));
     expect(lazy.clock.timersLeft).toBe(0);
     await lazy.usage.stop();
     expect(existsSync(lazy.files)).toBe(false);
 
-    const { usage, clock, files } = usageOn(node, { runner }, { isEager: true });
+    const { usage, clock, files } = createUsageFixture(node, { runner }, { isEager: true });
     await usage.start();
     await eventually('it waits', () => clock.timersLeft > 0);
     clock.advance(USAGE_COLLECT_DELAY_MS);
@@ -60,10 +60,10 @@ describe('the files of the usage tables', () => {
     clock.advance(USAGE_MERGE_DELAY_MS);
     await eventually('it is merged', async () => (await listUsageBatches(files)).length === 0);
     expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10-09.parquet']);
-    await write(node, jobOn(0, 1));
+    await appendTestEntries(node, jobOn(0, 1));
     await usage.stop();
     expect(clock.timersLeft).toBe(0);
-    expect(await rowsIn(files, COUNT)).toEqual([[2, 2, 2]]);
+    expect(await queryUsageRows(files, COUNT)).toEqual([[2, 2, 2]]);
   });
 
   it('are merged when batches are old, many or large, and less often during a backfill', () => {
@@ -78,17 +78,17 @@ describe('the files of the usage tables', () => {
   it('contain each record once, even when the process exits between a batch and its checkpoint', async () => {
     const node = await openTestLog();
     for (let account = 1; account <= 3; account++) {
-      await node.log.append(hex(account), () => Array.from({ length: 70 }, (_, n) => jobOn(n % 3, n)).flat());
+      await node.log.append(toHexEntityId(account), () => Array.from({ length: 70 }, (_, n) => jobOn(n % 3, n)).flat());
     }
     const store = {
       get: node.store.get.bind(node.store),
       iterate: node.store.iterate.bind(node.store),
       commit: () => Promise.reject(new Error('killed')),
     };
-    const killed = usageOn(node, { store });
+    const killed = createUsageFixture(node, { store });
     expect(await killed.usage.refresh()).toEqual({ lacking: 'killed' });
     await killed.usage.stop();
-    const { rows, usage, files } = usageOn(node);
+    const { rows, usage, files } = createUsageFixture(node);
     expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
     expect((await listUsageBatches(files)).length).toBeGreaterThan(1);
     await usage.merge();
@@ -98,13 +98,13 @@ describe('the files of the usage tables', () => {
 
   it('give correct results after an interrupted merge, and only changed days are rewritten', async () => {
     const node = await openTestLog();
-    const first = usageOn(node);
+    const first = createUsageFixture(node);
     const { files } = first;
-    const open = idAt(NOW, 9);
-    await write(node, jobOn(2), jobOn(1), submitted(open));
+    const open = entityIdAtTime(NOW, 9);
+    await appendTestEntries(node, jobOn(2), jobOn(1), jobSubmittedDrafts(open));
     await first.usage.refresh();
     await first.usage.merge();
-    await write(node, jobOn(1, 1), ended(open, 1));
+    await appendTestEntries(node, jobOn(1, 1), jobOutcomeDraft(open, 1));
     await first.usage.refresh();
     cpSync(files, `${files}.before`, { recursive: true });
     const inodes = () => readdirSync(join(files, 'jobs')).map((name) => statSync(join(files, 'jobs', name)).ino);
@@ -117,30 +117,30 @@ describe('the files of the usage tables', () => {
       cpSync(join(`${files}.before`, name), join(files, name), { recursive: true });
     }
     mkdirSync(join(files, 'work/merge-left'));
-    expect(await rowsIn(files, COUNT)).toEqual([[4, 4, 4]]);
-    const next = usageOn(node);
+    expect(await queryUsageRows(files, COUNT)).toEqual([[4, 4, 4]]);
+    const next = createUsageFixture(node);
     await next.usage.refresh();
     await next.usage.merge();
-    expect(await rowsIn(files, COUNT)).toEqual([[4, 4, 4]]);
+    expect(await queryUsageRows(files, COUNT)).toEqual([[4, 4, 4]]);
     expect(readdirSync(join(files, 'work'))).toEqual([]);
   });
 
   it('are merged into one file per past month, which still receives late changes', async () => {
     const node = await openTestLog();
-    const { usage, rows, clock, files } = usageOn(node);
-    const open = idAt(NOW, 9);
-    await write(node, jobOn(1), submitted(open));
+    const { usage, rows, clock, files } = createUsageFixture(node);
+    const open = entityIdAtTime(NOW, 9);
+    await appendTestEntries(node, jobOn(1), jobSubmittedDrafts(open));
     await usage.refresh();
     await usage.merge();
     cpSync(join(files, 'jobs'), `${files}.days`, { recursive: true });
     clock.setBy(31 * DAY);
-    await write(node, jobOn(-31));
+    await appendTestEntries(node, jobOn(-31));
     await usage.refresh();
     await usage.merge();
     expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10.parquet', '2025-11-09.parquet']);
     // Simulate a crash that left the daily files next to the monthly file.
     cpSync(`${files}.days`, join(files, 'jobs'), { recursive: true });
-    await write(node, ended(open, 1));
+    await appendTestEntries(node, jobOutcomeDraft(open, 1));
     expect(await rows(COUNT)).toEqual([[3, 3, 3]]);
     await usage.merge();
     expect(readdirSync(join(files, 'jobs'))).toHaveLength(2);
@@ -150,8 +150,8 @@ describe('the files of the usage tables', () => {
   it('are rebuilt when they are removed, a batch is missing, or the key changes', async () => {
     const node = await openTestLog();
     let key = 1;
-    const first = usageOn(node, { key: () => Buffer.alloc(32, key) });
-    await write(node, jobOn(0));
+    const first = createUsageFixture(node, { key: () => Buffer.alloc(32, key) });
+    await appendTestEntries(node, jobOn(0));
     const [[before]] = (await first.rows('SELECT user_id FROM jobs')) as [[string]];
     await first.usage.merge();
     writeFileSync(join(first.files, 'jobs/2025-10-09.parquet'), 'damaged, and long enough');
@@ -160,16 +160,16 @@ describe('the files of the usage tables', () => {
     expect(await first.rows('SELECT user_id FROM jobs')).toEqual([[before]]);
     key = 2;
     expect(await first.rows(`SELECT user_id = '${before}' FROM jobs`)).toEqual([[false]]);
-    await write(node, jobOn(0, 1));
+    await appendTestEntries(node, jobOn(0, 1));
     await first.usage.stop();
     rmSync((await listUsageBatches(first.files)).at(-1)?.path ?? '');
-    expect(await usageOn(node, { key: () => Buffer.alloc(32, key) }).rows(COUNT)).toEqual([[2, 2, 2]]);
+    expect(await createUsageFixture(node, { key: () => Buffer.alloc(32, key) }).rows(COUNT)).toEqual([[2, 2, 2]]);
   });
 
   it('retain only the configured number of days', async () => {
     const node = await openTestLog();
-    const { usage, rows, clock, files } = usageOn(node, {}, { keepDays: 2 });
-    await write(node, jobOn(2), jobOn(1), jobOn(0));
+    const { usage, rows, clock, files } = createUsageFixture(node, {}, { keepDays: 2 });
+    await appendTestEntries(node, jobOn(2), jobOn(1), jobOn(0));
     expect(await rows('SELECT day FROM jobs ORDER BY day')).toEqual([['2025-10-08'], ['2025-10-09']]);
     await usage.merge();
     clock.advance(DAY);
@@ -179,11 +179,11 @@ describe('the files of the usage tables', () => {
 
   it('include the other accounts when one account log is damaged, and report the damage', async () => {
     const node = await openTestLog();
-    for (const account of [hex(1), hex(2)]) await node.log.append(account, () => jobOn(0));
-    const [segment = ''] = Object.keys(await node.log.vector(hex(1)));
+    for (const account of [toHexEntityId(1), toHexEntityId(2)]) await node.log.append(account, () => jobOn(0));
+    const [segment = ''] = Object.keys(await node.log.vector(toHexEntityId(1)));
     await node.store.commit([{ ns: LOG_NAMESPACE.entry, key: getEntryStoreKey(segment, 2), delete: true }]);
-    const { usage, files } = usageOn(node);
+    const { usage, files } = createUsageFixture(node);
     expect((await usage.refresh()).lacking).toContain('damaged');
-    expect(await rowsIn(files, COUNT)).toEqual([[1, 1, 1]]);
+    expect(await queryUsageRows(files, COUNT)).toEqual([[1, 1, 1]]);
   });
 });

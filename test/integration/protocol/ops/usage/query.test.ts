@@ -8,21 +8,26 @@ import {
   formatUsageTable,
   toTerminalSafeJson,
 } from '../../../../../bin/shared-commands/usage-text.js';
-import { QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
-import { UsageFiles } from '../../../../../protocol/ops/usage/files.js';
+import { USAGE_QUERY_LIMITS } from '../../../../../protocol/ops/usage/engine.js';
+import { UsageFolderWriter } from '../../../../../protocol/ops/usage/files.js';
 import { buildUsageReportQuery, listUsageReports } from '../../../../../protocol/ops/usage/named-reports.js';
 import { queryUsageTables } from '../../../../../protocol/ops/usage/query.js';
-import type { Cell, ReportInfo } from '../../../../../protocol/ops/usage/report.js';
+import type { QueryResultCell, UsageReportInfo } from '../../../../../protocol/ops/usage/report.js';
 import {
   getUsageColumns,
-  TABLE_NAMES,
   toUtcDateString,
-  USAGE_FORMAT,
+  USAGE_FILE_FORMAT_VERSION,
+  USAGE_TABLE_NAMES,
   USAGE_TABLES,
   type UsageRowChange,
 } from '../../../../../protocol/ops/usage/tables.js';
-import { cell, expectSection, table, textOf } from '../../../../fixtures/docs/markdown.js';
-import { DAY, engine, NOW, rowsIn } from '../../../../fixtures/protocol/ops/usage/world.js';
+import {
+  escapeTableCell,
+  expectSection,
+  formatMarkdownTable,
+  readProjectFile,
+} from '../../../../fixtures/docs/markdown.js';
+import { DAY, NOW, queryUsageRows, testUsageQueryEngine } from '../../../../fixtures/protocol/ops/usage/fixture.js';
 import { scratchFolder } from '../../../../support/processes.js';
 
 const scratch = scratchFolder('galaxy-usage-');
@@ -31,7 +36,7 @@ const folder = join(scratch.path, "it's [a]*", 'day=1', 'usage');
 const outside = join(scratch.path, 'outside.csv');
 const forbiddenOutput = join(scratch.path, 'made');
 const query = (sql: string, limits = {}, from = '') =>
-  queryUsageTables(engine, { folder, sql, from, limits: { ...QUERY_LIMITS, ...limits } }).then(
+  queryUsageTables(testUsageQueryEngine, { folder, sql, from, limits: { ...USAGE_QUERY_LIMITS, ...limits } }).then(
     (result) => result.table,
   );
 
@@ -47,8 +52,8 @@ beforeAll(async () => {
   };
   const job = { tool: 'cat', node: 'Uppsala', state: 'ok', cores: 2, submitted_at: NOW, in_workflow: false };
   const stored = { event: 'made', datatype: 'txt', is_copy: false };
-  const files = new UsageFiles({ engine }, folder);
-  await files.beginAnew({ format: USAGE_FORMAT, source: '', generation: '', merged: 0, isFilled: true });
+  const files = new UsageFolderWriter({ engine: testUsageQueryEngine }, folder);
+  await files.beginAnew({ format: USAGE_FILE_FORMAT_VERSION, source: '', generation: '', merged: 0, isFilled: true });
   await files.add(
     [
       row('jobs', 2, { ...job, wait_seconds: 1, run_seconds: 900, in_workflow: true, workflow_run_id: 'run' }),
@@ -99,7 +104,7 @@ describe('a query', () => {
   it('runs with the network, extensions and temporary files off, and the settings locked', async () => {
     const names = ['enable_external_access', 'autoinstall_known_extensions', 'autoload_known_extensions'];
     const settings = [...names, 'lock_configuration', 'temp_directory'].map((name) => `current_setting('${name}')`);
-    expect(await rowsIn(folder, `SELECT ${settings.join(', ')}`)).toEqual([[false, false, false, true, '']]);
+    expect(await queryUsageRows(folder, `SELECT ${settings.join(', ')}`)).toEqual([[false, false, false, true, '']]);
   });
 
   it('is truncated at the row limit, fails at the memory limit, and writes nothing', async () => {
@@ -121,15 +126,15 @@ describe('a query', () => {
   });
 
   it('returns JSON-compatible values', async () => {
-    expect(await rowsIn(folder, "SELECT 1.5, 9007199254740993, 1 / 0, DATE '2025-01-02', [1, 2], NULL")).toEqual([
-      [1.5, '9007199254740993', 'Infinity', '2025-01-02', '[1, 2]', null],
-    ]);
+    expect(
+      await queryUsageRows(folder, "SELECT 1.5, 9007199254740993, 1 / 0, DATE '2025-01-02', [1, 2], NULL"),
+    ).toEqual([[1.5, '9007199254740993', 'Infinity', '2025-01-02', '[1, 2]', null]]);
   });
 });
 
 describe('the reports', () => {
   const [first, second, today] = ['2025-10-07', '2025-10-08', '2025-10-09'];
-  const EXPECTED_ROWS: Record<string, Cell[][]> = {
+  const EXPECTED_ROWS: Record<string, QueryResultCell[][]> = {
     jobs: [
       [first, 2, 1],
       [second, 0, 0],
@@ -219,7 +224,7 @@ describe('a formatted result', () => {
   });
 
   it('has proportional bars and human-readable sizes', () => {
-    const info = { plot: { y: ['made_bytes'] } } as ReportInfo;
+    const info = { plot: { y: ['made_bytes'] } } as UsageReportInfo;
     const sizes = {
       columns: ['type', 'made_bytes'],
       rows: [
@@ -241,22 +246,27 @@ describe('docs/operate/usage.md', () => {
   const FILE = 'docs/operate/usage.md';
 
   it('lists the tables and reports that the code defines', async () => {
-    const tables = TABLE_NAMES.map((name) => {
-      const rows = getUsageColumns(name).map((column) => [`\`${column.name}\``, column.type, cell(column.about)]);
-      return `### ${name}\n\n${USAGE_TABLES[name].about}\n\n${table(['column', 'type', 'meaning'], rows)}`;
+    const tables = USAGE_TABLE_NAMES.map((name) => {
+      const rows = getUsageColumns(name).map((column) => [
+        `\`${column.name}\``,
+        column.type,
+        escapeTableCell(column.about),
+      ]);
+      return `### ${name}\n\n${USAGE_TABLES[name].about}\n\n${formatMarkdownTable(['column', 'type', 'meaning'], rows)}`;
     });
     expectSection(FILE, 'tables', tables.join('\n\n'));
     const reports = listUsageReports().map(({ name, about }) => [`\`${name}\``, about]);
-    expectSection(FILE, 'reports', table(['report', 'question'], reports));
-    const described = TABLE_NAMES.map((name) => `SELECT column_name, column_type FROM (DESCRIBE ${name})`);
-    expect(await rowsIn(folder, described.join(' UNION ALL '))).toEqual(
-      TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type]),
+    expectSection(FILE, 'reports', formatMarkdownTable(['report', 'question'], reports));
+    const described = USAGE_TABLE_NAMES.map((name) => `SELECT column_name, column_type FROM (DESCRIBE ${name})`);
+    expect(await queryUsageRows(folder, described.join(' UNION ALL '))).toEqual(
+      USAGE_TABLE_NAMES.flatMap(getUsageColumns).map(({ name, type }) => [name, type]),
     );
   });
 
   it('has examples that return rows', async () => {
-    const examples = [...textOf(FILE).matchAll(/^```sql\n([^`]*)```| query "([^"]*)"/gm)];
+    const examples = [...readProjectFile(FILE).matchAll(/^```sql\n([^`]*)```| query "([^"]*)"/gm)];
     expect(examples.length).toBeGreaterThan(4);
-    for (const [, block, line] of examples) expect(await rowsIn(folder, block ?? line ?? ''), block).not.toEqual([]);
+    for (const [, block, line] of examples)
+      expect(await queryUsageRows(folder, block ?? line ?? ''), block).not.toEqual([]);
   });
 });

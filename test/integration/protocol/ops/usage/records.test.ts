@@ -9,7 +9,7 @@ import {
   type ToolExitEvidence,
   type ToolExitStatus,
 } from '../../../../../node/jobs/handler/tool-exit.js';
-import { applyFailureRules } from '../../../../../node/jobs/outputs/failure-detection.js';
+import { applyToolFailureRules } from '../../../../../node/jobs/outputs/failure-detection.js';
 import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
 import { parseGaWorkflow } from '../../../../../node/workflows/ga.js';
 import { deriveStepJobId, deriveSubInvocationId } from '../../../../../node/workflows/invocations/progress.js';
@@ -18,48 +18,61 @@ import type { DraftEntry } from '../../../../../protocol/account/entry.js';
 import { classifyJobFailure } from '../../../../../protocol/ops/usage/rows.js';
 import {
   ACCOUNT,
-  copy,
+  copyAccountLog,
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
-  holding,
   openTestLog,
+  readMissingBatches,
   removeTestLogs,
-  runsFor,
+  singleFileContent,
+  toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import {
+  ALL_USAGE_ROWS_SQL,
+  accountCreatedDraft,
+  appendTestEntries,
+  createUsageFixture,
   DAY,
-  EVERYTHING,
-  ended,
-  idAt,
+  deriveJobOutputId,
+  entityIdAtTime,
+  finishedJobDrafts,
+  jobOutcomeDraft,
+  jobStartedDraft,
+  jobSubmittedDrafts,
   NOW,
-  outputOf,
-  purged,
-  ran,
-  signedUp,
-  started,
-  submitted,
-  usageOn,
-  write,
-} from '../../../../fixtures/protocol/ops/usage/world.js';
+  purgedDraft,
+} from '../../../../fixtures/protocol/ops/usage/fixture.js';
 
 afterAll(removeTestLogs);
 
-const [FIRST, SECOND, THIRD] = [idAt(NOW, 1), idAt(NOW, 2), idAt(NOW, 3)];
-const inputFrom = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: outputOf(job) }] } });
+const [FIRST, SECOND, THIRD] = [entityIdAtTime(NOW, 1), entityIdAtTime(NOW, 2), entityIdAtTime(NOW, 3)];
+const inputFrom = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: deriveJobOutputId(job) }] } });
 
 describe('the usage records', () => {
   it('track a job from queued to finished, and a dataset until it is purged', async () => {
     const node = await openTestLog();
-    const { rows } = usageOn(node);
-    await write(node, signedUp, ran(FIRST, 7), submitted(SECOND, { ...inputFrom(FIRST), tool: 'sort' }));
+    const { rows } = createUsageFixture(node);
+    await appendTestEntries(
+      node,
+      accountCreatedDraft,
+      finishedJobDrafts(FIRST, 7),
+      jobSubmittedDrafts(SECOND, { ...inputFrom(FIRST), tool: 'sort' }),
+    );
     expect(await rows("SELECT state, node, attempts FROM jobs WHERE tool = 'sort'")).toEqual([['queued', null, 0]]);
-    const found = { job: SECOND, content: holding('found', 100), made: { epoch: 1, attempt: 2 } };
-    await write(node, started(SECOND), started(SECOND, { attempt: 2, startedAt: NOW + 4000 }));
-    await write(node, datasetCreated(hex(9), 3, found), ended(SECOND, 11, { attempt: 2, startedAt: NOW + 4000 }));
+    const found = { job: SECOND, content: singleFileContent('found', 100), made: { epoch: 1, attempt: 2 } };
+    await appendTestEntries(
+      node,
+      jobStartedDraft(SECOND),
+      jobStartedDraft(SECOND, { attempt: 2, startedAt: NOW + 4000 }),
+    );
+    await appendTestEntries(
+      node,
+      datasetCreated(toHexEntityId(9), 3, found),
+      jobOutcomeDraft(SECOND, 11, { attempt: 2, startedAt: NOW + 4000 }),
+    );
     node.clock.ms += DAY;
-    await write(node, purged('dataset', outputOf(FIRST)));
+    await appendTestEntries(node, purgedDraft('dataset', deriveJobOutputId(FIRST)));
     expect(await rows("SELECT * EXCLUDE (id, user_id) FROM jobs WHERE tool = 'sort'")).toEqual([
       [
         ...['2025-10-09', 'sort', '1', 'Uppsala', 'ok', null, 2],
@@ -77,28 +90,40 @@ describe('the usage records', () => {
 
   it('contain no user text or ids, and drop the pseudonym of a purged account', async () => {
     const node = await openTestLog();
-    const { rows, usage } = usageOn(node);
-    const odd = { content: { ...holding('blob'), extension: 'My secret' } };
-    await write(node, signedUp, ran(FIRST, 1, { tool: deriveDatasetUuid(hex(5)), toolVersion: 'secret' }));
-    await write(node, submitted(SECOND), ended(SECOND, 0, { state: 'error', exitCode: 1, message: 'secret' }));
-    await write(node, datasetCreated(hex(9), 3, odd));
-    const all = String(await rows(EVERYTHING));
+    const { rows, usage } = createUsageFixture(node);
+    const odd = { content: { ...singleFileContent('blob'), extension: 'My secret' } };
+    await appendTestEntries(
+      node,
+      accountCreatedDraft,
+      finishedJobDrafts(FIRST, 1, { tool: deriveDatasetUuid(toHexEntityId(5)), toolVersion: 'secret' }),
+    );
+    await appendTestEntries(
+      node,
+      jobSubmittedDrafts(SECOND),
+      jobOutcomeDraft(SECOND, 0, { state: 'error', exitCode: 1, message: 'secret' }),
+    );
+    await appendTestEntries(node, datasetCreated(toHexEntityId(9), 3, odd));
+    const all = String(await rows(ALL_USAGE_ROWS_SQL));
     expect(all).toContain('(user tool)');
-    for (const text of ['secret', deriveDatasetUuid(hex(5)), ACCOUNT, FIRST, HISTORY]) expect(all).not.toContain(text);
+    for (const text of ['secret', deriveDatasetUuid(toHexEntityId(5)), ACCOUNT, FIRST, HISTORY])
+      expect(all).not.toContain(text);
     const users =
       'SELECT count(*), count(DISTINCT user_id) FROM (FROM jobs UNION ALL BY NAME FROM storage UNION ALL BY NAME FROM accounts)';
     await usage.merge();
     expect(await rows(users)).toEqual([[6, 1]]);
-    await write(node, purged('account', ACCOUNT));
+    await appendTestEntries(node, purgedDraft('account', ACCOUNT));
     expect(await rows(users)).toEqual([[7, 0]]);
   });
 
   it('tolerate extreme times and sizes, and malformed text', async () => {
     const node = await openTestLog();
-    const { rows, usage } = usageOn(node);
+    const { rows, usage } = createUsageFixture(node);
     const huge = Number.MAX_SAFE_INTEGER;
-    await write(node, submitted(FIRST, { tool: 'a\ud800\u001b[2J', createdAt: huge }));
-    await write(node, ended(FIRST, huge, { endedAt: huge, metrics: { galaxy_slots: 1e300, galaxy_memory_mb: 'x' } }));
+    await appendTestEntries(node, jobSubmittedDrafts(FIRST, { tool: 'a\ud800\u001b[2J', createdAt: huge }));
+    await appendTestEntries(
+      node,
+      jobOutcomeDraft(FIRST, huge, { endedAt: huge, metrics: { galaxy_slots: 1e300, galaxy_memory_mb: 'x' } }),
+    );
     await usage.refresh();
     await usage.merge();
     expect(await rows('SELECT day, tool, cores, memory_mb FROM jobs')).toEqual([
@@ -108,25 +133,36 @@ describe('the usage records', () => {
 
   it("do not depend on the arrival order of two homes' segments, and a node records only its own usage", async () => {
     const [a, b] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
-    const step = deriveStepJobId(hex(7), 0, 0);
-    await write(a, signedUp, ran(FIRST, 7), submitted(SECOND), started(SECOND));
-    await copy(a.log, b.log);
+    const step = deriveStepJobId(toHexEntityId(7), 0, 0);
+    await appendTestEntries(
+      a,
+      accountCreatedDraft,
+      finishedJobDrafts(FIRST, 7),
+      jobSubmittedDrafts(SECOND),
+      jobStartedDraft(SECOND),
+    );
+    await copyAccountLog(a.log, b.log);
     // The first home continues while it is partitioned, and the second repeats the same work the next day.
-    await write(a, ended(SECOND, 1), ran(step, 3), purged('dataset', outputOf(FIRST)));
+    await appendTestEntries(
+      a,
+      jobOutcomeDraft(SECOND, 1),
+      finishedJobDrafts(step, 3),
+      purgedDraft('dataset', deriveJobOutputId(FIRST)),
+    );
     b.leases.epoch = 2;
     b.clock.ms += DAY;
     const there = { epoch: 2, executor: 'node-b', attempt: 2 };
-    await write(
+    await appendTestEntries(
       b,
-      started(SECOND, { executor: 'node-b', attempt: 2 }),
-      ended(SECOND, 2, there),
-      submitted(step, { createdAt: NOW + DAY }),
+      jobStartedDraft(SECOND, { executor: 'node-b', attempt: 2 }),
+      jobOutcomeDraft(SECOND, 2, there),
+      jobSubmittedDrafts(step, { createdAt: NOW + DAY }),
     );
-    await write(
+    await appendTestEntries(
       b,
-      purged('dataset', outputOf(FIRST)),
-      ran(THIRD, 5, inputFrom(FIRST)).slice(0, 2),
-      ended(THIRD, 5, there),
+      purgedDraft('dataset', deriveJobOutputId(FIRST)),
+      finishedJobDrafts(THIRD, 5, inputFrom(FIRST)).slice(0, 2),
+      jobOutcomeDraft(THIRD, 5, there),
     );
     const seen: unknown[] = [];
     for (const order of [
@@ -134,16 +170,16 @@ describe('the usage records', () => {
       [b, a],
     ] as const) {
       const repository = await openTestLog({ node: 'repository' });
-      const { rows, usage } = usageOn(repository);
+      const { rows, usage } = createUsageFixture(repository);
       for (const from of order) {
-        const runs = await runsFor(from.log, repository.log, ACCOUNT);
+        const runs = await readMissingBatches(from.log, repository.log, ACCOUNT);
         for (const run of runs.filter(({ key }) => key.writer === from.log.writer)) await repository.log.receive(run);
         await usage.refresh();
         if (from === order[0]) await usage.merge();
       }
-      seen.push(await rows(EVERYTHING));
+      seen.push(await rows(ALL_USAGE_ROWS_SQL));
       await usage.merge();
-      seen.push(await rows(EVERYTHING));
+      seen.push(await rows(ALL_USAGE_ROWS_SQL));
       expect(await rows('SELECT node, bytes_in, bytes_out FROM jobs ORDER BY bytes_out')).toEqual([
         ['Freiburg', 0, 2],
         ['Uppsala', 0, 3],
@@ -154,34 +190,43 @@ describe('the usage records', () => {
     expect(seen[0]).toHaveLength(4 + 5 + 1);
     for (const other of seen) expect(other).toEqual(seen[0]);
 
-    await copy(a.log, b.log);
-    expect(await usageOn(b, { self: 'node-b' }).rows('SELECT bytes_out FROM jobs ORDER BY ALL')).toEqual([[2], [5]]);
+    await copyAccountLog(a.log, b.log);
+    expect(await createUsageFixture(b, { self: 'node-b' }).rows('SELECT bytes_out FROM jobs ORDER BY ALL')).toEqual([
+      [2],
+      [5],
+    ]);
     const partner = await openTestLog({ node: 'node-c' });
-    await copy(b.log, partner.log);
-    expect(await usageOn(partner, { self: 'node-c' }).rows(EVERYTHING)).toEqual([]);
+    await copyAccountLog(b.log, partner.log);
+    expect(await createUsageFixture(partner, { self: 'node-c' }).rows(ALL_USAGE_ROWS_SQL)).toEqual([]);
   });
 
   it('link jobs to their workflow run, including mapped steps and subworkflows', async () => {
     const node = await openTestLog();
-    const { rows, usage } = usageOn(node);
+    const { rows, usage } = createUsageFixture(node);
     const tool = (id: number) => ({ id, type: 'tool', tool_id: 'cat', tool_state: '{}' });
     const ga = (steps: object[]) => ({ a_galaxy_workflow: 'true', name: 'secret', steps: { ...steps } });
     const inner = { id: 1, type: 'subworkflow', subworkflow: ga([tool(0), tool(1), tool(2)]) };
-    const about = { workflow: hex(1), version: hex(2), history: HISTORY, inputs: {}, createdAt: NOW };
+    const about = {
+      workflow: toHexEntityId(1),
+      version: toHexEntityId(2),
+      history: HISTORY,
+      inputs: {},
+      createdAt: NOW,
+    };
     const [run, within] = [THIRD, deriveSubInvocationId(THIRD, 1)];
     const jobs = [deriveStepJobId(run, 0, 0), deriveStepJobId(run, 0, 1), deriveStepJobId(within, 2, 0), FIRST];
-    await write(node, ...jobs.map((job) => ran(job, 1)));
-    await write(
+    await appendTestEntries(node, ...jobs.map((job) => finishedJobDrafts(job, 1)));
+    await appendTestEntries(
       node,
       { type: 'invocation.created', payload: { id: run, ...about } },
       { type: 'invocation.advanced', payload: { id: run, steps: { 0: { jobs: 2 } } } },
       { type: 'invocation.created', payload: { id: within, ...about, parent: { invocation: run, step: 1 } } },
     );
     await usage.refresh();
-    await write(
+    await appendTestEntries(
       node,
       buildWorkflowVersionDrafts(
-        { id: hex(2), workflow: hex(1), createdAt: NOW },
+        { id: toHexEntityId(2), workflow: toHexEntityId(1), createdAt: NOW },
         parseGaWorkflow(ga([tool(0), inner])),
       ),
     );
@@ -195,19 +240,26 @@ describe('the usage records', () => {
 
   it('exclude the jobs of an imported history, and count data copied from an anonymous user once', async () => {
     const node = await openTestLog();
-    const { rows, usage } = usageOn(node);
-    await write(node, historyCreated(), ran(FIRST, 1));
+    const { rows, usage } = createUsageFixture(node);
+    await appendTestEntries(node, historyCreated(), finishedJobDrafts(FIRST, 1));
     node.clock.ms += DAY;
     const now = node.clock.ms;
-    await node.log.append(hex(0xa2), await prepareAnonymousDataCopy(node.log, ACCOUNT, hex(0xa2)));
+    await node.log.append(toHexEntityId(0xa2), await prepareAnonymousDataCopy(node.log, ACCOUNT, toHexEntityId(0xa2)));
     const archived = { tool_id: 'secret', state: 'ok' } as Parameters<typeof buildImportedJobs>[0][number];
     const ids = { datasets: new Map(), collections: new Map() };
-    const into = { history: HISTORY, now, node: 'node-a', nextId: () => idAt(now, 1), ids, timeOf: () => now };
+    const into = {
+      history: HISTORY,
+      now,
+      node: 'node-a',
+      nextId: () => entityIdAtTime(now, 1),
+      ids,
+      timeOf: () => now,
+    };
     const [first, second] = buildImportedJobs([archived], into).drafts as [DraftEntry, DraftEntry];
-    await write(node, first);
+    await appendTestEntries(node, first);
     await usage.refresh();
     await usage.merge();
-    await write(node, second, buildImportJobDrafts(idAt(now, 2), HISTORY, now, 'node-a'));
+    await appendTestEntries(node, second, buildImportJobDrafts(entityIdAtTime(now, 2), HISTORY, now, 'node-a'));
     expect(await rows('SELECT tool FROM jobs ORDER BY ALL')).toEqual([['__IMPORT_HISTORY__'], ['cat']]);
   });
 
@@ -218,7 +270,7 @@ describe('the usage records', () => {
       return (determineToolExit(spec, evidence) as ToolExitStatus).stopped?.message;
     };
     const failureMessage = (exitCode: number | null, level: 'fatal' | 'fatal_oom') =>
-      applyFailureRules({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
+      applyToolFailureRules({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
         { when: 'exit-code', from: 1, to: 9, level, description: '' },
       ]).message;
     const kind = (message: string | undefined, more = {}) =>

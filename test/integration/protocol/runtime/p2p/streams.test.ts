@@ -3,19 +3,24 @@ import { pipe } from 'it-pipe';
 import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../../../protocol/runtime/errors.js';
-import type { ByteStream, Host } from '../../../../../protocol/runtime/p2p/host.js';
+import type { ByteStream, P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
 import { toStreamSink, toStreamSource } from '../../../../../protocol/wire/bulk.js';
-import { connect, Hosts, KINDS, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import {
+  connect,
+  HOST_IMPLEMENTATIONS,
+  hangTimeoutSignal,
+  TestHostPool,
+} from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { deferred } from '../../../../fixtures/protocol/wire/fixture.js';
 
 const MiB = 1024 * 1024;
 const PROTOCOL = '/galaxy/test/1';
 const LIMITS = { inboundStreamsMax: 16, outboundStreamsMax: 16 };
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
-async function pair(hosts: Hosts): Promise<[Host, Host]> {
+async function pair(hosts: TestHostPool): Promise<[P2pHost, P2pHost]> {
   const [a, b] = [await hosts.start(), await hosts.start()];
   await connect(a, b);
   return [a, b];
@@ -56,7 +61,7 @@ describe('bulk transfer between two hosts', () => {
         arrived = hashOf(stream.source());
         await arrived;
       });
-      const stream = await from.openStream(to.peerId, PROTOCOL, soon());
+      const stream = await from.openStream(to.peerId, PROTOCOL, hangTimeoutSignal());
       const sent = randomSource(64);
       await pipe(sent.source, toStreamSink(stream));
       for await (const _ of stream.source()) throw new Error('nothing was to come back');
@@ -72,7 +77,7 @@ describe('bulk transfer between two hosts', () => {
       there = hashOf(toStreamSource(stream));
       await Promise.all([there, pipe(back.source, toStreamSink(stream))]);
     });
-    const stream = await a.openStream(b.peerId, PROTOCOL, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     const out = randomSource(64);
     const [arrived] = await Promise.all([pipe(toStreamSource(stream), hashOf), pipe(out.source, toStreamSink(stream))]);
     expect(arrived).toEqual({ bytes: 64 * MiB, digest: back.digest() });
@@ -96,7 +101,7 @@ describe('bulk transfer between two hosts', () => {
           lead = Math.max(lead, sent - received);
         }
       });
-      const stream = await reader.openStream(sender.peerId, PROTOCOL, soon());
+      const stream = await reader.openStream(sender.peerId, PROTOCOL, hangTimeoutSignal());
       for await (const chunk of stream.source()) {
         received += chunk.byteLength;
         await sleep(systemClock, 1);
@@ -124,7 +129,7 @@ describe('bulk transfer between two hosts', () => {
         throw error;
       }
     });
-    const stream = await a.openStream(b.peerId, PROTOCOL, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     // No event signals that the sender is blocked, so poll until its byte count stops changing.
     let before = -1;
     for (let still = 0; still < 5; ) {
@@ -138,11 +143,11 @@ describe('bulk transfer between two hosts', () => {
   });
 });
 
-describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
-  const hosts = new Hosts(createHost);
+describe.each(HOST_IMPLEMENTATIONS)('closing a stream of %s', (_name, createHost) => {
+  const hosts = new TestHostPool(createHost);
   afterEach(() => hosts.stop());
 
-  async function opened(): Promise<{ a: Host; b: Host; near: ByteStream; far: ByteStream; done: () => void }> {
+  async function opened(): Promise<{ a: P2pHost; b: P2pHost; near: ByteStream; far: ByteStream; done: () => void }> {
     const [a, b] = await pair(hosts);
     const far = deferred<ByteStream>();
     const done = deferred();
@@ -150,7 +155,7 @@ describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
       far.resolve(stream);
       await done.promise;
     });
-    const near = await a.openStream(b.peerId, PROTOCOL, soon());
+    const near = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     return { a, b, near, far: await far.promise, done: done.resolve };
   }
 
@@ -225,7 +230,7 @@ describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
     await b.handle(PROTOCOL, LIMITS, async () => {
       throw new Error('a bug');
     });
-    const stream = await a.openStream(b.peerId, PROTOCOL, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     await expect(all(stream.source())).rejects.toMatchObject({ code: 'stream/closed' });
   });
 
@@ -234,14 +239,14 @@ describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
     await b.handle(PROTOCOL, LIMITS, async (stream) => {
       await stream.write(Buffer.from('I know enough'));
     });
-    const stream = await a.openStream(b.peerId, PROTOCOL, soon());
+    const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
     await pipe(randomSource(16).source, toStreamSink(stream));
     expect(await all(stream.source())).toBe('I know enough');
   });
 
   it('an unsupported protocol is rejected with a specific error', async () => {
     const [a, b] = await pair(hosts);
-    await expect(a.openStream(b.peerId, '/galaxy/unheard-of/1', soon())).rejects.toMatchObject({
+    await expect(a.openStream(b.peerId, '/galaxy/unheard-of/1', hangTimeoutSignal())).rejects.toMatchObject({
       code: 'host/not-supported',
     });
   });
@@ -256,7 +261,7 @@ describe.each(KINDS)('closing a stream of %s', (_name, createHost) => {
       }
     });
     const greeted = async () => {
-      const stream = await a.openStream(b.peerId, PROTOCOL, soon());
+      const stream = await a.openStream(b.peerId, PROTOCOL, hangTimeoutSignal());
       const source = stream.source();
       return { stream, source, first: (await source.next()).value };
     };

@@ -2,24 +2,24 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import {
-  Allowed,
-  beat,
+  AllowListGate,
   connect,
-  disconnected,
-  Ear,
-  Hosts,
-  KINDS,
-  soon,
+  GossipCollector,
+  HOST_IMPLEMENTATIONS,
+  hangTimeoutSignal,
+  publishUntilDone,
+  TestHostPool,
+  waitForDisconnect,
 } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
 const TOPIC = '/galaxy/test/heartbeat/1';
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
 /** Publishes from every peer until each one has received a message from all the others. */
 async function expectGossipDelivered(
-  peers: readonly { host: Awaited<ReturnType<Hosts['start']>>; ear: Ear }[],
+  peers: readonly { host: Awaited<ReturnType<TestHostPool['start']>>; ear: GossipCollector }[],
   prefix: string,
 ) {
   const allReceived = Promise.all(
@@ -33,15 +33,15 @@ async function expectGossipDelivered(
       ),
     ),
   ).then(() => {});
-  await Promise.all(peers.map(({ host }) => beat(host, TOPIC, prefix, allReceived)));
+  await Promise.all(peers.map(({ host }) => publishUntilDone(host, TOPIC, prefix, allReceived)));
 }
 
-describe.each(KINDS)('connection gating with %s', (_name, createHost) => {
-  const hosts = new Hosts(createHost);
+describe.each(HOST_IMPLEMENTATIONS)('connection gating with %s', (_name, createHost) => {
+  const hosts = new TestHostPool(createHost);
   afterEach(() => hosts.stop());
 
   it('an unknown peer that dials a member gets a refusal error', async () => {
-    const gate = new Allowed();
+    const gate = new AllowListGate();
     const member = await hosts.start({ gate, gossip: true });
     const stranger = await hosts.start({ gossip: true });
     await expect(connect(stranger, member)).rejects.toMatchObject({ code: 'host/refused' });
@@ -49,7 +49,7 @@ describe.each(KINDS)('connection gating with %s', (_name, createHost) => {
   });
 
   it('an unknown peer is not dialled', async () => {
-    const member = await hosts.start({ gate: new Allowed() });
+    const member = await hosts.start({ gate: new AllowListGate() });
     const stranger = await hosts.start();
     await expect(connect(member, stranger)).rejects.toMatchObject({ code: 'host/not-admitted' });
     expect(stranger.connectedPeers()).toEqual([]);
@@ -60,7 +60,9 @@ describe.each(KINDS)('connection gating with %s', (_name, createHost) => {
     const other = await NodeKey.generate();
     const gateOpen = await hosts.start();
     const addresses = (b?.addresses() ?? []).map((address) => address.split('/p2p/')[0] as string);
-    await expect(gateOpen.connect(other.peerId, addresses, soon())).rejects.toMatchObject({ code: 'host/unreachable' });
+    await expect(gateOpen.connect(other.peerId, addresses, hangTimeoutSignal())).rejects.toMatchObject({
+      code: 'host/unreachable',
+    });
     expect(a?.connectedPeers()).toEqual([]);
   });
 
@@ -68,13 +70,17 @@ describe.each(KINDS)('connection gating with %s', (_name, createHost) => {
     const [a, b] = await hosts.members(2);
     const addresses = b?.addresses() ?? [];
     await b?.stop();
-    await expect(a?.connect(b?.peerId ?? '', addresses, soon())).rejects.toMatchObject({ code: 'host/unreachable' });
+    await expect(a?.connect(b?.peerId ?? '', addresses, hangTimeoutSignal())).rejects.toMatchObject({
+      code: 'host/unreachable',
+    });
   });
 
   it('an invalid address, or one of another peer, is rejected before dialling', async () => {
     const [a, b] = await hosts.members(2);
     for (const address of ['not an address', `/ip4/127.0.0.1/tcp/1/p2p/${a?.peerId}`]) {
-      await expect(a?.connect(b?.peerId ?? '', [address], soon())).rejects.toMatchObject({ code: 'host/bad-address' });
+      await expect(a?.connect(b?.peerId ?? '', [address], hangTimeoutSignal())).rejects.toMatchObject({
+        code: 'host/bad-address',
+      });
     }
   });
 
@@ -117,27 +123,27 @@ describe('gossip among members', () => {
   it('can be published by a host without peers', async () => {
     const [only] = await hosts.members(1, { gossip: true });
     if (only === undefined) throw new Error('one host');
-    const ear = new Ear(only, TOPIC);
+    const ear = new GossipCollector(only, TOPIC);
     await only.publish(TOPIC, Buffer.from('anyone?'));
     expect(ear.texts).toEqual([]);
   });
 
   it.each([2, 3])('flows among %i hosts, and again after one reconnects', async (count) => {
     const members = await hosts.members(count, { gossip: true });
-    const peers = members.map((host) => ({ host, ear: new Ear(host, TOPIC) }));
+    const peers = members.map((host) => ({ host, ear: new GossipCollector(host, TOPIC) }));
     const [first, ...others] = members;
     if (first === undefined) throw new Error('a host');
     for (const other of others) await connect(other, first);
     await expectGossipDelivered(peers, 'before');
 
     await first.disconnect(others[0]?.peerId ?? '');
-    await disconnected(others[0] as (typeof members)[0], first.peerId);
+    await waitForDisconnect(others[0] as (typeof members)[0], first.peerId);
     await connect(others[0] as (typeof members)[0], first);
     await expectGossipDelivered(peers, 'after');
   });
 
   it.each([2, 3])('reaches a new member of %i that was not admitted at first', async (count) => {
-    const gates = Array.from({ length: count }, () => new Allowed());
+    const gates = Array.from({ length: count }, () => new AllowListGate());
     const members = await Promise.all(gates.map((gate) => hosts.start({ gate, gossip: true })));
     const newcomer = members[count - 1] as (typeof members)[0];
     const first = members[0] as (typeof members)[0];
@@ -145,7 +151,7 @@ describe('gossip among members', () => {
     for (const [i, gate] of gates.entries()) {
       for (const member of members) if (i === count - 1 || member !== newcomer) gate.admit(member.peerId);
     }
-    const peers = members.map((host) => ({ host, ear: new Ear(host, TOPIC) }));
+    const peers = members.map((host) => ({ host, ear: new GossipCollector(host, TOPIC) }));
     for (const other of members.slice(1, -1)) await connect(other, first);
     await expect(connect(newcomer, first)).rejects.toMatchObject({ code: 'host/refused' });
 
@@ -155,27 +161,27 @@ describe('gossip among members', () => {
   });
 
   it('flows again after a member restarted at another port', async () => {
-    const gate = new Allowed();
+    const gate = new AllowListGate();
     const key = await NodeKey.generate();
     const [a, b] = [await hosts.start({ gate, gossip: true }), await hosts.start({ gate, gossip: true, key })];
     gate.admit(a.peerId, b.peerId);
-    const earA = new Ear(a, TOPIC);
+    const earA = new GossipCollector(a, TOPIC);
     await connect(b, a);
     await expectGossipDelivered(
       [
         { host: a, ear: earA },
-        { host: b, ear: new Ear(b, TOPIC) },
+        { host: b, ear: new GossipCollector(b, TOPIC) },
       ],
       'before',
     );
     await b.stop();
-    await disconnected(a, b.peerId);
+    await waitForDisconnect(a, b.peerId);
     const again = await hosts.start({ gate, gossip: true, key });
     await connect(again, a);
     await expectGossipDelivered(
       [
         { host: a, ear: earA },
-        { host: again, ear: new Ear(again, TOPIC) },
+        { host: again, ear: new GossipCollector(again, TOPIC) },
       ],
       'after',
     );
@@ -184,12 +190,12 @@ describe('gossip among members', () => {
   it('drops messages that the validator does not accept, and delivers the rest', async () => {
     const [a, b] = await hosts.members(2, { gossip: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
-    new Ear(a, TOPIC);
-    const ear = new Ear(b, TOPIC, (text) =>
+    new GossipCollector(a, TOPIC);
+    const ear = new GossipCollector(b, TOPIC, (text) =>
       text.startsWith('evil') ? 'reject' : text.startsWith('old') ? 'ignore' : 'accept',
     );
     await connect(a, b);
-    await beat(
+    await publishUntilDone(
       a,
       TOPIC,
       'good',
@@ -205,15 +211,15 @@ describe('gossip among members', () => {
   it('ignores a peer that floods it with rejected messages', async () => {
     const [a, b] = await hosts.members(2, { gossip: true });
     if (a === undefined || b === undefined) throw new Error('two hosts');
-    new Ear(a, TOPIC);
+    new GossipCollector(a, TOPIC);
     let rejected = 0;
-    const ear = new Ear(b, TOPIC, (text) => {
+    const ear = new GossipCollector(b, TOPIC, (text) => {
       if (!text.startsWith('evil')) return 'accept';
       rejected++;
       return 'reject';
     });
     await connect(a, b);
-    await beat(
+    await publishUntilDone(
       a,
       TOPIC,
       'good',
@@ -225,7 +231,7 @@ describe('gossip among members', () => {
       const before = rejected;
       for (let i = 0; i < 20; i++) await a.publish(TOPIC, Buffer.from(`evil ${count++}`));
       // Use a stream as a barrier: it arrives after the gossip sent earlier on the same connection.
-      const stream = await a.openStream(b.peerId, '/galaxy/test/1', soon());
+      const stream = await a.openStream(b.peerId, '/galaxy/test/1', hangTimeoutSignal());
       for await (const _ of stream.source()) throw new Error('nothing was to come');
       await stream.closeWrite();
       return rejected - before;

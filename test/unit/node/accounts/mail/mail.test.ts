@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createMailTransport } from '../../../../../node/accounts/mail/from-options.js';
 import {
-  Mail,
   type MailMessage,
   type MailTransport,
+  OutgoingMailQueue,
   QUEUED_EMAILS_MAX,
 } from '../../../../../node/accounts/mail/mail.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../../../node/options.js';
@@ -22,7 +22,7 @@ import { openSmtpServer, type SmtpServer } from '../../../../support/smtp-server
 let server: SmtpServer;
 let clock: ManualClock;
 let store: MemoryStore;
-let mail: Mail | undefined;
+let mail: OutgoingMailQueue | undefined;
 
 beforeEach(async () => {
   server = await openSmtpServer();
@@ -47,7 +47,7 @@ const message = (id = 'one'): MailMessage => ({
   until: clock.now() + 86_400_000,
 });
 const startMail = async (transport: MailTransport | undefined) => {
-  mail = new Mail({ store, clock, log: silentLogger, carrier: transport });
+  mail = new OutgoingMailQueue({ store, clock, log: silentLogger, carrier: transport });
   await mail.start();
   return mail;
 };
@@ -112,7 +112,7 @@ it('rejects a message if the queue is full or mail is disabled', async () => {
   for (let n = 0; n < QUEUED_EMAILS_MAX; n += 1) await sender.send(message(`letter ${n}`));
   await expect(sender.send(message('one more'))).rejects.toMatchObject({ code: 'mail/full' });
   await sender.send(message('letter 7'));
-  const off = new Mail({ store, clock, log: silentLogger, carrier: undefined });
+  const off = new OutgoingMailQueue({ store, clock, log: silentLogger, carrier: undefined });
   await expect(off.send(message())).rejects.toMatchObject({ code: 'mail/off' });
 });
 

@@ -2,7 +2,7 @@ import { type FastifyRequest, fastify } from 'fastify';
 import { describe, expect, it } from 'vitest';
 import { getRequestClientAddress, installAuth } from '../../../../../node/api/http/auth.js';
 import { parseCidr } from '../../../../../protocol/runtime/addresses.js';
-import { openDoor } from '../../../../fixtures/node/api/auth/door.js';
+import { openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
 
 function request(socket: object, forwarded?: string): FastifyRequest {
   const headers = forwarded === undefined ? {} : { 'x-forwarded-for': forwarded };
@@ -38,7 +38,7 @@ describe('the client address', () => {
   });
 
   it('distinguishes users behind a trusted proxy, so that one user’s failures do not block others', async () => {
-    const fixture = await openDoor({ options: { trustedProxies: ['127.0.0.1'] } });
+    const fixture = await openAuthFixture({ options: { trustedProxies: ['127.0.0.1'] } });
     const ann = { email: 'ann@example.org', username: 'ann', password: 'password1' };
     await fixture.accounts.signUp(ann);
     const signIn = async (login: string, password: string, from: string) => {

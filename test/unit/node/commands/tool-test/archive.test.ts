@@ -2,14 +2,14 @@ import { deflateRawSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { listArchiveMembersSync } from '../../../../../node/commands/tool-test/archive.js';
 import { UnreadableTestFileError } from '../../../../../node/commands/tool-test/test-file.js';
-import { tarOf, zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
+import { buildSimpleTar, buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
 
 const named = (bytes: Buffer) =>
   listArchiveMembersSync(bytes, 'x')?.map(({ name, bytes: read }) => [name, read().toString('utf8')]);
 
 describe('listing archive members', () => {
   it('reads a zip archive', () => {
-    const zip = zipOf([
+    const zip = buildSimpleZip([
       ['a/one.txt', 'one'],
       ['two', 'two '.repeat(100)],
     ]);
@@ -20,7 +20,7 @@ describe('listing archive members', () => {
   });
 
   it('reads tar and tar.gz archives, preserving member names', () => {
-    const tar = tarOf([
+    const tar = buildSimpleTar([
       ['./a/one.txt', 'one'],
       ['empty/', ''],
     ]);
@@ -37,7 +37,7 @@ describe('listing archive members', () => {
   });
 
   it('reports a damaged archive by name', () => {
-    const zip = zipOf([['a', 'b']]);
+    const zip = buildSimpleZip([['a', 'b']]);
     expect(() => listArchiveMembersSync(zip.subarray(0, zip.length - 30), 'x')).toThrow(UnreadableTestFileError);
     expect(() => listArchiveMembersSync(Buffer.concat([Buffer.from('PK'), Buffer.alloc(100)]), 'x')).toThrow(
       'x is a damaged zip archive',
@@ -45,7 +45,7 @@ describe('listing archive members', () => {
   });
 
   it('reports an unsupported compression method when the member is read', () => {
-    const zip = zipOf([['a', 'b']], { method: 12, pack: deflateRawSync });
+    const zip = buildSimpleZip([['a', 'b']], { method: 12, pack: deflateRawSync });
     const [member] = listArchiveMembersSync(zip, 'x') ?? [];
     expect(() => member?.bytes()).toThrow('uses a compression method (12)');
   });

@@ -1,16 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { checkAssertions, listSupportedAssertions } from '../../../../../node/commands/tool-test/assertions.js';
 import { ToolTestFile } from '../../../../../node/commands/tool-test/test-file.js';
-import type { Assertion } from '../../../../../node/toolbox/wrapper/test-case.js';
-import { tarOf, zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
+import type { ToolTestAssertion } from '../../../../../node/toolbox/wrapper/test-case.js';
+import { buildSimpleTar, buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
 
 const spot = { file: 't.xml', line: 1 };
 
-function assertion(name: string, attributes: Record<string, string> = {}, children: Assertion[] = []): Assertion {
+function assertion(
+  name: string,
+  attributes: Record<string, string> = {},
+  children: ToolTestAssertion[] = [],
+): ToolTestAssertion {
   return { spot, name, attributes, children };
 }
 
-function passes(content: string | Buffer, ...assertions: Assertion[]): boolean {
+function passes(content: string | Buffer, ...assertions: ToolTestAssertion[]): boolean {
   const { problems, notRun } = checkAssertions(new ToolTestFile(Buffer.from(content), 'out'), assertions);
   expect(notRun).toEqual([]);
   return problems.length === 0;
@@ -71,8 +75,8 @@ describe('archive assertions', () => {
     ['a/one.txt', 'first'],
   ] as const;
   it.each([
-    ['zip', zipOf(members)],
-    ['tar', tarOf(members)],
+    ['zip', buildSimpleZip(members)],
+    ['tar', buildSimpleTar(members)],
   ])('match members of a %s, and check the content of the first by name', (_, archive) => {
     const first = assertion('has_text', { text: 'first' });
     const second = assertion('has_text', { text: 'second' });
@@ -137,7 +141,7 @@ describe('JSON assertions', () => {
 });
 
 describe('an assertion that cannot be evaluated', () => {
-  const check = (one: Assertion) => checkAssertions(new ToolTestFile(Buffer.from('x'), 'out'), [one]);
+  const check = (one: ToolTestAssertion) => checkAssertions(new ToolTestFile(Buffer.from('x'), 'out'), [one]);
 
   it('is reported as not run if it needs a missing library', () => {
     expect(check(assertion('has_h5_keys', { keys: 'a' }))).toEqual({

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { JobOutputs } from '../../../../../node/commands/tool-test/job-outputs.js';
+import { ToolTestJobOutputs } from '../../../../../node/commands/tool-test/job-outputs.js';
 import type { AccountView, JobRecord } from '../../../../../protocol/account/records.js';
 
 const records: Record<string, object> = {
@@ -13,14 +13,14 @@ const blobs = { path: (blob: string) => blob, has: () => false };
 
 describe('job outputs by name', () => {
   it("include the job's datasets and collections", () => {
-    const outputs = new JobOutputs(view, job, { blobs, found: [] });
+    const outputs = new ToolTestJobOutputs(view, job, { blobs, found: [] });
     expect(outputs.names).toBe('out, many');
     expect(outputs.collection('many')?.id).toBe('c2');
     expect(outputs.collection('out')).toBeUndefined();
   });
 
   it('include the implicit collections of a mapped-over tool', () => {
-    const outputs = new JobOutputs(view, job, { blobs, found: [], implicit: { out: 'c1' } });
+    const outputs = new ToolTestJobOutputs(view, job, { blobs, found: [], implicit: { out: 'c1' } });
     expect(outputs.names).toBe('out, many');
     const collection = outputs.collection('out');
     expect(collection && [...outputs.elementsOf(collection).keys()]).toEqual(['a']);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fillInputPlaceholders, planTestInputs } from '../../../../../node/commands/tool-test/test-inputs.js';
 import { asLoadedTool } from '../../../../../node/toolbox/loaded.js';
-import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
+import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 
@@ -15,7 +15,7 @@ const DATA = '<param name="in" type="data" format="txt"/>';
 
 /** Plans the inputs of a `<test>` for a wrapper with the given `<inputs>`. */
 async function planned(inputs: string, test: string) {
-  const toolbox = await toolboxOf(folder.path, {
+  const toolbox = await loadTestWrappers(folder.path, {
     't.xml': `<tool id="t" name="T" version="1"><command>x</command><inputs>${inputs}</inputs><outputs/>
       <tests><test>${test}</test></tests></tool>`,
   });

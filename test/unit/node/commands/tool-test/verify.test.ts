@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestDataLocator } from '../../../../../node/commands/tool-test/test-data.js';
-import { type TestOutputDataset, verifyDataset } from '../../../../../node/commands/tool-test/verify.js';
-import type { TestExpectation } from '../../../../../node/toolbox/wrapper/test-case.js';
+import { type TestOutputDataset, verifyTestOutputDataset } from '../../../../../node/commands/tool-test/verify.js';
+import type { ToolTestDatasetChecks } from '../../../../../node/toolbox/wrapper/test-case.js';
 import { parseTests } from '../../../../../node/toolbox/wrapper/test-xml.js';
 import { parseXml } from '../../../../../node/toolbox/wrapper/wrapper-xml.js';
 
@@ -22,7 +22,7 @@ function write(path: string, text: string): string {
 }
 
 /** Parses the `<output>` element of a tool test. */
-function expectation(output: string): TestExpectation {
+function expectation(output: string): ToolTestDatasetChecks {
   const [test] = parseTests([parseXml(Buffer.from(`<tests><test>${output}</test></tests>`), 't.xml')]);
   expect(test?.problems).toEqual([]);
   return test!.outputs[0]!;
@@ -42,7 +42,7 @@ async function verify(output: string, text: string | undefined, more: Partial<Te
     ...more,
   };
   const data = new TestDataLocator(write('t.xml', ''), root);
-  return verifyDataset('out', expectation(output), produced, { data, signal: new AbortController().signal });
+  return verifyTestOutputDataset('out', expectation(output), produced, { data, signal: new AbortController().signal });
 }
 
 const problems = async (...given: Parameters<typeof verify>) => (await verify(...given)).problems;

@@ -4,7 +4,7 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { BulkChanges, type BulkChangesDeps } from '../../../../../node/data/bulk/changes.js';
-import { BULK_SLICE_WEIGHT_MAX, type BulkPlan, type BulkStep } from '../../../../../node/data/bulk/plan.js';
+import { BULK_SLICE_WEIGHT_MAX, type BulkChangePlan, type BulkChangeStep } from '../../../../../node/data/bulk/plan.js';
 import { Collections } from '../../../../../node/data/collections/collections.js';
 import { generateHistoryDeletion } from '../../../../../node/data/histories/purge.js';
 import { NODE_NAMESPACE } from '../../../../../node/namespaces.js';
@@ -18,28 +18,28 @@ import {
   collect,
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
-  holding,
   jobEnded,
   jobSubmitted,
   openTestLog,
   removeTestLogs,
+  singleFileContent,
   type TestLog,
+  toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { eventually } from '../../../../support/stand-alone.js';
 
 afterEach(removeTestLogs);
 
-const IDS = Array.from({ length: 4 * BULK_SLICE_WEIGHT_MAX }, (_, index) => hex(0x1000 + index));
-const PURGE: BulkPlan = {
+const IDS = Array.from({ length: 4 * BULK_SLICE_WEIGHT_MAX }, (_, index) => toHexEntityId(0x1000 + index));
+const PURGE: BulkChangePlan = {
   name: 'purging',
   steps: (view) => generateHistoryDeletion(view, view.get('history', HISTORY) as HistoryRecord, true),
 };
 
 async function openFilledLog(): Promise<TestLog> {
   const test = await openTestLog();
-  const datasets = IDS.map((id, index) => datasetCreated(id, index + 1, { content: holding('a-blob') }));
+  const datasets = IDS.map((id, index) => datasetCreated(id, index + 1, { content: singleFileContent('a-blob') }));
   await test.log.append(ACCOUNT, () => [historyCreated(), ...datasets]);
   return test;
 }
@@ -49,7 +49,7 @@ async function openFilledLog(): Promise<TestLog> {
  */
 function createChanges(test: TestLog, before?: (append: number) => unknown, more: Partial<BulkChangesDeps> = {}) {
   let [appends, id] = [0, 0x9000];
-  const ids = { next: () => hex(++id) };
+  const ids = { next: () => toHexEntityId(++id) };
   const append: TestLog['log']['append'] = async (...given) => {
     await before?.(++appends);
     return test.log.append(...given);
@@ -104,7 +104,7 @@ describe('a bulk change', () => {
 
   it('writes nothing when its last step is rejected', async () => {
     const test = await openFilledLog();
-    const steps: BulkPlan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
+    const steps: BulkChangePlan['steps'] = (view) => [...PURGE.steps(view), { type: 'dataset.purged', payload: {} }];
     const written = createChanges(test).changes.write(ACCOUNT, { ...PURGE, steps });
     await expect(written).rejects.toMatchObject({ code: 'log/invalid-entry' });
     expect([await purged(test), await countStoredSlices(test)]).toEqual([{ history: false, datasets: 0 }, 0]);
@@ -154,7 +154,7 @@ describe('a bulk change', () => {
   it('stores a long plan in commits of limited size, and discards it if it never started', async () => {
     const test = await openFilledLog();
     const annotation = 'words '.repeat(2000);
-    const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, annotation } }));
+    const steps = () => IDS.map((id): BulkChangeStep => ({ type: 'dataset.updated', payload: { id, annotation } }));
     const { changes } = createChanges(test, failsAt(2));
     const commit = vi.spyOn(test.store, 'commit');
     await expect(changes.write(ACCOUNT, { name: 'notes', steps })).rejects.toThrow('no more');
@@ -173,9 +173,15 @@ describe('a bulk change', () => {
     const test = await openFilledLog();
     const view = await test.log.view(ACCOUNT);
     const open: number[] = [];
-    const jobs = IDS.flatMap((id, index) => [jobSubmitted(hex(0x7000 + index), id), jobEnded(hex(0x7000 + index), {})]);
+    const jobs = IDS.flatMap((id, index) => [
+      jobSubmitted(toHexEntityId(0x7000 + index), id),
+      jobEnded(toHexEntityId(0x7000 + index), {}),
+    ]);
     const { changes } = createChanges(test, () => open.push(view.openJobs().length));
-    await changes.write(ACCOUNT, { name: 'import', steps: () => [datasetCreated(hex(0x6000), 999), ...jobs] });
+    await changes.write(ACCOUNT, {
+      name: 'import',
+      steps: () => [datasetCreated(toHexEntityId(0x6000), 999), ...jobs],
+    });
     expect(open.length).toBeGreaterThan(5);
     expect(Math.max(...open)).toBe(0);
   });
@@ -186,7 +192,8 @@ describe('a bulk change', () => {
     const tag = () =>
       test.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: last, tags: ['own'] } }]);
     const retag = { add: ['all'], remove: [] };
-    const steps = () => IDS.map((id): BulkStep => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
+    const steps = () =>
+      IDS.map((id): BulkChangeStep => ({ type: 'dataset.updated', payload: { id, tags: ['all'] }, retag }));
     const { changes } = createChanges(test, (append) => append === 3 && tag());
     expect((await changes.write(ACCOUNT, { name: 'tags', steps })).get('dataset', last)?.tags).toEqual(['own', 'all']);
   });
@@ -197,7 +204,7 @@ describe('a bulk change', () => {
     const { changes, ids } = createChanges(test, (append) =>
       test.log.append(ACCOUNT, (now) => {
         for (const one of now.items(HISTORY).collections) if (!one.deleted) shown.add(one.elements.length);
-        return [datasetCreated(hex(0x5000 + append), now.nextHid(HISTORY))];
+        return [datasetCreated(toHexEntityId(0x5000 + append), now.nextHid(HISTORY))];
       }),
     );
     const activity = { local: () => undefined, touchedAt: () => 0 };

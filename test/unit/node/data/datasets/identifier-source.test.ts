@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
-import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
-import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
+import { fakeContext, fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
+import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let toolbox: Toolbox;
 
 beforeAll(async () => {
   folder = await temporaryFolder();
-  toolbox = await toolboxOf(folder.path, {
+  toolbox = await loadTestWrappers(folder.path, {
     'two.xml': `<tool id="two" name="two" version="1" profile="21.05"><description>d</description>
       <command>true</command>
       <inputs>
@@ -28,15 +28,15 @@ afterAll(() => folder.remove());
 it('output elements take their identifiers from the default_identifier_source collection', () => {
   const list = (name: string, hid: number, elements: [string, string][]) => ({ name, hid, type: 'list', elements });
   const context = fakeContext(
-    [1, 2, 3, 4].map((number) => ({ id: id(number), hid: number })),
+    [1, 2, 3, 4].map((number) => ({ id: fakeDatasetId(number), hid: number })),
     {
       l: list('left', 5, [
-        ['a', id(1)],
-        ['b', id(2)],
+        ['a', fakeDatasetId(1)],
+        ['b', fakeDatasetId(2)],
       ]),
       r: list('right', 6, [
-        ['x', id(3)],
-        ['y', id(4)],
+        ['x', fakeDatasetId(3)],
+        ['y', fakeDatasetId(4)],
       ]),
     },
   );
@@ -61,5 +61,5 @@ it('output elements take their identifiers from the default_identifier_source co
   const product = names({ left: batch('l'), 'more|right': batch('r', false) });
   expect(product.named).toEqual(product.first);
   expect(product.named).toHaveLength(4);
-  expect(names({ left: batch('l'), 'more|right': { src: 'hda', id: id(3) } }).named).toEqual([['a'], ['b']]);
+  expect(names({ left: batch('l'), 'more|right': { src: 'hda', id: fakeDatasetId(3) } }).named).toEqual([['a'], ['b']]);
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { OpenDataset } from '../../../../../node/data/datasets/datasets.js';
-import { RowReader } from '../../../../../node/data/datasets/row-reader.js';
+import { DatasetRowReader } from '../../../../../node/data/datasets/row-reader.js';
 
 it('empty rows count towards the response size limit', async () => {
   const bytes = Buffer.alloc(600_000, '\n');
@@ -13,7 +13,7 @@ it('empty rows count towards the response size limit', async () => {
     },
   } as unknown as OpenDataset;
   const rows = (limit: number | undefined) =>
-    new RowReader().read(open, { offset: 0, limit, comment: '', blankLines: true });
+    new DatasetRowReader().read(open, { offset: 0, limit, comment: '', blankLines: true });
   expect(await rows(3)).toEqual(['', '', '']);
   await expect(rows(undefined)).rejects.toMatchObject({ code: 'rows/too-many' });
 });

@@ -1,11 +1,11 @@
 /** Tests parsing sample sheets in the layouts that users and spreadsheet programs produce. */
 import { expect, it } from 'vitest';
-import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
+import type { SampleSheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
 import { parseUploadWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
 import { parseSampleSheetWorkbook } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
 import { readSpreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 
-const COLUMNS: SheetColumn[] = [
+const COLUMNS: SampleSheetColumn[] = [
   { name: 'batch', type: 'int', optional: false },
   { name: 'dose', type: 'float', optional: true },
 ];
@@ -50,7 +50,7 @@ it('reads an upload workbook below a heading and past an empty row', async () =>
 
 it('distinguishes columns by their bracketed suffix, and mates by R1 and R2', async () => {
   const columns = ['weight (before)', 'weight (after)'].map(
-    (name): SheetColumn => ({ name, type: 'int', optional: false }),
+    (name): SampleSheetColumn => ({ name, type: 'int', optional: false }),
   );
   const sheet = await read(
     'R2 URL,R1 URL,Sample,weight [after],weight [before]\nhttps://a.org/2,https://a.org/1,a,9,5',

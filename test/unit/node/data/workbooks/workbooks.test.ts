@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
+import type { SampleSheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
 import { inferColumnTypeFromTitle } from '../../../../../node/data/workbooks/column-titles.js';
 import {
   buildUploadWorkbookTemplate,
@@ -15,15 +15,15 @@ import {
 import { readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 import { type WorkbookTemplate, writeWorkbookTemplate } from '../../../../../node/data/workbooks/template.js';
 import type { SpreadsheetCell } from '../../../../../node/data/workbooks/xlsx-reader.js';
-import { zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
-import { textsInZip } from '../../../../support/zip.js';
+import { buildSimpleZip } from '../../../../fixtures/node/commands/tool-test/archives.js';
+import { readZipTexts } from '../../../../support/zip.js';
 
 const read = (bytes: Buffer | string) => readSpreadsheet(Buffer.from(bytes).toString('base64'));
 const filled = async (template: WorkbookTemplate, rows: SpreadsheetCell[][]) =>
   read(await writeWorkbookTemplate({ ...template, rows }));
 const sheetOf = (...rows: SpreadsheetCell[][]): Spreadsheet => ({ contentType: 'text/csv', delimiter: ',', rows });
 
-const COLUMNS: SheetColumn[] = [
+const COLUMNS: SampleSheetColumn[] = [
   { name: 'dose', type: 'int', optional: false },
   { name: 'treated', type: 'boolean', optional: false },
   { name: 'sample', type: 'string', optional: false, restrictions: ['007', 'b & c'] },
@@ -37,7 +37,7 @@ const COLUMNS: SheetColumn[] = [
 function workbook(rows: string, more: [string, string][] = []): Buffer {
   const relation = (id: string, type: string, target: string) =>
     `<Relationship Id="${id}" Type="http://schemas.openxmlformats.org/x/relationships/${type}" Target="${target}"/>`;
-  return zipOf([
+  return buildSimpleZip([
     ['_rels/.rels', `<Relationships>${relation('a', 'officeDocument', '/xl/workbook.xml')}</Relationships>`],
     ['xl/workbook.xml', '<x:workbook><x:sheets><x:sheet name="A" r:id="s"/></x:sheets></x:workbook>'],
     [
@@ -57,7 +57,7 @@ it('a template is a workbook with column titles, cell validations and prefilled 
     ['https://a.org/1', '=1+1'],
   ]);
   const bytes = await writeWorkbookTemplate(template);
-  const parts = await textsInZip(bytes);
+  const parts = await readZipTexts(bytes);
   const sheet = parts['xl/worksheets/sheet1.xml'] ?? '';
   expect(parts['xl/workbook.xml']).toContain('name="Doses   1"');
   expect(sheet.match(/<dataValidation [^>]*type="\w+"/g)).toHaveLength(5);
@@ -168,7 +168,7 @@ it('rejects non-spreadsheets and damaged or oversized workbooks with a reason', 
   await expect(read(Buffer.from([0, 1, 2, 3, 0, 0, 0, 1]))).rejects.toThrow(/neither an .xlsx workbook nor text/);
   await expect(read(book.subarray(0, -40))).rejects.toThrow(/damaged/);
   await expect(read(workbook('<x:row r="1"></x:c>'))).rejects.toThrow(/damaged/);
-  await expect(read(zipOf([['a.txt', 'a']]))).rejects.toThrow(/damaged, or is not an Excel workbook/);
+  await expect(read(buildSimpleZip([['a.txt', 'a']]))).rejects.toThrow(/damaged, or is not an Excel workbook/);
   await expect(read('a\n'.repeat(20_002))).rejects.toThrow(/more than 20000 rows/);
   await expect(read(workbook(' '.repeat(33 * 1024 * 1024)))).rejects.toThrow(
     /decompressed workbook exceeds the limit of 32 MiB/,

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { DATATYPE_TABLE } from '../../../../../node/formats/datatypes/datatypes-table.js';
 import { GALAXY_SNIFF_ORDER } from '../../../../../node/formats/datatypes/sniffing/order.js';
 import { SNIFF_OVERRIDES } from '../../../../../node/formats/datatypes/sniffing/overrides.js';
-import { FileSample } from '../../../../../node/formats/datatypes/sniffing/sample.js';
+import { SniffedFileSample } from '../../../../../node/formats/datatypes/sniffing/sample.js';
 import { isKeptCompressed, sniffSample } from '../../../../../node/formats/datatypes/sniffing/sniff-sample.js';
 
 test.each([
@@ -29,7 +29,7 @@ test.each([
   ['fastqsanger', `@hifi\nACGT\n+\n~~~~\n`],
 ])('%s', (extension, text) => {
   const bytes = Buffer.from(text);
-  expect(sniffSample(new FileSample({ bytes, truncated: false, size: bytes.length }))).toBe(extension);
+  expect(sniffSample(new SniffedFileSample({ bytes, truncated: false, size: bytes.length }))).toBe(extension);
 });
 
 test('every detectable datatype is in the registry', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseRuleSet } from '../../../../../node/jobs/collection-ops/apply-rules.js';
-import { applyRules } from '../../../../../node/jobs/collection-ops/rule-set.js';
+import { applyRuleBuilderRules } from '../../../../../node/jobs/collection-ops/rule-set.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 
 function withoutMatches(name: string, rows: number, expressions: string[]) {
@@ -11,7 +11,7 @@ function withoutMatches(name: string, rows: number, expressions: string[]) {
     expression,
   }));
   const sources = Array.from({ length: rows }, () => ({ identifiers: [name], tags: [] }));
-  return applyRules({ rules: [{ type: 'add_column_metadata', value: 'identifier0' }, ...filters] }, sources);
+  return applyRuleBuilderRules({ rules: [{ type: 'add_column_metadata', value: 'identifier0' }, ...filters] }, sources);
 }
 
 it.each([
@@ -31,9 +31,9 @@ function cellsAfter(identifier: string, rule: JsonObject) {
     { type: 'add_column_metadata', value: 'identifier0' },
     { target_column: 0, ...rule },
   ];
-  return applyRules(parseRuleSet({ rules }), [{ identifiers: [identifier], indices: [4], tags: [] }])[0]?.cells.slice(
-    1,
-  );
+  return applyRuleBuilderRules(parseRuleSet({ rules }), [
+    { identifiers: [identifier], indices: [4], tags: [] },
+  ])[0]?.cells.slice(1);
 }
 
 const REGEX = { type: 'add_column_regex', expression: '(?P<letter>a)(b)' };

@@ -1,16 +1,16 @@
 /** Tests how collection operations treat tags, sample sheet rows and failed elements. */
 import { afterEach, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { removeWorlds } from '../../../../fixtures/node/jobs/world.js';
-import { hda, hdca, OperationWorld } from './world.js';
+import { removeJobFixtures } from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import { CollectionOpFixture, toHdaInput, toHdcaInput } from './collection-op-fixture.js';
 
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 const IDENTIFIER = { type: 'add_column_metadata', value: 'identifier0' };
 const AS_LIST = { type: 'list_identifiers', columns: [0] };
 const FAILED = { state: 'error', extension: 'txt', files: [], size: 0, peek: '', blurb: '', info: '', metadata: {} };
 
-async function runForCollection(operations: OperationWorld, tool: string, inputs: JsonObject) {
+async function runForCollection(operations: CollectionOpFixture, tool: string, inputs: JsonObject) {
   const [job] = await operations.run(tool, inputs);
   const view = await operations.fixture.view();
   const record = view.get('collection', Object.values(job?.implicit ?? job?.collections ?? {})[0] ?? '');
@@ -18,10 +18,10 @@ async function runForCollection(operations: OperationWorld, tool: string, inputs
 }
 
 it('replaces a failed element, which keeps its tags without passing them to the collection', async () => {
-  const operations = await OperationWorld.open();
+  const operations = await CollectionOpFixture.open();
   const bad = await operations.dataset('no', { content: FAILED, tags: ['name:sample'] });
-  const input = hdca(await operations.collection('list', { bad }, { tags: ['name:study', 'plain'] }));
-  const inputs = { input, replacement: hda(await operations.dataset('other', { tags: ['name:other'] })) };
+  const input = toHdcaInput(await operations.collection('list', { bad }, { tags: ['name:study', 'plain'] }));
+  const inputs = { input, replacement: toHdaInput(await operations.dataset('other', { tags: ['name:other'] })) };
   for (const tool of ['__FILTER_FAILED_DATASETS__', '__FILTER_EMPTY_DATASETS__', '__KEEP_SUCCESS_DATASETS__']) {
     expect(await operations.runAndRead(tool, inputs)).toEqual({ output: { bad: 'other' } });
   }
@@ -34,9 +34,9 @@ it('replaces a failed element, which keeps its tags without passing them to the 
 });
 
 it('gives the copies of Apply Rules only the mapped tags, split at commas', async () => {
-  const operations = await OperationWorld.open();
+  const operations = await CollectionOpFixture.open();
   const tags = ['group:k:v', 'plain'];
-  const input = hdca(await operations.collection('list', { a: await operations.dataset('a', { tags }) }));
+  const input = toHdcaInput(await operations.collection('list', { a: await operations.dataset('a', { tags }) }));
   const rules = [IDENTIFIER, { type: 'add_column_metadata', value: 'tags' }];
   const tagsBy = async (...mapping: JsonObject[]) =>
     (await runForCollection(operations, '__APPLY_RULES__', { input, rules: { rules, mapping } })).elementTags;
@@ -45,8 +45,8 @@ it('gives the copies of Apply Rules only the mapped tags, split at commas', asyn
 });
 
 it('builds a mix of paired and unpaired elements by rules, with the forward dataset first', async () => {
-  const operations = await OperationWorld.open();
-  const input = hdca(await operations.collection('list', { a_2: 'r', a_1: 'f', b_u: 'x', c_1: 'y' }));
+  const operations = await CollectionOpFixture.open();
+  const input = toHdcaInput(await operations.collection('list', { a_2: 'r', a_1: 'f', b_u: 'x', c_1: 'y' }));
   const split = { type: 'add_column_regex', target_column: 0, expression: '(.)_(.)', group_count: 2 };
   const mapping = [
     { ...AS_LIST, columns: [1] },
@@ -60,19 +60,19 @@ it('builds a mix of paired and unpaired elements by rules, with the forward data
 });
 
 it('keeps the rows of a sample sheet with their elements', async () => {
-  const operations = await OperationWorld.open();
+  const operations = await CollectionOpFixture.open();
   const columns = [
     { name: 'condition', type: 'string', optional: false },
     { name: 'control', type: 'element_identifier', optional: true },
   ];
   const sheet = { columns, rows: { a: ['treated', 'b'], b: ['plain', null] } };
-  const input = hdca(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
+  const input = toHdcaInput(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
   const mapped = await runForCollection(operations, '__ZIP_COLLECTION__', {
     input_forward: input,
     input_reverse: input,
   });
   expect(mapped).toMatchObject({ collectionType: 'sample_sheet:paired', sheet });
-  const file = hda(await operations.dataset('b\nc\n'));
+  const file = toHdaInput(await operations.dataset('b\nc\n'));
   const filtered = await runForCollection(operations, '__FILTER_FROM_FILE__', { input, 'how|filter_source': file });
   expect(filtered.sheet).toEqual({ columns, rows: { b: sheet.rows.b } });
   const relabelled = await runForCollection(operations, '__RELABEL_FROM_FILE__', { input, 'how|labels': file });
@@ -86,14 +86,14 @@ it('keeps the rows of a sample sheet with their elements', async () => {
 });
 
 it('nests a list, harmonises it without a second list, and rejects merging it with pairs', async () => {
-  const operations = await OperationWorld.open();
-  const input = hdca(await operations.collection('list', { a: '1' }));
+  const operations = await CollectionOpFixture.open();
+  const input = toHdcaInput(await operations.collection('list', { a: '1' }));
   expect(await operations.runAndRead('__NEST__', { input })).toEqual({ output: { a: { a: '1' } } });
   expect(await operations.runAndRead('__HARMONIZELISTS__', { input1: input })).toEqual({
     output1: { a: '1' },
     output2: { a: 'null' },
   });
-  const pairs = hdca(await operations.collection('list:paired', { b: { forward: 'f', reverse: 'r' } }));
+  const pairs = toHdcaInput(await operations.collection('list:paired', { b: { forward: 'f', reverse: 'r' } }));
   const both = { 'inputs_0|input': input, 'inputs_1|input': pairs };
   await expect(operations.run('__MERGE_COLLECTION__', both)).rejects.toThrow(
     'a list:paired cannot be merged into a list',
@@ -101,10 +101,10 @@ it('nests a list, harmonises it without a second list, and rejects merging it wi
 });
 
 it('writes a sample sheet as a table, with its values unchanged', async () => {
-  const operations = await OperationWorld.open();
+  const operations = await CollectionOpFixture.open();
   const columns = ['string', 'float', 'boolean'].map((type) => ({ name: type, type, optional: true }));
   const sheet = { columns, rows: { a: ['x & ü', 2.5, true], b: [null, 1, false] } };
-  const input = hdca(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
+  const input = toHdcaInput(await operations.collection('sample_sheet', { a: '1', b: '2' }, { sheet }));
   await operations.run('__SAMPLE_SHEET_TO_TABULAR__', { input, none_replace: '-' });
   const table = JSON.stringify('a\tx & ü\t2.5\tTRUE\nb\t-\t1\tFALSE\n');
   await expect.poll(() => JSON.stringify(operations.fixture.fake.given), { timeout: 10_000 }).toContain(table);

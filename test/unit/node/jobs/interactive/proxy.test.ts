@@ -19,21 +19,21 @@ import {
 import { filterHeadersForBrowser, rewritePathForTool } from '../../../../../node/jobs/interactive/proxy-headers.js';
 import type { Tool } from '../../../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../../../protocol/account/records.js';
-import { type Door, MASTER_KEY, openDoor } from '../../../../fixtures/node/api/auth/door.js';
+import { type AuthFixture, MASTER_KEY, openAuthFixture } from '../../../../fixtures/node/api/auth/auth-fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { scratchFolder } from '../../../../support/processes.js';
-import { JOB, POINT, specOf } from './spec.js';
+import { buildInteractiveRunSpec, INTERACTIVE_JOB_ID, TEST_ENTRY_POINT } from './spec.js';
 
-const PREFIX = `/interactivetool/ep/${JOB}/0`;
+const PREFIX = `/interactivetool/ep/${INTERACTIVE_JOB_ID}/0`;
 const WEB_SOCKET = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-key': 'abc' };
 const scratch = scratchFolder();
 const folder = join(scratch.path, 'run');
 const clock = new ManualClock();
-const record = { id: JOB, tool: 't', cancelled: false, attempts: {} } as JobRecord;
-const entry = { id: '', job: JOB, index: 0, record, point: POINT };
+const record = { id: INTERACTIVE_JOB_ID, tool: 't', cancelled: false, attempts: {} } as JobRecord;
+const entry = { id: '', job: INTERACTIVE_JOB_ID, index: 0, record, point: TEST_ENTRY_POINT };
 const cancelled: string[] = [];
 let isRunning = true;
-let api: Door;
+let api: AuthFixture;
 let url: string;
 let owner: string;
 let ada: { cookie: string };
@@ -70,7 +70,7 @@ const deps: InteractiveToolsDeps = {
     runFolder: () => (isRunning ? folder : undefined),
     cancel: async (_, job) => void cancelled.push(job),
     local: () => ({ state: 'waiting' }),
-    running: () => [{ account: owner, job: JOB }],
+    running: () => [{ account: owner, job: INTERACTIVE_JOB_ID }],
   },
   connector: () => ({
     async connect() {
@@ -107,18 +107,23 @@ const getStatus = async (...incoming: Parameters<typeof send>) =>
 
 beforeAll(async () => {
   for (const path of [folder, runStateFolder(folder)]) mkdirSync(path);
-  saveRun({ spec: specOf(folder), machineBoot: '', givenAt: 0 });
+  saveRun({ spec: buildInteractiveRunSpec(folder), machineBoot: '', givenAt: 0 });
   await once(tool.listen(0, '127.0.0.1'), 'listening');
   await tools.start();
   const options = { allowUserImpersonation: true, masterApiKey: MASTER_KEY };
-  api = await openDoor({ interactive: tools, options });
+  api = await openAuthFixture({ interactive: tools, options });
   ({ url } = await api.server.start());
   const [adaLogin, bobLogin] = [await signUp('ada'), await signUp('bob')];
   [ada, bob] = [{ cookie: `galaxysession=${adaLogin.token}` }, { cookie: `galaxysession=${bobLogin.token}` }];
   owner = adaLogin.session.account;
   const { account, id: session, issuedAt } = bobLogin.session;
   await api.accounts.grantAdmin(account);
-  const { token } = api.accounts.sessions.issue(owner, undefined, { account, session, issuedAt, impersonation: JOB });
+  const { token } = api.accounts.sessions.issue(owner, undefined, {
+    account,
+    session,
+    issuedAt,
+    impersonation: INTERACTIVE_JOB_ID,
+  });
   bobAsAda = { cookie: `galaxysession=${token}` };
 });
 afterAll(async () => {
@@ -146,7 +151,7 @@ it('an entry point that was listed a moment before its run began is not active, 
   let runFolder: string | undefined;
   const early = new InteractiveTools({
     ...deps,
-    toolbox: { tool: () => ({ entryPoints: [{ ...POINT, url: '$page' }] }) as Tool },
+    toolbox: { tool: () => ({ entryPoints: [{ ...TEST_ENTRY_POINT, url: '$page' }] }) as Tool },
     jobs: { ...deps.jobs, runFolder: () => runFolder },
   });
   await early.start();
@@ -183,7 +188,7 @@ it.each([{}, WEB_SOCKET])('admits only the owner: %o', async (extraHeaders) => {
     expect(response.statusCode).toBe(403);
     expect(await text(response)).toContain("its owner's own session");
   }
-  expect(await getStatus(`/interactivetool/ep/${JOB}/1/`, { ...extraHeaders, ...ada })).toBe(404);
+  expect(await getStatus(`/interactivetool/ep/${INTERACTIVE_JOB_ID}/1/`, { ...extraHeaders, ...ada })).toBe(404);
 });
 
 it("rejects cross-site POST and WebSocket requests that carry the user's session", async () => {
@@ -235,9 +240,9 @@ it('reports which accounts have a running tool, and cannot stop a tool on anothe
 it('stopping cancels a job that has not started, and lets a running job finish', async () => {
   isRunning = false;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], false]);
+  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], false]);
   isRunning = true;
   await tools.finish(owner, entry);
-  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[JOB], true]);
+  expect([cancelled, existsSync(interactiveStopFilePath(folder))]).toEqual([[INTERACTIVE_JOB_ID], true]);
   expect(await getStatus(`${PREFIX}/`, ada)).toBe(404);
 });

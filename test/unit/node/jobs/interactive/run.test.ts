@@ -7,8 +7,8 @@ import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
 import { checkInteractivePrerequisites } from '../../../../../node/toolbox/requirements/interactive-needs.js';
 import { RequirementResolver } from '../../../../../node/toolbox/requirements/requirements.js';
 import { packageRoot } from '../../../../../protocol/runtime/package.js';
-import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
-import { JOB, POINT, specOf } from './spec.js';
+import { loadTestWrappers, temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
+import { buildInteractiveRunSpec, INTERACTIVE_JOB_ID, TEST_ENTRY_POINT } from './spec.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 beforeEach(async () => {
@@ -17,7 +17,7 @@ beforeEach(async () => {
 afterEach(() => folder.remove());
 
 const load = (point: string, more = '') =>
-  toolboxOf(folder.path, {
+  loadTestWrappers(folder.path, {
     't.xml': `<tool id="t" name="T" version="1" tool_type="interactive"><command>x</command>
 <entry_points>${point}</entry_points>${more}</tool>`,
     'plain.xml': '<tool id="plain" name="P" version="1"><command>x</command></tool>',
@@ -80,7 +80,7 @@ describe('the prerequisites of an interactive tool', () => {
   });
 
   it('require the feature to be enabled and a container engine', () => {
-    const tool = { id: 't', requirements: [], entryPoints: [POINT] };
+    const tool = { id: 't', requirements: [], entryPoints: [TEST_ENTRY_POINT] };
     const resolver = (more: object) =>
       new RequirementResolver(
         { clock: { monotonic: () => 0 } },
@@ -94,10 +94,10 @@ describe('the prerequisites of an interactive tool', () => {
 
 describe("an interactive tool's run", () => {
   it('is confined, has no network, receives its path, and fails only by its exit code', () => {
-    expect(adaptSpecForInteractiveTool(specOf('/run'), 't', 1000).work).toMatchObject({
+    expect(adaptSpecForInteractiveTool(buildInteractiveRunSpec('/run'), 't', 1000).work).toMatchObject({
       place: { confined: true, network: false },
       command: {
-        environment: { P: `/interactivetool/ep/${JOB}/0/lab` },
+        environment: { P: `/interactivetool/ep/${INTERACTIVE_JOB_ID}/0/lab` },
         configFiles: [{ text: 'serve' }],
         failureRules: [{ when: 'exit-code', from: 1, level: 'fatal' }],
       },
@@ -109,14 +109,14 @@ describe("an interactive tool's run", () => {
     [5000, 1000],
     [300, 300],
   ])('combines a job time limit of %s and an interactive limit of 1000 into %s', (walltimeMs, wanted) => {
-    const spec = specOf('/run');
+    const spec = buildInteractiveRunSpec('/run');
     expect(
       adaptSpecForInteractiveTool({ ...spec, limits: { ...spec.limits, walltimeMs } }, 't', 1000).limits.walltimeMs,
     ).toBe(wanted);
   });
 
   it('is rejected on a batch system', () => {
-    const spec: RunSpec = { ...specOf('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
+    const spec: RunSpec = { ...buildInteractiveRunSpec('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
     expect(() => adaptSpecForInteractiveTool(spec, 't', 1000)).toThrow('send t to slurm');
   });
 });

@@ -1,22 +1,22 @@
 /** A sample run spec of an interactive tool, as produced by the toolbox and the requirement resolver. */
 import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
-import type { EntryPoint } from '../../../../../node/toolbox/tool.js';
+import type { ToolEntryPointDefinition } from '../../../../../node/toolbox/tool.js';
 
-export const JOB = '0123456789abcdef';
-export const POINT: EntryPoint = {
+export const INTERACTIVE_JOB_ID = '0123456789abcdef';
+export const TEST_ENTRY_POINT: ToolEntryPointDefinition = {
   ...{ name: 'Lab', port: 8888, url: '/lab/', keepsPath: false, pathHeader: 'X-Root', variables: ['P'] },
   spot: { file: 't.xml', line: 1 },
 };
 
-export function specOf(folder: string): RunSpec {
+export function buildInteractiveRunSpec(folder: string): RunSpec {
   return {
-    ...{ job: JOB, attempt: 1, folder, cores: 1, memoryMb: 100 },
+    ...{ job: INTERACTIVE_JOB_ID, attempt: 1, folder, cores: 1, memoryMb: 100 },
     limits: { walltimeMs: null, logBytesMax: 1000, killGraceMs: 1000, fetchBytesMax: 0 },
     work: {
       kind: 'command',
       outputs: [],
       command: {
-        ...{ script: 'serve', configFiles: [], environment: {}, entryPoints: [POINT] },
+        ...{ script: 'serve', configFiles: [], environment: {}, entryPoints: [TEST_ENTRY_POINT] },
         failureRules: [{ when: 'output', source: 'stderr', pattern: '.', level: 'fatal', description: '' }],
       },
       place: {

@@ -8,27 +8,31 @@ import { NODE_OPTION_SOURCE } from '../../../../../bin/node-commands/node-source
 import { loadRouting } from '../../../../../node/jobs/routing/load.js';
 import { parseNativeSpecification } from '../../../../../node/jobs/routing/native-specification.js';
 import {
-  ADA,
-  ended,
-  folderWith,
-  fromConf,
+  buildFailedRunInfo,
+  buildRoutingInput,
+  formatRoutingResult,
   GB,
   HOUR,
-  job,
-  levels,
-  placed,
-  said,
+  listRoutingProblems,
+  loadJobConfText,
+  ROUTING_TEST_USER,
+  requireDestination,
+  writeRoutingFiles,
 } from '../../../../fixtures/node/jobs/routing/support.js';
 
 describe('the examples in the manual', () => {
   const manual = readFileSync(new URL('../../../../../docs/tools/routing.md', import.meta.url), 'utf8');
   const [conf = '', tpv = ''] = [...manual.matchAll(/```yaml\n([\s\S]*?)```/g)].map((found) => found[1]);
-  const load = () => fromConf(conf, { 'config/tpv.yml': tpv });
+  const load = () => loadJobConfText(conf, { 'config/tpv.yml': tpv });
 
   it('load without problems, and route a tool to its environment with limits and weights', async () => {
     const routing = await load();
     expect(routing.problems).toEqual([]);
-    expect(placed(routing.route(job('cat1', { user: { ...ADA, groups: ['staff', 'course'] } })))).toEqual({
+    expect(
+      requireDestination(
+        routing.route(buildRoutingInput('cat1', { user: { ...ROUTING_TEST_USER, groups: ['staff', 'course'] } })),
+      ),
+    ).toEqual({
       environment: 'here',
       runner: 'local',
       cores: 2,
@@ -46,31 +50,35 @@ describe('the examples in the manual', () => {
         limits: [{ key: 'user:u1:registered:', max: 8, say: 'each user may run 8 jobs at a time' }],
       },
     });
-    expect(said(routing.route(job('upload1')))).toBe('placed in here');
-    expect(routing.resubmit(job('cat1'), ended('memory_limit_reached'))).toBeUndefined();
-    const { resubmitted } = routing.resubmit(job('cat1'), ended('walltime_reached')) ?? {};
+    expect(formatRoutingResult(routing.route(buildRoutingInput('upload1')))).toBe('placed in here');
+    expect(routing.resubmit(buildRoutingInput('cat1'), buildFailedRunInfo('memory_limit_reached'))).toBeUndefined();
+    const { resubmitted } = routing.resubmit(buildRoutingInput('cat1'), buildFailedRunInfo('walltime_reached')) ?? {};
     const long = { environment: 'long', cores: 4, memoryMb: 16_384, walltimeMs: 72 * HOUR };
-    expect(placed(routing.route(job('cat1', { resubmitted })))).toMatchObject(long);
+    expect(requireDestination(routing.route(buildRoutingInput('cat1', { resubmitted })))).toMatchObject(long);
   });
 
   it('size a job by its input and user, and raise its resources on each attempt', async () => {
     const routing = await load();
-    let input = job('bowtie2');
+    let input = buildRoutingInput('bowtie2');
     const runs = [];
     for (;;) {
-      const { cores, memoryMb, walltimeMs, env, submitArguments } = placed(routing.route(input));
+      const { cores, memoryMb, walltimeMs, env, submitArguments } = requireDestination(routing.route(input));
       runs.push([cores, memoryMb, walltimeMs, env.SORT_MEMORY, ...submitArguments]);
-      const again = routing.resubmit(input, ended('memory_limit_reached'));
+      const again = routing.resubmit(input, buildFailedRunInfo('memory_limit_reached'));
       if (!again) break;
       input = { ...input, resubmitted: again.resubmitted };
     }
     expect(runs).toEqual([1, 2, 3].map((n) => [8, n * 32_768, n * 12 * HOUR, `${n * 4}G`, '--partition=main']));
-    expect(said(routing.route(job('bowtie2', { inputBytes: 5 })))).toBe('placed in this_machine');
-    expect(said(routing.route(job('bowtie2', { inputBytes: 600 * GB })))).toBe(
+    expect(formatRoutingResult(routing.route(buildRoutingInput('bowtie2', { inputBytes: 5 })))).toBe(
+      'placed in this_machine',
+    );
+    expect(formatRoutingResult(routing.route(buildRoutingInput('bowtie2', { inputBytes: 600 * GB })))).toBe(
       'fails: 600 GB are too many for this tool.',
     );
-    const student = routing.route(job('bowtie2', { user: { ...ADA, email: 'bo@students.example.org' } }));
-    expect(placed(student)).toMatchObject({ cores: 4, memoryMb: 16_384 });
+    const student = routing.route(
+      buildRoutingInput('bowtie2', { user: { ...ROUTING_TEST_USER, email: 'bo@students.example.org' } }),
+    );
+    expect(requireDestination(student)).toMatchObject({ cores: 4, memoryMb: 16_384 });
     expect(student.steps.join('\n')).toMatch(
       /this_machine \(.*tpv.yml:\d+\) does not accept the job: cores 4 is above/,
     );
@@ -83,12 +91,17 @@ describe('job_conf.yml', () => {
     const routing = await loadRouting({ jobConf: null, tpv: [] }, { cores: 2, memoryMb: 100, walltimeMs: 5 });
     expect(routing.isEmpty).toBe(true);
     const claim = { priority: 0, weight: 1, limits: [] };
-    expect(placed(routing.route(job('x')))).toMatchObject({ environment: 'local', cores: 2, memoryMb: 100, claim });
-    expect(routing.resubmit(job('x'), ended('unknown_error'))).toBeUndefined();
+    expect(requireDestination(routing.route(buildRoutingInput('x')))).toMatchObject({
+      environment: 'local',
+      cores: 2,
+      memoryMb: 100,
+      claim,
+    });
+    expect(routing.resubmit(buildRoutingInput('x'), buildFailedRunInfo('unknown_error'))).toBeUndefined();
   });
 
   it('blocks only the jobs that need an unsupported runner, a Python rule or rules from a URL', async () => {
-    const routing = await fromConf(`
+    const routing = await loadJobConfText(`
 runners:
   k8s: {load: "galaxy.jobs.runners.kubernetes:KubernetesJobRunner"}
   grid: {load: "galaxy.jobs.runners.drmaa:DRMAAJobRunner"}
@@ -108,49 +121,56 @@ tools:
   - {id: e, environment: typo}
   - {id: f, handler: special}
 `);
-    expect(levels(routing).sort()).toEqual([
+    expect(listRoutingProblems(routing).sort()).toEqual([
       'error tool e',
       'note runner k8s',
       ...['far', 'pods', 'rule', 'sge'].map((id) => `waits environment ${id}`),
     ]);
-    expect(said(routing.route(job('a')))).toMatch(/^waits: environment sge \(.*job_conf.yml:9\): .*DRMAA/);
-    expect(said(routing.route(job('b')))).toMatch(/^waits: .*KubernetesJobRunner/);
-    expect(said(routing.route(job('c')))).toMatch(/^waits: .*pick is a Python function/);
-    expect(said(routing.route(job('d')))).toMatch(
+    expect(formatRoutingResult(routing.route(buildRoutingInput('a')))).toMatch(
+      /^waits: environment sge \(.*job_conf.yml:9\): .*DRMAA/,
+    );
+    expect(formatRoutingResult(routing.route(buildRoutingInput('b')))).toMatch(/^waits: .*KubernetesJobRunner/);
+    expect(formatRoutingResult(routing.route(buildRoutingInput('c')))).toMatch(/^waits: .*pick is a Python function/);
+    expect(formatRoutingResult(routing.route(buildRoutingInput('d')))).toMatch(
       /^waits: .*cannot be loaded from a URL. Download https:..db.invalid.t.yml,/,
     );
-    expect(said(routing.route(job('e')))).toMatch(/^waits: .*no environment with the id or tag typo/);
-    for (const input of [job('f'), job('c', { tool: { id: 'c', version: '2.0' } })]) {
+    expect(formatRoutingResult(routing.route(buildRoutingInput('e')))).toMatch(
+      /^waits: .*no environment with the id or tag typo/,
+    );
+    for (const input of [buildRoutingInput('f'), buildRoutingInput('c', { tool: { id: 'c', version: '2.0' } })]) {
       const expected = { runner: 'slurm', cores: 3, memoryMb: 3072, submitArguments: ['--comment=a b'] };
-      expect(placed(routing.route(input))).toMatchObject(expected);
+      expect(requireDestination(routing.route(input))).toMatchObject(expected);
     }
   });
 
   it("spreads jobs over a tag's environments deterministically", async () => {
-    const routing = await fromConf(
+    const routing = await loadJobConfText(
       'execution: {default: t, environments: {a: &a {runner: local, tags: [t]}, b: {<<: *a}}}',
     );
     const all = () =>
-      Array.from({ length: 200 }, (_, n) => placed(routing.route(job('x', { job: `j${n}` }))).environment);
+      Array.from(
+        { length: 200 },
+        (_, n) => requireDestination(routing.route(buildRoutingInput('x', { job: `j${n}` }))).environment,
+      );
     expect(all()).toEqual(all());
     expect(Math.abs(all().filter((id) => id === 'a').length - 100)).toBeLessThan(30);
   });
 
   it('preserves the order of env entries, and uses the set-up script for those that need a shell', async () => {
-    const routing = await fromConf(`
+    const routing = await loadJobConfText(`
 execution:
   environments:
     a:
       runner: local
       env: [{name: A, value: 1}, {name: PATH, value: "/x:$PATH"}, {execute: ulimit -c 0}, {name: B, value: "it's"}]`);
-    expect(placed(routing.route(job('x')))).toMatchObject({
+    expect(requireDestination(routing.route(buildRoutingInput('x')))).toMatchObject({
       env: { A: '1', B: "it's" },
       setUp: `export PATH="/x:$PATH"\nulimit -c 0\nexport B='it'\\''s'`,
     });
   });
 
   it('keys each limit by the scope in which jobs are counted', async () => {
-    const routing = await fromConf(`
+    const routing = await loadJobConfText(`
 limits:
   - {type: registered_user_concurrent_jobs, value: 0}
   - {type: anonymous_user_concurrent_jobs, value: 1}
@@ -161,21 +181,24 @@ limits:
   - {type: group_concurrent_jobs, id: g, value: 6}
   - {type: walltime, value: 24:00:00}
 fairness: {users: {ada: {priority: -1}}}`);
-    const limits = (...of: Parameters<typeof job>) =>
-      placed(routing.route(job(...of))).claim.limits.map(({ key, max }) => `${key} ${max}`);
-    expect(limits('x', { user: { ...ADA, groups: ['g'] } })).toEqual([
+    const limits = (...of: Parameters<typeof buildRoutingInput>) =>
+      requireDestination(routing.route(buildRoutingInput(...of))).claim.limits.map(({ key, max }) => `${key} ${max}`);
+    expect(limits('x', { user: { ...ROUTING_TEST_USER, groups: ['g'] } })).toEqual([
       'user:u1:environment:local 2',
       'environment:local 3',
       'user:u1:tool:x 4',
       'tool:x 5',
       'group:g 6',
     ]);
-    expect(limits('y', { user: { ...ADA, id: 'v', email: '' } })).toEqual([
+    expect(limits('y', { user: { ...ROUTING_TEST_USER, id: 'v', email: '' } })).toEqual([
       'user:v:anonymous: 1',
       'user:v:environment:local 2',
       'environment:local 3',
     ]);
-    expect(placed(routing.route(job('y')))).toMatchObject({ walltimeMs: 24 * HOUR, claim: { priority: -1 } });
+    expect(requireDestination(routing.route(buildRoutingInput('y')))).toMatchObject({
+      walltimeMs: 24 * HOUR,
+      claim: { priority: -1 },
+    });
   });
 
   it.each([
@@ -190,9 +213,9 @@ fairness: {users: {ada: {priority: -1}}}`);
     'execution: {environments: {a: {runner: slurm, native_specification: --nodes=2}}}',
     'execution: {environments: {a: 7}}',
   ])('reports an error and blocks jobs for: %s', async (text) => {
-    const routing = await fromConf(text);
+    const routing = await loadJobConfText(text);
     expect(routing.problems).toMatchObject([{ level: 'error', line: 1 }]);
-    expect(routing.route(job('x')).is).toBe('waits');
+    expect(routing.route(buildRoutingInput('x')).is).toBe('waits');
   });
 
   it.each([
@@ -204,33 +227,36 @@ fairness: {users: {ada: {priority: -1}}}`);
       'execution: {environments: {t: {runner: dynamic, function: map_tool_to_destination, tpv_config_files: no.yml}}}',
       /no such file/,
     ],
-  ])('fails to load for: %s', (text, why) => expect(fromConf(text)).rejects.toThrow(why));
+  ])('fails to load for: %s', (text, why) => expect(loadJobConfText(text)).rejects.toThrow(why));
 
   it("can be embedded in galaxy.yml, with paths relative to Galaxy's root", async () => {
     const dispatcher = '{runner: dynamic, function: map_tool_to_destination, tpv_config_files: [config/t.yml]}';
-    const routing = await fromConf(`galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}`, {
+    const routing = await loadJobConfText(`galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}`, {
       'config/t.yml': 'destinations: {d: {runner: local}}',
     });
-    expect(said(routing.route(job('x')))).toBe('placed in d');
+    expect(formatRoutingResult(routing.route(buildRoutingInput('x')))).toBe('placed in d');
   });
 });
 
 describe('resubmitting', () => {
   const withEntry = (entry: string) =>
-    fromConf(`execution: {environments: {a: {runner: local, resubmit: [${entry}]}}}`);
+    loadJobConfText(`execution: {environments: {a: {runner: local, resubmit: [${entry}]}}}`);
 
   it('stops after ten resubmissions, whatever the condition', async () => {
     const routing = await withEntry('{delay: attempt * 1.5}');
-    const following = (count: number) => routing.resubmit(job('x', { resubmitted: { count } }), ended('unknown_error'));
+    const following = (count: number) =>
+      routing.resubmit(buildRoutingInput('x', { resubmitted: { count } }), buildFailedRunInfo('unknown_error'));
     expect(following(9)).toMatchObject({ resubmitted: { count: 10 }, delayMs: 15_000 });
     expect(following(10)).toBeUndefined();
   });
 
   it('blocks a failed job whose condition cannot be evaluated, until the file is fixed', async () => {
     const routing = await withEntry('{condition: job.is_cheap}');
-    expect(levels(routing)).toEqual(['waits environment a']);
-    expect(routing.route(job('x')).is).toBe('placed');
-    const input = job('x', { resubmitted: routing.resubmit(job('x'), ended('unknown_error'))?.resubmitted });
+    expect(listRoutingProblems(routing)).toEqual(['waits environment a']);
+    expect(routing.route(buildRoutingInput('x')).is).toBe('placed');
+    const input = buildRoutingInput('x', {
+      resubmitted: routing.resubmit(buildRoutingInput('x'), buildFailedRunInfo('unknown_error'))?.resubmitted,
+    });
     expect(routing.route(input).is).toBe('waits');
     expect((await withEntry('{condition: seconds_running < 60 and attempt == 1}')).route(input).is).toBe('placed');
     expect((await withEntry('{condition: walltime_reached}')).route(input).is).toBe('fails');
@@ -256,7 +282,7 @@ describe('a native specification', () => {
 
 describe('config validate', () => {
   async function validate(text: string, ...more: string[]) {
-    const folder = folderWith({ 't.yml': text });
+    const folder = writeRoutingFiles({ 't.yml': text });
     onTestFinished(() => void vi.restoreAllMocks());
     let out = '';
     vi.spyOn(process.stdout, 'write').mockImplementation((chunk: unknown, done?: unknown) => {

@@ -1,12 +1,21 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TpvIdPattern, TpvToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
-import { ADA, ended, fromTpv, GB, job, levels, placed, said } from '../../../../fixtures/node/jobs/routing/support.js';
+import {
+  buildFailedRunInfo,
+  buildRoutingInput,
+  formatRoutingResult,
+  GB,
+  listRoutingProblems,
+  loadTpvTexts,
+  ROUTING_TEST_USER,
+  requireDestination,
+} from '../../../../fixtures/node/jobs/routing/support.js';
 
 const LOCAL_DESTINATION = 'destinations: {here: {runner: local}}';
 
 describe('TPV entities', () => {
   it('override the default, their parents, earlier matches and earlier files', async () => {
-    const routing = await fromTpv(
+    const routing = await loadTpvTexts(
       `
 global: {default_inherits: default, context: {per_core: 2}}
 tools:
@@ -23,32 +32,35 @@ destinations:
   here: {runner: local}`,
     );
     expect(routing.problems).toEqual([]);
-    expect(placed(routing.route(job('sort_bam')))).toMatchObject({
+    expect(requireDestination(routing.route(buildRoutingInput('sort_bam')))).toMatchObject({
       cores: 8,
       memoryMb: 20_480,
       env: { A: 'a', HEAP: "-Xmx20G 20.0 {x} '1.0'" },
       setUp: '. "/etc/site.sh"',
     });
-    expect(placed(routing.route(job('sort_bam', { inputBytes: 0 }))).cores).toBe(3);
-    expect(placed(routing.route(job('java'))).env).toEqual({ A: 'a' });
+    expect(requireDestination(routing.route(buildRoutingInput('sort_bam', { inputBytes: 0 }))).cores).toBe(3);
+    expect(requireDestination(routing.route(buildRoutingInput('java'))).env).toEqual({ A: 'a' });
   });
 
   it('apply in the order tool, role, user, destination', async () => {
-    const routing = await fromTpv(`
+    const routing = await loadTpvTexts(`
 tools: {x: {cores: 16, mem: cores * 2, env: {WHO: tool}}}
 roles: {training.*: {max_cores: 8, env: {WHO: role}}}
 users: {bo@.*: {env: {WHO: "{user.username}"}, min_gpus: 1}}
 destinations:
   here: {runner: slurm, cores: "min(cores, 12)", rules: [{if: cores < 10, env: {SMALL: "yes"}}]}`);
-    const of = (user: object) => placed(routing.route(job('x', { user: { ...ADA, ...user } })));
+    const of = (user: object) =>
+      requireDestination(routing.route(buildRoutingInput('x', { user: { ...ROUTING_TEST_USER, ...user } })));
     expect(of({})).toMatchObject({ cores: 12, memoryMb: 24_576, env: { WHO: 'tool' } });
     expect(of({ roles: ['a', 'training-1'] })).toMatchObject({ cores: 8, env: { WHO: 'role', SMALL: 'yes' } });
     expect(of({ roles: ['training-1'], email: 'bo@x.org', name: 'bo' })).toMatchObject({
       env: { WHO: 'bo' },
       submitArguments: ['--gres=gpu:1'],
     });
-    const odd = routing.route(job('x', { user: { ...ADA, email: 'bo@x.org', name: 'b $o' } }));
-    expect(said(odd)).toMatch(/^waits: .*unsafe in a shell/);
+    const odd = routing.route(
+      buildRoutingInput('x', { user: { ...ROUTING_TEST_USER, email: 'bo@x.org', name: 'b $o' } }),
+    );
+    expect(formatRoutingResult(odd)).toMatch(/^waits: .*unsafe in a shell/);
   });
 
   it.each([
@@ -78,11 +90,11 @@ destinations:
 
   it('are matched once for each tool, however many jobs it has', async () => {
     const tools = Array.from({ length: 30 }, (_, n) => `  shed.org/repos/o/r/t${n}/.*: {cores: ${n + 1}}`);
-    const routing = await fromTpv(`tools:\n${tools.join('\n')}`, LOCAL_DESTINATION);
-    expect(placed(routing.route(job('t7'))).cores).toBe(8);
+    const routing = await loadTpvTexts(`tools:\n${tools.join('\n')}`, LOCAL_DESTINATION);
+    expect(requireDestination(routing.route(buildRoutingInput('t7'))).cores).toBe(8);
     const matches = vi.spyOn(TpvIdPattern.prototype, 'matches');
     onTestFinished(() => matches.mockRestore());
-    expect(placed(routing.route(job('t7', { job: 'j2' }))).cores).toBe(8);
+    expect(requireDestination(routing.route(buildRoutingInput('t7', { job: 'j2' }))).cores).toBe(8);
     expect(matches).not.toHaveBeenCalled();
   });
 });
@@ -95,14 +107,16 @@ describe('the destination', () => {
     const tools = `tools: {${kinds.map((kind) => `${kind}: {${tagged(kind)}}`).join(', ')}}`;
     const table = [];
     for (const destinationKind of kinds) {
-      const routing = await fromTpv(tools, `destinations: {d: {runner: local, ${tagged(destinationKind)}}}`);
-      table.push(kinds.map((kind) => (routing.route(job(`${kind}`)).is === 'placed' ? 'y' : '-')).join(''));
+      const routing = await loadTpvTexts(tools, `destinations: {d: {runner: local, ${tagged(destinationKind)}}}`);
+      table.push(
+        kinds.map((kind) => (routing.route(buildRoutingInput(`${kind}`)).is === 'placed' ? 'y' : '-')).join(''),
+      );
     }
     expect(table).toEqual(['yyy--', 'yyy-y', 'yyy-y', '----y', '-yyyy']);
   });
 
   it('is the best that fits, by tags or rank, unless a resubmission names one', async () => {
-    const routing = await fromTpv(`
+    const routing = await loadTpvTexts(`
 tools:
   likes: {scheduling: {prefer: [fast]}}
   ranks: {rank: "sorted(candidate_destinations, key=lambda d: -d.max_accepted_cores)"}
@@ -115,12 +129,20 @@ destinations:
   plain: {runner: local, max_accepted_cores: 2}
   wide: {runner: local, max_accepted_cores: 64, min_accepted_mem: 100}`);
     expect(routing.problems).toEqual([]);
-    const where = ['other', 'likes', 'ranks', 'large'].map((id) => placed(routing.route(job(id))).environment);
+    const where = ['other', 'likes', 'ranks', 'large'].map(
+      (id) => requireDestination(routing.route(buildRoutingInput(id))).environment,
+    );
     expect(where).toEqual(['plain', 'fast', 'wide', 'wide']);
-    expect(said(routing.route(job('vast')))).toBe('fails: No destination accepts this job (cores 100).');
-    expect(said(routing.route(job('picky', { user: { ...ADA, email: 'bo@x.org' } })))).toMatch(/^fails: .*tag fast/);
-    const { resubmitted } = routing.resubmit(job('large'), ended('unknown_error')) ?? {};
-    expect(said(routing.route(job('large', { resubmitted })))).toBe('placed in plain');
+    expect(formatRoutingResult(routing.route(buildRoutingInput('vast')))).toBe(
+      'fails: No destination accepts this job (cores 100).',
+    );
+    expect(
+      formatRoutingResult(
+        routing.route(buildRoutingInput('picky', { user: { ...ROUTING_TEST_USER, email: 'bo@x.org' } })),
+      ),
+    ).toMatch(/^fails: .*tag fast/);
+    const { resubmitted } = routing.resubmit(buildRoutingInput('large'), buildFailedRunInfo('unknown_error')) ?? {};
+    expect(formatRoutingResult(routing.route(buildRoutingInput('large', { resubmitted })))).toBe('placed in plain');
   });
 });
 
@@ -149,33 +171,34 @@ tools:
 `;
 
   it('that is unsupported is reported with file, line and entity, and blocks only the jobs that reach it', async () => {
-    const routing = await fromTpv(PUBLISHED, LOCAL_DESTINATION);
+    const routing = await loadTpvTexts(PUBLISHED, LOCAL_DESTINATION);
     expect(routing.problems.map(({ level, entity, line }) => `${level} ${entity} ${line}`)).toEqual([
       'waits tool block 4',
       'waits rule by_args of tool helped 10',
       'waits rule 1 of tool executes 14',
     ]);
-    expect(said(routing.route(job('block')))).toMatch(
+    expect(formatRoutingResult(routing.route(buildRoutingInput('block')))).toMatch(
       /^waits: tool block \(.*tpv0.yml:4\): `mem` is a block of Python/,
     );
     for (const id of ['helped', 'executes']) {
-      expect(routing.route(job(id, { inputBytes: 6 * GB })).is).toBe('waits');
-      expect(routing.route(job(id)).is).toBe('placed');
+      expect(routing.route(buildRoutingInput(id, { inputBytes: 6 * GB })).is).toBe('waits');
+      expect(routing.route(buildRoutingInput(id)).is).toBe('placed');
     }
-    expect(routing.route(job('ranked')).is).toBe('placed');
-    expect(placed(routing.route(job('commented', { params: { mode: '#;' } }))).cores).toBe(2);
+    expect(routing.route(buildRoutingInput('ranked')).is).toBe('placed');
+    expect(requireDestination(routing.route(buildRoutingInput('commented', { params: { mode: '#;' } }))).cores).toBe(2);
   });
 
   it('that is unsupported blocks a job that needs ranking, and blocks nothing once overridden', async () => {
-    const routing = await fromTpv(
+    const routing = await loadTpvTexts(
       PUBLISHED,
       `
 tools: {block: {mem: 2}, helped: {rules: [{id: by_args, if: false}]}}
 destinations: {a: {runner: local}, b: {runner: local}}`,
     );
-    expect(levels(routing).sort()).toEqual(['waits rule 1 of tool executes', 'waits tool ranked']);
-    expect(said(routing.route(job('ranked')))).toMatch(/^waits: .*`rank` .*helpers/);
-    for (const id of ['block', 'helped']) expect(routing.route(job(id, { inputBytes: 6 * GB })).is).toBe('placed');
+    expect(listRoutingProblems(routing).sort()).toEqual(['waits rule 1 of tool executes', 'waits tool ranked']);
+    expect(formatRoutingResult(routing.route(buildRoutingInput('ranked')))).toMatch(/^waits: .*`rank` .*helpers/);
+    for (const id of ['block', 'helped'])
+      expect(routing.route(buildRoutingInput(id, { inputBytes: 6 * GB })).is).toBe('placed');
   });
 
   it.each([
@@ -199,9 +222,12 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
     'resubmit: {r: {conditon: walltime_reached}}',
     'env: [{name: A, valeu: b}]',
   ])('with a mistake is reported at load time and blocks only its tool: %s', async (text) => {
-    const routing = await fromTpv(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
-    expect(levels(routing)).toEqual([expect.stringMatching(/^(waits|error) .*tool x$/)]);
-    expect([routing.route(job('x')).is, routing.route(job('y')).is]).toEqual(['waits', 'placed']);
+    const routing = await loadTpvTexts(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
+    expect(listRoutingProblems(routing)).toEqual([expect.stringMatching(/^(waits|error) .*tool x$/)]);
+    expect([routing.route(buildRoutingInput('x')).is, routing.route(buildRoutingInput('y')).is]).toEqual([
+      'waits',
+      'placed',
+    ]);
   });
 
   it.each([
@@ -214,12 +240,12 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
     'env: {A: "{tool_params}"}',
     'context: {loop: &a [*a]}, cores: len(loop)',
   ])('that fails during evaluation blocks that job: %s', async (text) => {
-    const routing = await fromTpv(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
-    expect(said(routing.route(job('x')))).toMatch(/^waits: tool x /);
+    const routing = await loadTpvTexts(`tools: {x: {${text}}}`, LOCAL_DESTINATION);
+    expect(formatRoutingResult(routing.route(buildRoutingInput('x')))).toMatch(/^waits: tool x /);
   });
 
   it('has no side effects on the next job', async () => {
-    const routing = await fromTpv('tools: {x: {context: {seen: [1, 2]}, cores: seen.pop()}}', LOCAL_DESTINATION);
-    expect([1, 2].map(() => placed(routing.route(job('x'))).cores)).toEqual([2, 2]);
+    const routing = await loadTpvTexts('tools: {x: {context: {seen: [1, 2]}, cores: seen.pop()}}', LOCAL_DESTINATION);
+    expect([1, 2].map(() => requireDestination(routing.route(buildRoutingInput('x'))).cores)).toEqual([2, 2]);
   });
 });

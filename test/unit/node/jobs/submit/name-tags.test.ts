@@ -1,17 +1,20 @@
 import { expect, it } from 'vitest';
-import { nameTags } from '../../../../../node/jobs/submit/name-tags.js';
+import { collectNameTags } from '../../../../../node/jobs/submit/name-tags.js';
 import { planImplicitCollections, planSubmission } from '../../../../../node/jobs/submit/submission.js';
 import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
-import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
+import { fakeContext, fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
 
 it('propagates only name: tags, deduplicated and limited in number', () => {
-  expect(nameTags([['name:a', 'group:b', 'plain'], undefined, ['name:c', 'name:a']])).toEqual(['name:a', 'name:c']);
-  expect(nameTags([Array.from({ length: 500 }, (_, number) => `name:${number}`)])).toHaveLength(100);
+  expect(collectNameTags([['name:a', 'group:b', 'plain'], undefined, ['name:c', 'name:a']])).toEqual([
+    'name:a',
+    'name:c',
+  ]);
+  expect(collectNameTags([Array.from({ length: 500 }, (_, number) => `name:${number}`)])).toHaveLength(100);
 });
 
 it('outputs inherit the name: tags of the inputs and of their collections', () => {
-  const base = fakeContext([{ id: id(1), hid: 1 }]);
-  const dataset = base.dataset(id(1))!;
+  const base = fakeContext([{ id: fakeDatasetId(1), hid: 1 }]);
+  const dataset = base.dataset(fakeDatasetId(1))!;
   const tagged = { ...dataset, record: { ...dataset.record, tags: ['name:in', 'group:x'] } };
   const context = {
     ...base,
@@ -37,7 +40,7 @@ it('outputs inherit the name: tags of the inputs and of their collections', () =
   };
   const toolbox = {
     expand: () => ({
-      jobs: [{ state: {}, inputs: { in: [{ kind: 'dataset' as const, id: id(1) }] } }],
+      jobs: [{ state: {}, inputs: { in: [{ kind: 'dataset' as const, id: fakeDatasetId(1) }] } }],
       errors: {},
       mapOver: { collectionType: 'list', identifiers: [['a']], over: [{ path: 'in', id: 'l' }] },
     }),
@@ -47,7 +50,7 @@ it('outputs inherit the name: tags of the inputs and of their collections', () =
   if ('errors' in plan) throw new Error('refused');
   const [submission] = plan.submissions;
   expect(submission?.tags).toEqual(['name:list', 'name:in']);
-  const identity = { job: id(9), output: (name: string) => name };
+  const identity = { job: fakeDatasetId(9), output: (name: string) => name };
   const { drafts } = planSubmission(submission!, identity, 3, 0);
   const created = drafts
     .filter(({ type }) => type.endsWith('.created'))

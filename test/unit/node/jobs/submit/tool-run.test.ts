@@ -1,8 +1,8 @@
 /** Tests the planning of a run that is mapped over collections: its jobs and their implicit output collections. */
 import { describe, expect, it } from 'vitest';
 import { planToolRun, planToolRunAsync } from '../../../../../node/jobs/submit/tool-run.js';
-import type { ExpandedJob, OutputPlan, Tool } from '../../../../../node/toolbox/tool.js';
-import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
+import type { ExpandedJobParameters, JobOutputPlan, Tool } from '../../../../../node/toolbox/tool.js';
+import { fakeContext, fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
 
 const tool = { id: 't', version: '1' } as Tool;
 const context = fakeContext([]);
@@ -21,13 +21,13 @@ const list = (name: string, label: string) => ({
 });
 
 /** Creates a toolbox that plans each job's outputs with `plan`, and records the jobs that it planned. */
-function fakeToolbox(jobs: number, plan: (job: ExpandedJob) => OutputPlan) {
-  const plannedJobs: ExpandedJob[] = [];
+function fakeToolbox(jobs: number, plan: (job: ExpandedJobParameters) => JobOutputPlan) {
+  const plannedJobs: ExpandedJobParameters[] = [];
   const expanded = Array.from(
     { length: jobs },
-    (_, index): ExpandedJob => ({
+    (_, index): ExpandedJobParameters => ({
       state: { number: index },
-      inputs: { in: [{ kind: 'dataset', id: id(index) }] },
+      inputs: { in: [{ kind: 'dataset', id: fakeDatasetId(index) }] },
     }),
   );
   const identifiers = expanded.map((_, index) => [`e${index}`]);
@@ -38,14 +38,14 @@ function fakeToolbox(jobs: number, plan: (job: ExpandedJob) => OutputPlan) {
       errors: {},
       mapOver: { collectionType: 'list', identifiers, over: [{ path: 'in', id: 'c' }] },
     }),
-    outputPlan(_: Tool, job: ExpandedJob) {
+    outputPlan(_: Tool, job: ExpandedJobParameters) {
       plannedJobs.push(job);
       return plan(job);
     },
   };
 }
 
-const hasCollectionInput = ({ inputs }: ExpandedJob) => inputs.in?.[0]?.kind === 'collection';
+const hasCollectionInput = ({ inputs }: ExpandedJobParameters) => inputs.in?.[0]?.kind === 'collection';
 
 describe('a tool that is mapped over a collection', () => {
   it('can be planned in batches that yield, with the same result', async () => {

@@ -1,15 +1,18 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import {
-  TEMPORARY_SHUTDOWN_MS_MAX,
+  AWAY_COMMAND_TIMEOUT_MS,
   TemporaryShutdown,
   type TemporaryShutdownDeps,
   type TemporaryShutdownProgress,
 } from '../../../../../node/network/away/absence.js';
 import { ActiveUserTracker } from '../../../../../node/network/away/active-users.js';
-import { awayCommand, formatTemporaryShutdownResult } from '../../../../../node/network/away/command.js';
+import {
+  createTemporaryShutdownCommand,
+  formatTemporaryShutdownResult,
+} from '../../../../../node/network/away/command.js';
 import { sleep } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { drive } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const NOTHING = { changes: 0, objects: 0, bytes: 0 };
@@ -93,7 +96,7 @@ describe('a temporary shutdown', () => {
   });
 
   const go = (reports: TemporaryShutdownProgress[] = []) =>
-    drive(
+    advanceUntilSettled(
       clock,
       absence.go(FOR_MS, (progress) => reports.push(progress)),
     );
@@ -150,7 +153,7 @@ describe('a temporary shutdown', () => {
     left = { changes: 0, objects: 3, bytes: 5_000_000 };
     const [began, reports] = [clock.monotonic(), [] as TemporaryShutdownProgress[]];
     const result = await go(reports);
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(AWAY_COMMAND_TIMEOUT_MS + 1000);
     expect(reports.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
     expect(formatTemporaryShutdownResult(result).join(' ')).toMatch(
       /Stored only on this node until it is back: 3 files, 5\.0 MB/,
@@ -166,7 +169,7 @@ describe('a temporary shutdown', () => {
     };
     const began = clock.monotonic();
     expect(await go()).toMatchObject({ moved: 1, stayed: 0 });
-    expect(clock.monotonic() - began).toBeLessThanOrEqual(TEMPORARY_SHUTDOWN_MS_MAX + 1000);
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(AWAY_COMMAND_TIMEOUT_MS + 1000);
   });
 
   it('is aborted immediately by a stop', async () => {
@@ -187,14 +190,19 @@ describe('a temporary shutdown', () => {
 
   it('is rejected during a drain, and with an invalid duration', async () => {
     const command = (state: 'draining' | 'serving') =>
-      awayCommand({ absence: () => absence, drainState: () => state, usualMs: FOR_MS, end: () => calls.push('end') });
+      createTemporaryShutdownCommand({
+        absence: () => absence,
+        drainState: () => state,
+        usualMs: FOR_MS,
+        end: () => calls.push('end'),
+      });
     const signal = new AbortController().signal;
     await expect(command('draining')({}, () => {}, signal)).rejects.toMatchObject({ code: 'away/draining' });
     await expect(command('serving')({ forMs: -1 }, () => {}, signal)).rejects.toMatchObject({
       code: 'away/bad-arguments',
     });
     expect(calls).toEqual([]);
-    await drive(clock, command('serving')({}, () => {}, signal) as Promise<unknown>);
+    await advanceUntilSettled(clock, command('serving')({}, () => {}, signal) as Promise<unknown>);
     expect(calls.at(-1)).toBe('end');
   });
 });

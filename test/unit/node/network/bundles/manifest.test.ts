@@ -5,7 +5,7 @@ import {
   summarizeBundleManifest,
 } from '../../../../../node/network/bundles/manifest.js';
 import { hashSmallBlob } from '../../../../../protocol/blobs/manifest.js';
-import { checkBundle, signBundle } from '../../../../../protocol/trust/bundle.js';
+import { signBundle, verifyBundleSignature } from '../../../../../protocol/trust/bundle.js';
 import { issueCredential } from '../../../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 
@@ -101,7 +101,7 @@ it("a signature is valid only with the signer's own credential for this network,
       { network, peerId: node.peerId, name: 'Uppsala', nodeNumber: 1, location: null },
       0,
     );
-    return checkBundle(signBundle(signer, token, summaryOf(data())), {
+    return verifyBundleSignature(signBundle(signer, token, summaryOf(data())), {
       network: 'net',
       coordinator: coordinator.peerId,
     });

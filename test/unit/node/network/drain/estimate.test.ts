@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { describeReplicationLimits, estimateReplicationTime } from '../../../../../node/network/drain/estimate.js';
-import { getWindowedDurationMs } from '../../../../../node/network/replication/hours.js';
+import { getCompletionMsInDailyWindow } from '../../../../../node/network/replication/hours.js';
 
 const HOUR_MS = 3_600_000;
 const at = (hour: number) => new Date(2026, 0, 10, hour);
@@ -15,7 +15,7 @@ it.each([
   [6, 17, 65],
   [12, 0, 0],
 ])('starting at %i:00, %i hours of night-only copying take %i hours', (hour, work, takes) => {
-  expect(getWindowedDurationMs('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
+  expect(getCompletionMsInDailyWindow('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
 });
 
 it('an estimate uses the lower of the bandwidth limit and the measured rate', () => {

@@ -3,7 +3,7 @@ import { FailoverAwareLeases } from '../../../../../node/network/failover/failov
 import { FallbackRouter } from '../../../../../node/network/failover/fallback-router.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
-import { drive } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
@@ -37,7 +37,7 @@ it('a temporary home whose log has no gap does not wait for a member that hangs'
   const { clock, guests, detours } = createFixture();
   const lease = { account: 'ada', epoch: 1, home: 'gone', token: 'lease' };
   const began = clock.monotonic();
-  await drive(
+  await advanceUntilSettled(
     clock,
     detours.standIn.open('ada', [{ peer: 'slow', role: 'ready', lease }], new AbortController().signal),
   );
@@ -48,7 +48,7 @@ it('a temporary home whose log has no gap does not wait for a member that hangs'
 it('a request is rejected in time while the search for its route is still running', async () => {
   const { clock, detours } = createFixture();
   const began = clock.monotonic();
-  await expect(drive(clock, detours.wayTo({ login: 'ada' }, 'client'))).rejects.toMatchObject({
+  await expect(advanceUntilSettled(clock, detours.wayTo({ login: 'ada' }, 'client'))).rejects.toMatchObject({
     code: 'detour/no-way',
   });
   expect(clock.monotonic() - began).toBeLessThan(20_000);

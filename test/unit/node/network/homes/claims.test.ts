@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../../../node/accounts/directory.js';
-import { claimPreJoinAccounts } from '../../../../../node/network/homes/claims.js';
-import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
+import { registerPreJoinAccounts } from '../../../../../node/network/homes/claims.js';
+import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { type Logger, silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
@@ -24,7 +24,7 @@ function createFixture(accounts: string[]) {
   });
   const view = { list: (kind: string) => [{ hash: kind === 'key' ? 'k1' : 'i1', revoked: false }] };
   const run = (held: ReadonlySet<string> = NONE) =>
-    claimPreJoinAccounts(
+    registerPreJoinAccounts(
       {
         store,
         own: {
@@ -35,13 +35,13 @@ function createFixture(accounts: string[]) {
         },
         network: {
           claim: async (claim) => {
-            if (state.away) throw directoryErrors('away');
-            if (state.taken.has(claim.account)) throw directoryErrors('email-taken');
+            if (state.away) throw accountDirectoryErrors('away');
+            if (state.taken.has(claim.account)) throw accountDirectoryErrors('email-taken');
             claimed.push(claim.account);
             return record(claim.account);
           },
           putKey: async ({ account, hash }) => {
-            if (state.keysFail) throw directoryErrors('away');
+            if (state.keysFail) throw accountDirectoryErrors('away');
             keys.push(`${account} ${hash}`);
           },
         },

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HeldLeases } from '../../../../../node/accounts/held-leases.js';
-import { deferred, MemoryStore, settled } from '../../../../fixtures/protocol/wire/fixture.js';
+import { deferred, flushEventLoop, MemoryStore } from '../../../../fixtures/protocol/wire/fixture.js';
 
 const ACCOUNT = '00000000000000a1';
 
@@ -49,7 +49,7 @@ describe('held leases', () => {
     const disk = deferred();
     store.hold = disk.promise;
     const granted = leases.grant(ACCOUNT, 5, 'five');
-    await settled();
+    await flushEventLoop();
     expect(leases.current(ACCOUNT)).toBeUndefined();
     disk.resolve();
     await granted;

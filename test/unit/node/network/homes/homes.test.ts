@@ -7,18 +7,18 @@ import type { AccountLogTransport } from '../../../../../node/network/homes/log-
 import type { Holder, HolderList } from '../../../../../node/network/replication/holders.js';
 import { getHistoryItemNumber } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { drive, driveUntil } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, advanceUntilSettled } from '../../../../fixtures/node/network/drain/fixture.js';
 import {
   ACCOUNT,
-  copy,
+  copyAccountLog,
   datasetCreated,
   HISTORY,
-  hex,
   historyCreated,
   leaseToken,
   openTestLog,
   removeTestLogs,
   type TestLog,
+  toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
@@ -79,7 +79,7 @@ async function createFixture() {
       if (other === undefined) throw new Error(`${peer} does not respond`);
       onVector?.(await other.log.vector(account));
       if (refusing.has(peer)) throw new Error(`${peer} went away in the middle`);
-      await copy(other.log, mine.log, account);
+      await copyAccountLog(other.log, mine.log, account);
       return Object.keys(await other.log.vector(account)).length;
     },
     async offerAccount(peer) {
@@ -99,7 +99,7 @@ async function createFixture() {
   const holders = new FakeHolders();
   const changes = new BulkChanges({
     ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
-    ...{ whenHere: async () => {}, ids: { next: () => hex(0x9000) } },
+    ...{ whenHere: async () => {}, ids: { next: () => toHexEntityId(0x9000) } },
   });
   const homes = new AccountHomeManager({
     changes,
@@ -145,15 +145,15 @@ describe('an arriving account', () => {
     const { clock, homes, other, others, holders, lease, events } = await createFixture();
     others.set('empty', await openTestLog({ node: 'empty', wrap: () => new MemoryStore() }));
     holders.set('empty');
-    await expect(drive(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
+    await expect(advanceUntilSettled(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
       code: 'homes/no-holder',
     });
     expect(homes.status(ACCOUNT)).toEqual({ at: 'arriving' });
-    await expect(drive(clock, homes.whenHere(ACCOUNT))).rejects.toMatchObject({ code: 'homes/arriving' });
+    await expect(advanceUntilSettled(clock, homes.whenHere(ACCOUNT))).rejects.toMatchObject({ code: 'homes/arriving' });
     const partner = await other('partner', 1);
     await partner.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('empty', 'partner');
-    await drive(clock, homes.whenHere(ACCOUNT));
+    await advanceUntilSettled(clock, homes.whenHere(ACCOUNT));
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
     expect(events).toEqual([`adopted ${ACCOUNT} from dead, 0 datasets`]);
     await homes.stop();
@@ -166,12 +166,12 @@ describe('an arriving account', () => {
     hanging.add('hung');
     holders.set('good', 'hung');
     const before = clock.now();
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     expect(clock.now() - before).toBeLessThan(5000);
     const late = await other('late', 1);
     await late.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
-    await copy(late.log, mine.log);
-    await driveUntil(clock, () => events.length === 2);
+    await copyAccountLog(late.log, mine.log);
+    await advanceClockUntil(clock, () => events.length === 2);
     expect(events[1]).toBe(`adopted ${ACCOUNT} from a merge, 2 datasets`);
     const items = (await mine.log.view(ACCOUNT)).items(HISTORY).datasets;
     expect(items.map(({ hid, settledHid }) => settledHid ?? hid).sort()).toEqual([1, 2]);
@@ -183,16 +183,16 @@ describe('an arriving account', () => {
     const some = await other('some', 1);
     await some.log.append(ACCOUNT, () => [historyCreated()]);
     const more = await other('more', 1);
-    await copy(some.log, more.log, ACCOUNT);
+    await copyAccountLog(some.log, more.log, ACCOUNT);
     await more.log.append(ACCOUNT, () => [datasetCreated('00000000000000c1', 1)]);
     refusing.add('more');
     holders.set('some', 'more');
-    await expect(drive(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
+    await expect(advanceUntilSettled(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
       code: 'homes/incomplete',
     });
     expect(homes.status(ACCOUNT)).toEqual({ at: 'arriving' });
     refusing.delete('more');
-    await drive(clock, homes.whenHere(ACCOUNT));
+    await advanceUntilSettled(clock, homes.whenHere(ACCOUNT));
     expect(events).toEqual([`adopted ${ACCOUNT} from dead, 1 datasets`]);
     await homes.stop();
   });
@@ -201,10 +201,10 @@ describe('an arriving account', () => {
     const { clock, homes, other, others, holders, mine, lease } = await createFixture();
     const old = await other('old', 1);
     await old.log.append(ACCOUNT, () => [historyCreated()]);
-    await copy(old.log, mine.log, ACCOUNT);
+    await copyAccountLog(old.log, mine.log, ACCOUNT);
     others.set('empty', await openTestLog({ node: 'empty', wrap: () => new MemoryStore() }));
     holders.set('empty', 'silent');
-    await expect(drive(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
+    await expect(advanceUntilSettled(clock, homes.adopt(ACCOUNT, 'dead', lease(2)))).rejects.toMatchObject({
       code: 'homes/no-holder',
     });
     await homes.stop();
@@ -215,7 +215,7 @@ describe('an arriving account', () => {
     others.set('repository', await openTestLog({ node: 'repository', wrap: () => new MemoryStore() }));
     holders.set('repository');
     state.isOwnClaim = true;
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
     await homes.stop();
   });
@@ -225,12 +225,12 @@ describe('an arriving account', () => {
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(5)));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(5)));
     await expect(homes.adopt(ACCOUNT, undefined, lease(4))).rejects.toMatchObject({ code: 'homes/superseded' });
     // A repeated command does not adopt the account again.
     await homes.adopt(ACCOUNT, undefined, lease(5));
     expect(events).toHaveLength(1);
-    await drive(clock, homes.leave(ACCOUNT, 6, 'b'));
+    await advanceUntilSettled(clock, homes.leave(ACCOUNT, 6, 'b'));
     await expect(homes.adopt(ACCOUNT, undefined, lease(6))).rejects.toMatchObject({ code: 'homes/superseded' });
     expect(leases.movedTo(ACCOUNT)).toEqual({ epoch: 6, home: 'b' });
     await homes.stop();
@@ -242,9 +242,9 @@ describe('an arriving account', () => {
     holders.set('hung');
     const adopted = homes.adopt(ACCOUNT, undefined, lease(2));
     adopted.catch(() => {});
-    await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
-    await expect(drive(clock, adopted)).rejects.toMatchObject({ code: 'homes/no-holder' });
-    await driveUntil(clock, () => homes.status(ACCOUNT).at === 'elsewhere');
+    await advanceUntilSettled(clock, homes.leave(ACCOUNT, 3, 'b'));
+    await expect(advanceUntilSettled(clock, adopted)).rejects.toMatchObject({ code: 'homes/no-holder' });
+    await advanceClockUntil(clock, () => homes.status(ACCOUNT).at === 'elsewhere');
     expect(events).toEqual([`released ${ACCOUNT}`]);
     await homes.stop();
   });
@@ -259,8 +259,8 @@ describe('an arriving account', () => {
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     hanging.delete('hung');
     others.set('hung', good);
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(4)));
-    await driveUntil(clock, () => homes.status(ACCOUNT).at === 'here');
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(4)));
+    await advanceClockUntil(clock, () => homes.status(ACCOUNT).at === 'here');
     expect(leases.current(ACCOUNT)?.epoch).toBe(4);
     await homes.stop();
   });
@@ -271,11 +271,11 @@ describe('an arriving account', () => {
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
     state.followerFails = 3;
-    await expect(drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)))).rejects.toThrow('a full disk');
+    await expect(advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)))).rejects.toThrow('a full disk');
     expect(leases.isArriving(ACCOUNT)).toBe(true);
-    await driveUntil(clock, () => homes.status(ACCOUNT).at === 'here');
+    await advanceClockUntil(clock, () => homes.status(ACCOUNT).at === 'here');
     expect(events).toHaveLength(1);
-    await driveUntil(clock, () => !leases.isArriving(ACCOUNT));
+    await advanceClockUntil(clock, () => !leases.isArriving(ACCOUNT));
     await homes.stop();
   });
 });
@@ -286,7 +286,7 @@ describe('a merge', () => {
     const good = await fixture.other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1)]);
     fixture.holders.set('good');
-    await drive(fixture.clock, fixture.homes.adopt(ACCOUNT, undefined, fixture.lease(2)));
+    await advanceUntilSettled(fixture.clock, fixture.homes.adopt(ACCOUNT, undefined, fixture.lease(2)));
     fixture.events.length = 0;
     const back = await fixture.other('back', 1);
     await back.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
@@ -296,8 +296,8 @@ describe('a merge', () => {
   it('is retried when it fails', async () => {
     const { clock, mine, events, state, back, homes } = await atHome();
     state.followerFails = 2;
-    await copy(back.log, mine.log);
-    await driveUntil(clock, () => events.length > 0);
+    await copyAccountLog(back.log, mine.log);
+    await advanceClockUntil(clock, () => events.length > 0);
     expect(events).toEqual([`adopted ${ACCOUNT} from a merge, 2 datasets`]);
     await homes.stop();
   });
@@ -305,11 +305,11 @@ describe('a merge', () => {
   it('waits while the account is sealed, and runs when it is unsealed', async () => {
     const { clock, mine, events, back, homes } = await atHome();
     await homes.seal(ACCOUNT, never);
-    await copy(back.log, mine.log);
-    await drive(clock, Promise.resolve());
+    await copyAccountLog(back.log, mine.log);
+    await advanceUntilSettled(clock, Promise.resolve());
     expect(events).toEqual([]);
     homes.unseal(ACCOUNT);
-    await driveUntil(clock, () => events.length > 0);
+    await advanceClockUntil(clock, () => events.length > 0);
     await homes.stop();
   });
 
@@ -317,7 +317,7 @@ describe('a merge', () => {
     const { clock, mine, homes, changes } = await atHome();
     const write = (first: number) => {
       const steps = Array.from({ length: 3 * BULK_SLICE_WEIGHT_MAX }, (_, at) =>
-        datasetCreated(hex(first + at), first + at),
+        datasetCreated(toHexEntityId(first + at), first + at),
       );
       return changes.write(ACCOUNT, { name: 'making', steps: () => steps });
     };
@@ -328,7 +328,7 @@ describe('a merge', () => {
     await write(0x1000);
     expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
     expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * BULK_SLICE_WEIGHT_MAX);
-    await drive(clock, sealed as Promise<void>);
+    await advanceUntilSettled(clock, sealed as Promise<void>);
     await expect(write(0x3000)).rejects.toMatchObject({ code: 'log/sealed' });
     await homes.stop();
   });
@@ -336,8 +336,8 @@ describe('a merge', () => {
   it('fetches new entries from holders when a catch-up is requested', async () => {
     const { clock, events, homes, holders } = await atHome();
     holders.set('good', 'back');
-    await drive(clock, homes.catchUp(ACCOUNT));
-    await driveUntil(clock, () => events.length > 0);
+    await advanceUntilSettled(clock, homes.catchUp(ACCOUNT));
+    await advanceClockUntil(clock, () => events.length > 0);
     await homes.stop();
   });
 });
@@ -348,13 +348,13 @@ describe('an account that leaves', () => {
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     state.flush = (signal) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
     const left = homes.leave(ACCOUNT, 3, 'b');
-    await driveUntil(clock, () => offered.length > 0, 1);
+    await advanceClockUntil(clock, () => offered.length > 0, 1);
     expect(leases.toGive()).toEqual([]);
-    await drive(clock, left);
+    await advanceUntilSettled(clock, left);
     await homes.stop();
   });
 
@@ -363,20 +363,20 @@ describe('an account that leaves', () => {
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good');
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
     state.offerFails = true;
-    await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
+    await advanceUntilSettled(clock, homes.leave(ACCOUNT, 3, 'b'));
     const attempts = offered.length;
     for (let second = 0; second < 30; second++) {
       holders.set('good', 'b');
-      await driveUntil(clock, () => true);
+      await advanceClockUntil(clock, () => true);
       clock.advance(1000);
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(offered.length - attempts).toBeGreaterThanOrEqual(2);
     expect(offered.length - attempts).toBeLessThanOrEqual(4);
     state.offerFails = false;
-    await driveUntil(clock, () => leases.toGive().length === 0);
+    await advanceClockUntil(clock, () => leases.toGive().length === 0);
     await homes.stop();
   });
 
@@ -385,20 +385,20 @@ describe('an account that leaves', () => {
     const good = await other('good', 1);
     await good.log.append(ACCOUNT, () => [historyCreated()]);
     holders.set('good', 'b');
-    await drive(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
-    await drive(clock, homes.leave(ACCOUNT, 3, 'b'));
+    await advanceUntilSettled(clock, homes.adopt(ACCOUNT, undefined, lease(2)));
+    await advanceUntilSettled(clock, homes.leave(ACCOUNT, 3, 'b'));
     const before = offered.length;
     // Entries that the current home node sends to this node as its log partner are not forwarded.
     const home = await other('home', 3);
     await home.log.append(ACCOUNT, () => [datasetCreated('00000000000000c3', 2)]);
-    await copy(home.log, mine.log);
-    await driveUntil(clock, () => true);
+    await copyAccountLog(home.log, mine.log);
+    await advanceClockUntil(clock, () => true);
     expect(leases.toGive()).toEqual([]);
     const lost = await other('lost', 1);
     await lost.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
-    await copy(lost.log, mine.log);
-    await driveUntil(clock, () => offered.length > before);
-    await driveUntil(clock, () => leases.toGive().length === 0);
+    await copyAccountLog(lost.log, mine.log);
+    await advanceClockUntil(clock, () => offered.length > before);
+    await advanceClockUntil(clock, () => leases.toGive().length === 0);
     await homes.stop();
   });
 });
@@ -481,12 +481,12 @@ describe('a restarted node', () => {
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1)]);
     const home = await other('home', 1);
     await home.log.append(ACCOUNT, () => [datasetCreated('00000000000000c2', 1)]);
-    await copy(home.log, mine.log);
-    await driveUntil(clock, () => true);
+    await copyAccountLog(home.log, mine.log);
+    await advanceClockUntil(clock, () => true);
     const numbers = async () => (await mine.log.view(ACCOUNT)).items(HISTORY).datasets.map(getHistoryItemNumber).sort();
     expect([await numbers(), events]).toEqual([[1, 1], []]);
     resume(homes);
-    await driveUntil(clock, () => events.length > 0);
+    await advanceClockUntil(clock, () => events.length > 0);
     expect(await numbers()).toEqual([1, 2]);
     await homes.stop();
   });

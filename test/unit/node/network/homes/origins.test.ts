@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { AccountOriginCache } from '../../../../../node/network/homes/origins.js';
+import { AccountOriginNodeCache } from '../../../../../node/network/homes/origins.js';
 import { AccountOriginValidator } from '../../../../../node/peers/origin-check.js';
-import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
+import { accountDirectoryErrors } from '../../../../../protocol/calls/directory-errors.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { issueLease } from '../../../../../protocol/trust/lease.js';
 
@@ -14,14 +14,14 @@ describe("an account's origin node", () => {
     const originsOn = (signer: NodeKey) => {
       const token = issueLease(signer, lease, 1);
       const leases = { current: () => ({ account: ACCOUNT, epoch: 5, token }) };
-      return new AccountOriginCache({ leases, coordinator: () => coordinator.peerId });
+      return new AccountOriginNodeCache({ leases, coordinator: () => coordinator.peerId });
     };
     expect(originsOn(coordinator).of(ACCOUNT)).toBe(maker.peerId);
     expect(originsOn(node).of(ACCOUNT)).toBeUndefined();
   });
 
   it('is cached from any lease seen, before one is held', () => {
-    const origins = new AccountOriginCache({ leases: { current: () => undefined }, coordinator: () => undefined });
+    const origins = new AccountOriginNodeCache({ leases: { current: () => undefined }, coordinator: () => undefined });
     expect(origins.of(ACCOUNT)).toBeUndefined();
     origins.note({ account: ACCOUNT, epoch: 5, node: 'n', origin: 'm', issuedAt: 1 });
     expect(origins.of(ACCOUNT)).toBe('m');
@@ -39,7 +39,7 @@ describe('entries of epoch 0 that a member pushes', () => {
     let isAway = false;
     const directory = {
       byId: async () => {
-        if (isAway) throw directoryErrors('away');
+        if (isAway) throw accountDirectoryErrors('away');
         return { origin: 'maker' };
       },
     };

@@ -1,16 +1,16 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { Scene } from '../../../../sim/mutations/scene.js';
-import { requestAt, Web } from '../../../../sim/web.js';
-import { World } from '../../../../sim/world.js';
+import { SimScenarioDriver } from '../../../../sim/mutations/scenario.js';
+import { SimHttpServers, sendInMemoryRequest } from '../../../../sim/web.js';
+import { SimCluster } from '../../../../sim/world.js';
 
 it('a user chooses a preferred node, and the account moves there when idle', async () => {
-  const world = await World.create({ seed: 'directed', nodes: 2 });
+  const world = await SimCluster.create({ seed: 'directed', nodes: 2 });
   try {
-    const scene = new Scene(world, new Web(world));
+    const scene = new SimScenarioDriver(world, new SimHttpServers(world));
     const [origin, chosen] = [scene.node('Uppsala'), scene.node('Freiburg')];
     const { createDoors } = origin;
-    let server: Parameters<typeof requestAt>[0] | undefined;
+    let server: Parameters<typeof sendInMemoryRequest>[0] | undefined;
     origin.createDoors =
       createDoors &&
       (async (deps) => {
@@ -25,7 +25,7 @@ it('a user chooses a preferred node, and the account moves there when idle', asy
       if (server === undefined) throw new Error('the node has no HTTP server');
       const headers = { ...credentials, 'content-type': 'application/json' };
       const options = { method: node ? 'PUT' : 'GET', path: '/api/node/preferred', headers };
-      const response = await world.until(requestAt(server, options, node ? JSON.stringify({ node }) : ''));
+      const response = await world.until(sendInMemoryRequest(server, options, node ? JSON.stringify({ node }) : ''));
       return { status: response.statusCode, ...JSON.parse(await world.until(text(response))) };
     };
     const nodes = [origin, chosen].map(({ name, key }) => ({ id: key.peerId, name }));

@@ -3,14 +3,14 @@ import { BlobFinder } from '../../../../../node/network/replication/blob-finder.
 import { ReplicationRateLimiter } from '../../../../../node/network/replication/rate-limiter.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { evenRandom } from '../../../../fixtures/node/network/drain/world.js';
+import { constantRandom } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 describe('the blobs of an adopted account', () => {
   let clock: ManualClock;
   let holders: FakeHolders;
-  let lanes: FakeLanes;
+  let lanes: FakeReplicationTransport;
   let stored: Set<string>;
   let unwanted: Set<string>;
   let confirmed: string[];
@@ -39,7 +39,7 @@ describe('the blobs of an adopted account', () => {
     ]);
     holders.of('off').connected = false;
     holders.of('leaving').serving = false;
-    lanes = new FakeLanes(holders);
+    lanes = new FakeReplicationTransport(holders);
     stored = new Set();
     unwanted = new Set();
     confirmed = [];
@@ -56,7 +56,7 @@ describe('the blobs of an adopted account', () => {
         lane: lanes,
         holders,
         clock,
-        random: evenRandom,
+        random: constantRandom,
         logger: silentLogger,
         background,
         allowance: new ReplicationRateLimiter(clock, {}),

@@ -2,10 +2,14 @@ import { describe, expect, it, vi } from 'vitest';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { drive, driveUntil, evenRandom } from '../../../../fixtures/node/network/drain/world.js';
+import {
+  advanceClockUntil,
+  advanceUntilSettled,
+  constantRandom,
+} from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 async function createFixture(
   overrides: { copies?: number; hours?: string; maySendTo?: string[]; holders?: FakeHolder[] } = {},
@@ -17,7 +21,7 @@ async function createFixture(
   const holders = new FakeHolders(
     overrides.holders ?? [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
   );
-  const lanes = new FakeLanes(holders);
+  const lanes = new FakeReplicationTransport(holders);
   const here = new Set<string>();
   const replicator = new BlobReplicator(
     {
@@ -26,7 +30,7 @@ async function createFixture(
       lane: lanes,
       holders,
       clock,
-      random: evenRandom,
+      random: constantRandom,
       logger: silentLogger,
     },
     {
@@ -55,7 +59,7 @@ describe('blob replication', () => {
   it('copies each blob to two institutions, and batches small blobs', async () => {
     const { clock, lanes, replicator, track, safe } = await createFixture();
     await track(...names(1000));
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(lanes.sent.filter(({ peer }) => peer === 'repo')).toHaveLength(2);
     expect(lanes.sent.every(({ blobs }) => blobs.length <= 512)).toBe(true);
     expect(lanes.sent.flatMap(({ blobs }) => blobs)).toHaveLength(2000);
@@ -70,12 +74,12 @@ describe('blob replication', () => {
     replicator.setPaused(false);
     expect(safe()).toBe(true);
     await track('the first');
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     const sliceSpy = vi.spyOn(ledger, 'slice');
     const findSpy = vi.spyOn(ledger, 'find');
     lanes.sent.length = 0;
     await track('one more');
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     // The peer book emits a change every second, mostly for load updates.
     for (let i = 0; i < 100; i++) {
       holders.of('b').freeBytes -= 1;
@@ -98,7 +102,7 @@ describe('blob replication', () => {
     await track(...names(300, 'old'), ...names(20, 'new'));
     await ledger.confirmBlobs('repo', 'store of repo', names(300, 'old'));
     replicator.setPaused(false);
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     const toB = lanes.sent.filter(({ peer }) => peer === 'b').flatMap(({ blobs }) => blobs);
     expect(toB.slice(0, 20).sort()).toEqual(names(20, 'new'));
     await replicator.stop();
@@ -111,7 +115,7 @@ describe('blob replication', () => {
     }
     await track(...names(6000));
     await track('late');
-    await driveUntil(clock, async () => (await copies('late')).length === 2, 10);
+    await advanceClockUntil(clock, async () => (await copies('late')).length === 2, 10);
     expect(replicator.refusals().length).toBeGreaterThan(0);
     await replicator.stop();
   });
@@ -120,18 +124,18 @@ describe('blob replication', () => {
     const { clock, holders, copies, lanes, replicator, track } = await createFixture();
     holders.of('repo').refuses = () => 'blobs/no-space';
     await track('x');
-    await driveUntil(clock, async () => (await copies('x')).length === 2, 10);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 2, 10);
     expect(await copies('x')).toEqual(['b', 'c']);
     expect(replicator.refusals()).toEqual([{ peer: 'repo', blob: 'x', reason: 'blobs/no-space' }]);
     holders.of('b').refuses = () => 'blobs/no-space';
     await track('y');
-    await driveUntil(clock, async () => (await copies('y')).length === 1, 10);
+    await advanceClockUntil(clock, async () => (await copies('y')).length === 1, 10);
     const attempts = lanes.sent.length;
     holders.of('repo').refuses = () => undefined;
     clock.advance(50_000);
     await new Promise((resolve) => setImmediate(resolve));
     expect(lanes.sent).toHaveLength(attempts);
-    await driveUntil(clock, async () => (await copies('y')).length === 2);
+    await advanceClockUntil(clock, async () => (await copies('y')).length === 2);
     await replicator.stop();
   });
 
@@ -141,11 +145,11 @@ describe('blob replication', () => {
     all.of('c').freeBytes = 5;
     all.changed();
     await track('x');
-    await driveUntil(clock, async () => (await copies('x')).length === 1, 1);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 1, 1);
     all.of('c').freeBytes = 1e9;
     all.changed();
     const before = clock.now();
-    await driveUntil(clock, async () => (await copies('x')).length === 2, 1);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 2, 1);
     expect(clock.now() - before).toBeLessThan(1000);
     expect(lanes.sent).toHaveLength(2);
     await replicator.stop();
@@ -156,7 +160,7 @@ describe('blob replication', () => {
     let busy = 3;
     holders.of('repo').refuses = () => (busy-- > 0 ? 'blobs/busy' : undefined);
     await track('x');
-    await driveUntil(clock, async () => (await copies('x')).length === 2);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 2);
     expect(await copies('x')).toContain('repo');
     expect(replicator.refusals()).toEqual([]);
     await replicator.stop();
@@ -166,7 +170,7 @@ describe('blob replication', () => {
     const { clock, holders, copies, lanes, replicator, track } = await createFixture();
     holders.of('repo').failing = true;
     await track('x');
-    await driveUntil(clock, async () => (await copies('x')).length === 2);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 2);
     expect(await copies('x')).toEqual(['b', 'c']);
     const attempts = lanes.sent.filter(({ peer }) => peer === 'repo').length;
     expect(attempts).toBeGreaterThanOrEqual(3);
@@ -179,7 +183,7 @@ describe('blob replication', () => {
     const { clock, ledger, copies, replicator, track } = await createFixture({ holders });
     await track('x');
     await ledger.confirmBlobs('sister', 'store of sister', ['x']);
-    await driveUntil(clock, async () => (await copies('x')).length === 3);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 3);
     expect(await copies('x')).toEqual(['b', 'c', 'sister']);
     await replicator.stop();
   });
@@ -187,11 +191,11 @@ describe('blob replication', () => {
   it('resends the blobs that a holder lost with its old store', async () => {
     const { clock, ledger, holders, copies, replicator, track, safe } = await createFixture();
     await track(...names(10));
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     holders.of('repo').storeId = 'another';
     holders.of('repo').blobs.clear();
     expect(await ledger.lapse('repo', 'another')).toBe(10);
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(holders.of('repo').blobs.size).toBe(10);
     expect(await copies('blob000000')).toContain('repo');
     await replicator.stop();
@@ -205,7 +209,7 @@ describe('blob replication', () => {
     await new Promise((resolve) => setImmediate(resolve));
     expect(lanes.sent).toEqual([]);
     replicator.setPaused(false);
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     await replicator.stop();
   });
 
@@ -217,16 +221,16 @@ describe('blob replication', () => {
     });
     const startedAt = clock.now();
     await track('x');
-    await driveUntil(clock, async () => (await copies('x')).length === 1);
+    await advanceClockUntil(clock, async () => (await copies('x')).length === 1);
     expect(lanes.sent).toHaveLength(1);
-    await driveUntil(clock, safe, 60_000);
+    await advanceClockUntil(clock, safe, 60_000);
     expect(clock.now() - startedAt).toBeGreaterThan(2 * 3_600_000);
-    await driveUntil(clock, () => clock.now() - startedAt > 5 * 3_600_000, 600_000);
+    await advanceClockUntil(clock, () => clock.now() - startedAt > 5 * 3_600_000, 600_000);
     await track('y');
-    await driveUntil(clock, async () => (await copies('y')).length === 1);
+    await advanceClockUntil(clock, async () => (await copies('y')).length === 1);
     replicator.setCopies(2, true);
     const late = clock.now();
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(clock.now() - late).toBeLessThan(60_000);
     await replicator.stop();
   });
@@ -244,7 +248,7 @@ describe('blob replication', () => {
     const { clock, store, lanes, replicator, track, safe } = await createFixture();
     await track('x');
     store.failure = new Error('no space left');
-    await drive(clock, Promise.resolve());
+    await advanceUntilSettled(clock, Promise.resolve());
     for (let i = 0; i < 20; i++) {
       clock.advance(250);
       await new Promise((resolve) => setImmediate(resolve));
@@ -252,7 +256,7 @@ describe('blob replication', () => {
     expect(lanes.sent.length).toBeGreaterThan(0);
     expect(safe()).toBe(false);
     store.failure = undefined;
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     await replicator.stop();
   });
 });
@@ -263,7 +267,7 @@ describe('the blobs of an adopted account', () => {
     const blobs = names(5000);
     for (const peer of ['repo', 'c']) for (const blob of blobs) holders.of(peer).blobs.add(blob);
     replicator.survey(await ledger.track(blobs.map((blob) => ({ blob, size: 1 }))));
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(await copies('blob000000')).toEqual(['c', 'repo']);
     expect(lanes.sent).toEqual([]);
     expect(lanes.fetched).toEqual([]);
@@ -284,7 +288,7 @@ describe('the blobs of an adopted account', () => {
         { blob: 'near', size: 1 },
       ]),
     );
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(lanes.fetched).toEqual(['far']);
     await replicator.stop();
   });
@@ -299,11 +303,19 @@ describe('the blobs of an adopted account', () => {
     await ledger.start();
     for (const peer of ['repo', 'b']) holders.of(peer).blobs.add('far');
     const replicator = new BlobReplicator(
-      { blobs: { has: () => false }, ledger, lane: lanes, holders, clock, random: evenRandom, logger: silentLogger },
+      {
+        blobs: { has: () => false },
+        ledger,
+        lane: lanes,
+        holders,
+        clock,
+        random: constantRandom,
+        logger: silentLogger,
+      },
       { copies: 2, maySendTo: null, pushDeadlineMs: 1000, paused: false },
     );
     await replicator.start();
-    await driveUntil(clock, () => ledger.count(2, (peer) => peer).safe.blobs === 1);
+    await advanceClockUntil(clock, () => ledger.count(2, (peer) => peer).safe.blobs === 1);
     expect(lanes.fetched).toEqual([]);
     await replicator.stop();
   });
@@ -312,9 +324,9 @@ describe('the blobs of an adopted account', () => {
     const { clock, ledger, holders, lanes, here, replicator, safe } = await createFixture();
     lanes.onFetch = () => Promise.reject(new Error('nobody has it'));
     replicator.survey(await ledger.track([{ blob: 'far', size: 1 }]));
-    await driveUntil(clock, () => lanes.fetched.length > 0);
+    await advanceClockUntil(clock, () => lanes.fetched.length > 0);
     const startedAt = clock.now();
-    await driveUntil(clock, () => lanes.fetched.length >= 6);
+    await advanceClockUntil(clock, () => lanes.fetched.length >= 6);
     expect(clock.now() - startedAt).toBeGreaterThan(5000);
     const late = new FakeHolder('late');
     late.blobs.add('far');
@@ -323,7 +335,7 @@ describe('the blobs of an adopted account', () => {
       here.add(blob);
     };
     holders.changed();
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     expect(lanes.asked.some(({ peer }) => peer === 'late')).toBe(true);
     await replicator.stop();
   });
@@ -333,7 +345,7 @@ describe('the blobs of an adopted account', () => {
     holders.of('b').hold = new Promise(() => {});
     for (const peer of ['repo', 'c']) holders.of(peer).blobs.add('far');
     replicator.survey(await ledger.track([{ blob: 'far', size: 1 }]));
-    await driveUntil(clock, safe);
+    await advanceClockUntil(clock, safe);
     await replicator.stop();
   });
 });

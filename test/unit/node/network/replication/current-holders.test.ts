@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SwitchableHolderList } from '../../../../../node/network/replication/current-holders.js';
-import { FakeHolder, FakeHolders } from './lanes.js';
+import { FakeHolder, FakeHolders } from './fake-transport.js';
 
 it('the holder list is empty on a standalone node, and notifies listeners of changes', () => {
   const current = new SwitchableHolderList();

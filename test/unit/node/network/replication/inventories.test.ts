@@ -3,10 +3,10 @@ import { BlobReplicator } from '../../../../../node/network/replication/blob-rep
 import { getNextScheduledSlot, HolderCopyAuditor } from '../../../../../node/network/replication/inventories.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
-import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -33,7 +33,7 @@ async function createFixture(held: Record<string, string[]>) {
       for (const blob of blobs) holders.of(peer).blobs.add(blob);
     }
   }
-  const lane = new FakeLanes(holders);
+  const lane = new FakeReplicationTransport(holders);
   const deps = { store, ledger, lane, holders, clock, logger };
   const start = async () => {
     const auditor = new HolderCopyAuditor(deps, { self: 'self', intervalMs: DAY_MS });
@@ -41,7 +41,7 @@ async function createFixture(held: Record<string, string[]>) {
     running.push(auditor);
     return auditor;
   };
-  const until = (condition: () => boolean | Promise<boolean>) => driveUntil(clock, condition, 300_000);
+  const until = (condition: () => boolean | Promise<boolean>) => advanceClockUntil(clock, condition, 300_000);
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
   const askedOf = (peer: string) => lane.asked.filter((one) => one.peer === peer).flatMap(({ blobs }) => blobs);
   const copies = async (blob: string) => (await ledger.blob(blob))?.confirmations.map(({ peer }) => peer).join('');
@@ -84,7 +84,7 @@ describe('holder audits', () => {
     const { start, until, askedOf, lane, clock } = await createFixture({ a: blobs });
     const first = await start();
     clock.advance(DAY_MS);
-    await driveUntil(clock, () => lane.asked.length > 0, 1);
+    await advanceClockUntil(clock, () => lane.asked.length > 0, 1);
     await first.stop();
     expect(askedOf('a')).toHaveLength(1000);
     const second = await start();

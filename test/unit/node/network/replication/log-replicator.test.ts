@@ -1,25 +1,29 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { createServingDomainLookup } from '../../../../../node/network/replication/holders.js';
+import { createServingFailureDomainLookup } from '../../../../../node/network/replication/holders.js';
 import { buildNextJournalPush } from '../../../../../node/network/replication/journal-push.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { LogReplicator } from '../../../../../node/network/replication/log-replicator.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { PROTOCOL_LIMITS } from '../../../../../protocol/wire/limits.js';
 import { encodeJsonMessage } from '../../../../../protocol/wire/rpc.js';
-import { drive, driveUntil, evenRandom } from '../../../../fixtures/node/network/drain/world.js';
+import {
+  advanceClockUntil,
+  advanceUntilSettled,
+  constantRandom,
+} from '../../../../fixtures/node/network/drain/fixture.js';
 import {
   ACCOUNT,
-  copy,
+  copyAccountLog,
   datasetCreated,
-  hex,
   historyCreated,
   historyRenamed,
   openTestLog,
   removeTestLogs,
+  toHexEntityId,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 afterEach(removeTestLogs);
 
@@ -35,7 +39,7 @@ async function createFixture(
   const ledger = new Ledger({ store, clock });
   await ledger.start();
   const holders = new FakeHolders(all);
-  const lanes = new FakeLanes(holders);
+  const lanes = new FakeReplicationTransport(holders);
   const homeChanged = new Set<(account: string) => void>();
   const leases = {
     current: (account: string) => mine.leases.current(account),
@@ -46,7 +50,7 @@ async function createFixture(
   };
   const make = () =>
     new LogReplicator(
-      { log: mine.log, ledger, leases, lane: lanes, holders, clock, random: evenRandom, logger: silentLogger },
+      { log: mine.log, ledger, leases, lane: lanes, holders, clock, random: constantRandom, logger: silentLogger },
       { peerId: 'me', partners: 2, maySendTo: null, paused: false, ...more },
     );
   const replicator = make();
@@ -70,9 +74,9 @@ describe('journal replication', () => {
     await replicator.start();
     expect(replicator.partners()).toHaveLength(3);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
-    await driveUntil(clock, () => replicator.partners().every((peer) => position(peer) === 1));
+    await advanceClockUntil(clock, () => replicator.partners().every((peer) => position(peer) === 1));
     await mine.log.append(ACCOUNT, () => [historyRenamed('x')]);
-    await drive(clock, replicator.flushed(new AbortController().signal));
+    await advanceUntilSettled(clock, replicator.flushed(new AbortController().signal));
     expect(replicator.partners().every((peer) => position(peer) === 2)).toBe(true);
     expect(lanes.pushed.some(({ peer }) => peer === 'sister')).toBe(false);
     await replicator.stop();
@@ -84,11 +88,11 @@ describe('journal replication', () => {
     await replicator.start();
     expect(replicator.partners()).toHaveLength(2);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
-    await drive(clock, replicator.flushed(new AbortController().signal));
+    await advanceUntilSettled(clock, replicator.flushed(new AbortController().signal));
     holders.of(replicator.partners()[0] as string).connected = false;
     holders.changed();
-    await driveUntil(clock, () => localPeers.every(({ peer }) => position(peer) === 1));
-    expect(ledger.safeLogPosition(mine.log.writer, 1, createServingDomainLookup(holders))).toBe(0);
+    await advanceClockUntil(clock, () => localPeers.every(({ peer }) => position(peer) === 1));
+    expect(ledger.safeLogPosition(mine.log.writer, 1, createServingFailureDomainLookup(holders))).toBe(0);
     await replicator.stop();
   });
 
@@ -100,13 +104,13 @@ describe('journal replication', () => {
     for (let i = 0; i < 400; i++) {
       for (const account of [ACCOUNT, OTHER]) {
         await mine.log.append(account, () => [
-          datasetCreated(hex(0xc000 + i), i + 1, { annotation: 'x'.repeat(4000) }),
+          datasetCreated(toHexEntityId(0xc000 + i), i + 1, { annotation: 'x'.repeat(4000) }),
         ]);
       }
     }
     const [journal] = await mine.log.writers();
     await replicator.start();
-    await driveUntil(clock, () => position('repo') === journal?.last);
+    await advanceClockUntil(clock, () => position('repo') === journal?.last);
     // The journal has about 3.2 MB, and a push carries up to 1 MiB.
     expect(lanes.pushed.length).toBeLessThanOrEqual(6);
     const entries = lanes.pushed.flatMap(({ push }) => push.runs).reduce((sum, run) => sum + run.entries.length, 0);
@@ -116,7 +120,7 @@ describe('journal replication', () => {
 
   it('sends a burst from hundreds of accounts in one push, and reads them concurrently', async () => {
     const { mine } = await createFixture();
-    const accounts = Array.from({ length: 300 }, (_, number) => hex(0x1000 + number));
+    const accounts = Array.from({ length: 300 }, (_, number) => toHexEntityId(0x1000 + number));
     for (const draft of [historyCreated(), historyRenamed('a'), historyRenamed('b')]) {
       await Promise.all(accounts.map((account) => mine.log.append(account, () => [draft])));
     }
@@ -134,8 +138,12 @@ describe('journal replication', () => {
 
   it('fills its pushes when the entries of hundreds of accounts do not fit into one', async () => {
     const { mine } = await createFixture();
-    const drafts = [1, 2, 3].map((hid) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(3000) }));
-    await Promise.all(Array.from({ length: 300 }, (_, number) => mine.log.append(hex(0x1000 + number), () => drafts)));
+    const drafts = [1, 2, 3].map((hid) =>
+      datasetCreated(toHexEntityId(0xc000 + hid), hid, { annotation: 'x'.repeat(3000) }),
+    );
+    await Promise.all(
+      Array.from({ length: 300 }, (_, number) => mine.log.append(toHexEntityId(0x1000 + number), () => drafts)),
+    );
     const first = await buildNextJournalPush(mine.log, mine.log.writer, 0);
     expect(first?.runs.flatMap(({ entries }) => entries)).toHaveLength(first?.through ?? 0);
     expect(first?.through).toBeLessThan(900);
@@ -146,13 +154,13 @@ describe('journal replication', () => {
     const { clock, mine, replicator, position, lanes } = await createFixture([
       new FakeHolder('repo', 'r', 'repository'),
     ]);
-    const large = (hid: number) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(30_000) });
+    const large = (hid: number) => datasetCreated(toHexEntityId(0xc000 + hid), hid, { annotation: 'x'.repeat(30_000) });
     await mine.log.append(ACCOUNT, () => Array.from({ length: 40 }, (_, index) => large(index + 1)));
     const push = lanes.push.bind(lanes);
     lanes.push = (peer, one, signal) =>
       one.through - one.after > 5 ? Promise.reject(new Error('too late')) : push(peer, one, signal);
     await replicator.start();
-    await driveUntil(clock, () => position('repo') === 40);
+    await advanceClockUntil(clock, () => position('repo') === 40);
     await replicator.stop();
   });
 
@@ -162,11 +170,14 @@ describe('journal replication', () => {
     ]);
     for (let i = 0; i < 600; i++) {
       const large = { annotation: i % 10 === 0 ? 'ü'.repeat(30_000) : '' };
-      await mine.log.append(hex(0x1000 + i), () => [historyCreated(), datasetCreated(hex(0xc000 + i), 1, large)]);
+      await mine.log.append(toHexEntityId(0x1000 + i), () => [
+        historyCreated(),
+        datasetCreated(toHexEntityId(0xc000 + i), 1, large),
+      ]);
     }
     const [journal] = await mine.log.writers();
     await replicator.start();
-    await driveUntil(clock, () => position('repo') === journal?.last);
+    await advanceClockUntil(clock, () => position('repo') === journal?.last);
     for (const { push } of lanes.pushed) {
       const runs = push.runs.map((run) => ({
         ...run,
@@ -195,7 +206,7 @@ describe('journal replication', () => {
     }
     expect(lanes.positions.length).toBeLessThan(10);
     holders.of('repo').failing = false;
-    await driveUntil(clock, () => position('repo') === 200);
+    await advanceClockUntil(clock, () => position('repo') === 200);
     await replicator.stop();
   });
 
@@ -204,7 +215,7 @@ describe('journal replication', () => {
     holders.of('b').hold = new Promise(() => {});
     await replicator.start();
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
-    await driveUntil(clock, () => position('repo') === 1 && position('c') === 1, 1);
+    await advanceClockUntil(clock, () => position('repo') === 1 && position('c') === 1, 1);
     const limit = new AbortController();
     const flushed = replicator.flushed(limit.signal);
     flushed.catch(() => {});
@@ -219,16 +230,16 @@ describe('journal replication', () => {
     ]);
     await replicator.start();
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
-    await driveUntil(clock, () => position('repo') === 1);
+    await advanceClockUntil(clock, () => position('repo') === 1);
     const repo = holders.of('repo');
     repo.storeId = 'restored';
     repo.journals.clear();
     repo.failing = true;
     await mine.log.append(ACCOUNT, () => [historyRenamed('x')]);
-    await driveUntil(clock, () => true);
+    await advanceClockUntil(clock, () => true);
     repo.failing = false;
-    await driveUntil(clock, () => position('repo') === 2);
-    await driveUntil(clock, () => ledger.logConfirmation(mine.log.writer, 'repo')?.storeId === 'restored');
+    await advanceClockUntil(clock, () => position('repo') === 2);
+    await advanceClockUntil(clock, () => ledger.logConfirmation(mine.log.writer, 'repo')?.storeId === 'restored');
     await replicator.stop();
   });
 
@@ -238,10 +249,10 @@ describe('journal replication', () => {
     replicator.setPaused(true);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
     clock.advance(60_000);
-    await driveUntil(clock, () => true);
+    await advanceClockUntil(clock, () => true);
     expect(position('repo')).toBe(0);
     replicator.setPaused(false);
-    await drive(clock, replicator.flushed(new AbortController().signal));
+    await advanceUntilSettled(clock, replicator.flushed(new AbortController().signal));
     await replicator.stop();
   });
 
@@ -256,7 +267,7 @@ describe('journal replication', () => {
     expect(replicator.partners()).not.toContain(before[0]);
     expect(replicator.partners()).toHaveLength(2);
     await mine.log.append(ACCOUNT, () => [historyCreated()]);
-    await driveUntil(clock, () => replicator.partners().every((peer) => position(peer) === 1));
+    await advanceClockUntil(clock, () => replicator.partners().every((peer) => position(peer) === 1));
     await replicator.stop();
   });
 });
@@ -266,7 +277,7 @@ describe('entries that other nodes wrote for an account homed on this node', () 
     const fixture = await createFixture();
     const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
     await former.log.append(ACCOUNT, () => [historyCreated()]);
-    await copy(former.log, fixture.mine.log);
+    await copyAccountLog(former.log, fixture.mine.log);
     return { ...fixture, former };
   }
 
@@ -278,9 +289,9 @@ describe('entries that other nodes wrote for an account homed on this node', () 
       return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
     };
     await replicator.start();
-    await driveUntil(clock, () => offers === 3, 1);
+    await advanceClockUntil(clock, () => offers === 3, 1);
     await mine.log.append(OTHER, () => [historyCreated()]);
-    await driveUntil(clock, () => position('repo') === 1, 1);
+    await advanceClockUntil(clock, () => position('repo') === 1, 1);
     expect(offers).toBe(3);
     await replicator.stop();
   });
@@ -288,29 +299,29 @@ describe('entries that other nodes wrote for an account homed on this node', () 
   it('are sent to every partner once, and again when more arrive', async () => {
     const { clock, mine, lanes, replicator, former } = await withForeign();
     await replicator.start();
-    await driveUntil(clock, () => lanes.offered.length === 3);
+    await advanceClockUntil(clock, () => lanes.offered.length === 3);
     await mine.log.append(OTHER, () => [historyCreated()]);
-    await drive(clock, replicator.flushed(new AbortController().signal));
+    await advanceUntilSettled(clock, replicator.flushed(new AbortController().signal));
     expect(lanes.offered.map(({ peer }) => peer).sort()).toEqual(['b', 'c', 'repo']);
     await former.log.append(ACCOUNT, () => [historyRenamed('more')]);
-    await copy(former.log, mine.log);
-    await driveUntil(clock, () => lanes.offered.length === 6);
+    await copyAccountLog(former.log, mine.log);
+    await advanceClockUntil(clock, () => lanes.offered.length === 6);
     await replicator.stop();
   });
 
   it('are at risk until enough institutions have them, including those that arrive after a restart', async () => {
     const { clock, mine, replicator, former, holders, make, ledger } = await withForeign();
     await former.log.append(ACCOUNT, () => [historyRenamed('twice')]);
-    await copy(former.log, mine.log);
+    await copyAccountLog(former.log, mine.log);
     for (const peer of ['b', 'c']) holders.of(peer).failing = true;
     const domainOf = (peer: string) => peer;
     await replicator.start();
-    await driveUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 2);
-    await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
+    await advanceClockUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 2);
+    await advanceClockUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
     // Only this node and one holder have the entries, which is one copy too few.
     expect([replicator.foreignAtRisk(1, domainOf), replicator.foreignAtRisk(2, domainOf)]).toEqual([0, 2]);
     holders.of('b').failing = false;
-    await driveUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 0);
+    await advanceClockUntil(clock, () => replicator.foreignAtRisk(2, domainOf) === 0);
     // A holder that has stopped serving does not count, and two in one institution count once.
     expect(replicator.foreignAtRisk(2, (peer) => (peer === 'b' ? undefined : peer))).toBe(2);
     expect(replicator.foreignAtRisk(2, () => 'one')).toBe(2);
@@ -319,8 +330,8 @@ describe('entries that other nodes wrote for an account homed on this node', () 
     const again = make();
     await again.start();
     await former.log.append(ACCOUNT, () => [historyRenamed('more')]);
-    await copy(former.log, mine.log);
-    await driveUntil(clock, () => again.foreignAtRisk(2, domainOf) === 1);
+    await copyAccountLog(former.log, mine.log);
+    await advanceClockUntil(clock, () => again.foreignAtRisk(2, domainOf) === 1);
     mine.leases.epoch = undefined;
     expect(again.foreignAtRisk(2, domainOf)).toBe(0);
     await again.stop();
@@ -329,20 +340,20 @@ describe('entries that other nodes wrote for an account homed on this node', () 
   it("are not offered again after a restart, unless a holder's store has changed", async () => {
     const { clock, lanes, replicator, make, holders, ledger } = await withForeign();
     await replicator.start();
-    await driveUntil(clock, () => lanes.offered.length === 3);
-    await driveUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
+    await advanceClockUntil(clock, () => lanes.offered.length === 3);
+    await advanceClockUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
     await replicator.stop();
     const again = make();
     await again.start();
-    await drive(clock, again.flushed(new AbortController().signal));
-    await driveUntil(clock, () => true);
+    await advanceUntilSettled(clock, again.flushed(new AbortController().signal));
+    await advanceClockUntil(clock, () => true);
     expect(lanes.offered).toHaveLength(3);
     await again.stop();
     holders.of('b').storeId = 'restored';
     await ledger.lapse('b', 'restored');
     const third = make();
     await third.start();
-    await driveUntil(clock, () => lanes.offered.length === 4);
+    await advanceClockUntil(clock, () => lanes.offered.length === 4);
     expect(lanes.offered[3]?.peer).toBe('b');
     await third.stop();
   });
@@ -350,11 +361,11 @@ describe('entries that other nodes wrote for an account homed on this node', () 
   it('are resent to a restored partner when its confirmations are invalidated', async () => {
     const { clock, replicator, holders, ledger } = await withForeign();
     await replicator.start();
-    await driveUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
+    await advanceClockUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
     holders.of('repo').storeId = 'restored';
     await ledger.lapse('repo', 'restored');
     expect(ledger.foreignConfirmation(ACCOUNT, 'repo')).toBeUndefined();
-    await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
+    await advanceClockUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
     await replicator.stop();
   });
 
@@ -362,15 +373,15 @@ describe('entries that other nodes wrote for an account homed on this node', () 
     const { clock, mine, lanes, replicator, holders, ledger, came } = await withForeign();
     mine.leases.epoch = undefined;
     await replicator.start();
-    await driveUntil(clock, () => true);
+    await advanceClockUntil(clock, () => true);
     expect(lanes.offered).toEqual([]);
     holders.of('b').failing = true;
     mine.leases.epoch = 5;
     came(ACCOUNT);
-    await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
+    await advanceClockUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
     expect(ledger.foreignConfirmation(ACCOUNT, 'b')).toBeUndefined();
     holders.of('b').failing = false;
-    await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'b') !== undefined);
+    await advanceClockUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'b') !== undefined);
     await replicator.stop();
   });
 });

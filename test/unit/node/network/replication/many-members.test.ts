@@ -3,14 +3,17 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { isBlobHeldByAnyPeer } from '../../../../../node/network/replication/blob-finder.js';
 import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
 import { HolderAbsenceMonitor } from '../../../../../node/network/replication/holder-watch.js';
-import { createServingDomainLookup, excludeOfflineHolders } from '../../../../../node/network/replication/holders.js';
+import {
+  createServingFailureDomainLookup,
+  excludeOfflineHolders,
+} from '../../../../../node/network/replication/holders.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { rankLikelyHolders } from '../../../../../node/network/replication/placement.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
-import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const running: { stop(): Promise<void> }[] = [];
 
@@ -30,7 +33,7 @@ async function createFixture() {
     status: () => undefined,
   });
   const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: 60_000 });
-  const lane = new FakeLanes(all);
+  const lane = new FakeReplicationTransport(all);
   const replicator = new BlobReplicator(
     { blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
     { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false },
@@ -38,8 +41,9 @@ async function createFixture() {
   for (const part of [holders, replicator]) await part.start();
   running.push(replicator, holders);
   const track = (blobs: string[]) => ledger.track(blobs.map((blob) => ({ blob, size: 10 })));
-  const atRisk = () => ledger.count(2, createServingDomainLookup(holders)).atRisk.blobs;
-  const pass = (ms: number, end = clock.monotonic() + ms) => driveUntil(clock, () => clock.monotonic() >= end, 1000);
+  const atRisk = () => ledger.count(2, createServingFailureDomainLookup(holders)).atRisk.blobs;
+  const pass = (ms: number, end = clock.monotonic() + ms) =>
+    advanceClockUntil(clock, () => clock.monotonic() >= end, 1000);
   return { clock, ledger, nodes, peers, holders, lane, replicator, track, atRisk, pass };
 }
 
@@ -56,10 +60,10 @@ describe('with many members', () => {
     await pass(10_000);
     expect(get.mock.calls.length).toBeLessThanOrEqual(11);
     for (const some of [holders, excludeOfflineHolders(holders)]) {
-      expect(['node 1', 'node 2'].map(createServingDomainLookup(some))).toEqual([undefined, 'node 2']);
+      expect(['node 1', 'node 2'].map(createServingFailureDomainLookup(some))).toEqual([undefined, 'node 2']);
     }
     expect(list).not.toHaveBeenCalled();
-    await driveUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
+    await advanceClockUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
   });
 });
 
@@ -73,7 +77,7 @@ describe('a new home node among many members', () => {
     }
     replicator.survey(blobs);
     await track(blobs);
-    await driveUntil(clock, () => atRisk() === 0, 1);
+    await advanceClockUntil(clock, () => atRisk() === 0, 1);
     expect(lane.sent).toEqual([]);
     expect(lane.asked.flatMap((one) => one.blobs)).toHaveLength(20 * 17);
     peers.of('repo').blobs.clear();
@@ -94,8 +98,8 @@ describe('pushes to many members', () => {
     await pass(5000);
     expect(lane.sent).toHaveLength(8);
     await track(['late']);
-    await driveUntil(clock, () => peers.of('repo').blobs.has('late'));
+    await advanceClockUntil(clock, () => peers.of('repo').blobs.has('late'));
     open();
-    await driveUntil(clock, () => atRisk() === 0);
+    await advanceClockUntil(clock, () => atRisk() === 0);
   });
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Holder } from '../../../../../node/network/replication/holders.js';
-import { chooseHolders, type PlacementRequest } from '../../../../../node/network/replication/placement.js';
+import { chooseHolders, type ReplicaPlacementRequest } from '../../../../../node/network/replication/placement.js';
 
 const holder = (peer: string, change: Partial<Holder> = {}): Holder => ({
   peer,
@@ -13,7 +13,7 @@ const holder = (peer: string, change: Partial<Holder> = {}): Holder => ({
   connected: true,
   ...change,
 });
-const request = (change: Partial<PlacementRequest> = {}): PlacementRequest => ({
+const request = (change: Partial<ReplicaPlacementRequest> = {}): ReplicaPlacementRequest => ({
   key: 'blob',
   sizeBytes: 10,
   copies: 2,

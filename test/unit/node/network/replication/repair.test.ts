@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { BlobReplicator, type BlobReplicatorOptions } from '../../../../../node/network/replication/blob-replicator.js';
 import { HolderAbsenceMonitor } from '../../../../../node/network/replication/holder-watch.js';
-import { createServingDomainLookup } from '../../../../../node/network/replication/holders.js';
+import { createServingFailureDomainLookup } from '../../../../../node/network/replication/holders.js';
 import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
 import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
-import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil, constantRandom as random } from '../../../../fixtures/node/network/drain/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+import { FakeHolder, FakeHolders, FakeReplicationTransport } from './fake-transport.js';
 
 const MINUTE_MS = 60_000;
 const GRACE_MS = 30 * MINUTE_MS;
@@ -42,7 +42,7 @@ async function createFixture(
     status: (peer: string) => statuses.get(peer),
   });
   const holders = new HolderAbsenceMonitor({ peers, clock, log: logger }, { graceMs: GRACE_MS });
-  const lane = Object.assign(new FakeLanes(all), { blobBytes: BYTES });
+  const lane = Object.assign(new FakeReplicationTransport(all), { blobBytes: BYTES });
   const blobs = { has: (blob: string) => !blob.startsWith('far') || lane.fetched.includes(blob) };
   const users = { areAsking: true };
   const replicator = new BlobReplicator(
@@ -58,12 +58,12 @@ async function createFixture(
   /** Advances the clock until the condition is true, and returns the elapsed milliseconds. */
   const until = async (condition: () => boolean) => {
     const startedAt = clock.monotonic();
-    await driveUntil(clock, condition, 1000);
+    await advanceClockUntil(clock, condition, 1000);
     return clock.monotonic() - startedAt;
   };
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
   const atRisk = (copies = options.copies ?? 2) =>
-    ledger.count(copies, createServingDomainLookup(holders)).atRisk.blobs;
+    ledger.count(copies, createServingFailureDomainLookup(holders)).atRisk.blobs;
   return { clock, ledger, all, statuses, lane, replicator, users, connect, until, pass, atRisk };
 }
 

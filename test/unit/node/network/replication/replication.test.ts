@@ -3,23 +3,23 @@ import { Ledger } from '../../../../../node/network/replication/ledger.js';
 import { DurabilityTracker, getReferencedBlobs } from '../../../../../node/network/replication/replication.js';
 import { listNeededBlobs } from '../../../../../protocol/account/records.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { driveUntil } from '../../../../fixtures/node/network/drain/world.js';
+import { advanceClockUntil } from '../../../../fixtures/node/network/drain/fixture.js';
 import {
   ACCOUNT,
   collect,
-  copy,
+  copyAccountLog,
   datasetCreated,
   HISTORY,
   historyCreated,
-  holding,
   jobEnded,
   jobSubmitted,
   openTestLog,
   removeTestLogs,
+  singleFileContent,
 } from '../../../../fixtures/protocol/log/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
-import { FakeHolder, FakeHolders } from './lanes.js';
+import { FakeHolder, FakeHolders } from './fake-transport.js';
 
 afterEach(removeTestLogs);
 
@@ -73,7 +73,7 @@ describe('durability tracking', () => {
     const { clock, mine, ledger, replication, confirmLog } = await createFixture();
     await replication.start();
     await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x', 'y'))]);
-    await driveUntil(clock, async () => (await ledger.blob('y')) !== undefined);
+    await advanceClockUntil(clock, async () => (await ledger.blob('y')) !== undefined);
     const view = await mine.log.view(ACCOUNT);
     const dataset = view.items(HISTORY).datasets[0];
     if (dataset === undefined) throw new Error('no dataset');
@@ -136,7 +136,7 @@ describe('durability tracking', () => {
       const replication = make();
       await replication.start();
       await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(FIRST, 1, content('x'))]);
-      await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+      await advanceClockUntil(clock, async () => (await ledger.blob('x')) !== undefined);
       for (const peer of ['repo', 'b']) await ledger.confirmBlobs(peer, 's', ['x']);
       await confirmLog(2);
       const getState = async (id: string, by = replication) => {
@@ -216,7 +216,7 @@ describe('durability tracking', () => {
     store.failure = undefined;
     await confirmLog(2);
     expect([replication.status().atRisk.blobs, replication.status().logAtRisk]).toEqual([0, 2 + 3]);
-    await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+    await advanceClockUntil(clock, async () => (await ledger.blob('x')) !== undefined);
     expect([replication.status().atRisk.blobs, replication.status().logAtRisk]).toEqual([1, 3]);
     await replication.stop();
   });
@@ -232,7 +232,7 @@ describe('durability tracking', () => {
     }
     expect(await ledger.blob('x')).toBeUndefined();
     store.failure = undefined;
-    await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+    await advanceClockUntil(clock, async () => (await ledger.blob('x')) !== undefined);
     await replication.stop();
   });
 
@@ -254,7 +254,7 @@ describe('durability tracking', () => {
       datasetCreated('00000000000000c1', 1, content('x', 'y')),
       { type: 'genome_build.created', payload: { ...build, lengths: { blob: 'z', size: 3 } } },
     ]);
-    await copy(former.log, mine.log);
+    await copyAccountLog(former.log, mine.log);
     const view = await mine.log.view(ACCOUNT);
     const fresh = async () => (await collect(replication.adopt(listNeededBlobs(view)))).flat().sort();
     expect(await fresh()).toEqual(['x', 'y', 'z']);
@@ -267,11 +267,11 @@ describe('durability tracking', () => {
     const [job, output] = ['00000000000000e1', '00000000000000c1'];
     await former.log.append(ACCOUNT, () => [
       historyCreated(),
-      datasetCreated(output, 1, { content: holding('x', 7) }),
+      datasetCreated(output, 1, { content: singleFileContent('x', 7) }),
       jobSubmitted(job, output),
       jobEnded(job, { stdoutBlob: 'x', stderrBlob: 'y' }),
     ]);
-    await copy(former.log, mine.log);
+    await copyAccountLog(former.log, mine.log);
     await collect(replication.adopt(listNeededBlobs(await mine.log.view(ACCOUNT))));
     expect([...(await ledger.find(['x', 'y'])).values()].map(({ size }) => size)).toEqual([7, 10]);
   });

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { compileExpression, compileTemplate } from '../../../../../node/toolbox/cheetah/template.js';
-import { Float, type PyValue } from '../../../../../node/toolbox/cheetah/values.js';
+import { PyFloat, type PyValue } from '../../../../../node/toolbox/cheetah/values.js';
 import {
-  faultOf,
-  fromJson,
-  namesOf,
-  place,
+  catchTemplateError,
+  jsonToTemplateValue,
   render,
-  tableNames,
+  TEMPLATE_CASE_VARIABLES,
+  TEMPLATE_LOCATION,
+  toTemplateVariables,
 } from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 describe('unsupported features are rejected by name at compile time', () => {
@@ -58,7 +58,7 @@ describe('unsupported features are rejected by name at compile time', () => {
     ['#import collections\n${collections.namedtuple("a", "b")}', 11, 15, 'collections.namedtuple'],
     ['${"\\N{DASH}"}', 10, 4, 'Unicode name'],
   ])('%j', (template, line, column, name) => {
-    const fault = faultOf(() => compileTemplate(template, place));
+    const fault = catchTemplateError(() => compileTemplate(template, TEMPLATE_LOCATION));
     expect([fault.fault, fault.line, fault.column]).toEqual(['unsupported', line, column]);
     expect(fault.reason).toContain(name);
   });
@@ -71,7 +71,7 @@ describe('unsupported features are rejected by name at compile time', () => {
     expect(
       render('#import numpy as np\n#import shutil, os.path\n#from galaxy.util import x\n${os.path.basename("a/b")}'),
     ).toBe('b');
-    expect(faultOf(() => render('#import numpy\n${f"{numpy.pi}"}')).reason).toContain('the module numpy');
+    expect(catchTemplateError(() => render('#import numpy\n${f"{numpy.pi}"}')).reason).toContain('the module numpy');
   });
 
   it('a parameter may have the name of a forbidden function', () => {
@@ -109,7 +109,7 @@ describe('a malformed template is rejected with line, column and reason', () => 
     ['${(f"{")}', 10, 6, 'f-string'],
     ['#set *$a = 1', 10, 6, 'starred assignment'],
   ])('%j', (template, line, column, reason) => {
-    const fault = faultOf(() => compileTemplate(template, place));
+    const fault = catchTemplateError(() => compileTemplate(template, TEMPLATE_LOCATION));
     expect([fault.fault, fault.line, fault.column]).toEqual(['syntax', line, column]);
     expect(fault.reason).toContain(reason);
     expect(fault.message).toContain(`tool.xml:${line}:${column}`);
@@ -137,7 +137,7 @@ describe('a render error reports the location, the exception and the source line
     ['#def f\n$nothing\n#end def\n$f()', 11, 1, 'missing', "cannot find 'nothing'"],
     ['#return 5', 10, 1, 'type', '__str__ returned non-string (type int)'],
   ])('%j', (template, line, column, kind, reason) => {
-    const fault = faultOf(() => render(template, tableNames));
+    const fault = catchTemplateError(() => render(template, TEMPLATE_CASE_VARIABLES));
     expect([fault.fault, fault.line, fault.column]).toEqual([kind, line, column]);
     expect(fault.reason).toContain(reason);
     expect(fault.sourceLine).toBe(template.split('\n')[line - 10]);
@@ -148,11 +148,11 @@ describe('an expression over bare names', () => {
   const given = new Map<string, PyValue>([
     ['mode', 'full'],
     ['type', 'x'],
-    ['cond', fromJson({ sel: 'yes', inner: { n: 3 } })],
+    ['cond', jsonToTemplateValue({ sel: 'yes', inner: { n: 3 } })],
     ['options', ['a', 'b']],
     ['flag', true],
     ['none', null],
-    ['ratio', new Float(0.5)],
+    ['ratio', new PyFloat(0.5)],
   ]);
   it.each([
     ['mode == "full"', true],
@@ -168,23 +168,25 @@ describe('an expression over bare names', () => {
     ['any(o == "b" for o in options)', true],
     ['mode.startswith("f") and (lambda v: v)(flag)', true],
   ])('%j', (source, value) => {
-    expect(compileExpression(source, place).evaluate(given)).toBe(value);
+    expect(compileExpression(source, TEMPLATE_LOCATION).evaluate(given)).toBe(value);
   });
 
   it('rejects trailing tokens', () => {
-    expect(faultOf(() => compileExpression('a b', place)).reason).toContain("unexpected 'b'");
+    expect(catchTemplateError(() => compileExpression('a b', TEMPLATE_LOCATION)).reason).toContain("unexpected 'b'");
   });
 
   it('reports an undefined name as missing', () => {
-    expect(faultOf(() => compileExpression('nope', place).evaluate(given)).fault).toBe('missing');
+    expect(catchTemplateError(() => compileExpression('nope', TEMPLATE_LOCATION).evaluate(given)).fault).toBe(
+      'missing',
+    );
   });
 });
 
 it('a compiled template keeps no state between renders', () => {
   const template = compileTemplate(
     '#set global $n = $x\n#def f($l=[])\n#silent $l.append(1)\n#return $len($l)\n#end def\n$f()$f()$n',
-    place,
+    TEMPLATE_LOCATION,
   );
-  const outputs = [1, 2].map((x) => template.render(namesOf({ x })));
+  const outputs = [1, 2].map((x) => template.render(toTemplateVariables({ x })));
   expect(outputs).toEqual(['121', '122']);
 });

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileTemplate, TemplateError } from '../../../../../node/toolbox/cheetah/template.js';
-import { faultOf, namesOf, place, render, tableNames } from '../../../../fixtures/node/toolbox/cheetah/render.js';
+import {
+  catchTemplateError,
+  render,
+  TEMPLATE_CASE_VARIABLES,
+  TEMPLATE_LOCATION,
+  toTemplateVariables,
+} from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 const limits = { stepsMax: 20_000, outputCharsMax: 1000, valueUnitsMax: 1000, callDepthMax: 30 };
 
@@ -70,7 +76,7 @@ describe('a template that loops or grows indefinitely is stopped', () => {
     ['#import json\n${json.loads("[" * 900)}', 'nested'],
     ['#import json\n#set $l = []\n#silent $l.append($l)\n${json.dumps($l)}', 'circular'],
   ])('%j', (template, name) => {
-    const fault = faultOf(() => render(template, tableNames, limits));
+    const fault = catchTemplateError(() => render(template, TEMPLATE_CASE_VARIABLES, limits));
     expect([fault.fault, fault.reason]).toEqual(['limit', expect.stringContaining(name)]);
     expect(fault.line).toBeGreaterThanOrEqual(10);
   });
@@ -81,7 +87,7 @@ describe('a template that loops or grows indefinitely is stopped', () => {
 
   it('a template cannot catch a limit error', () => {
     const template = '#try\n#while 1\n#end while\n#except\ncaught\n#finally\nlast\n#end try';
-    expect(faultOf(() => render(template, {}, limits)).fault).toBe('limit');
+    expect(catchTemplateError(() => render(template, {}, limits)).fault).toBe('limit');
   });
 });
 
@@ -99,7 +105,7 @@ describe('catastrophic regular expression backtracking is stopped', () => {
     ['(?=(a+)+$)a'],
   ])('%s', (pattern) => {
     const names = { p: pattern, t: text };
-    const fault = faultOf(() => render('#import re\n${re.match($p, $t)}', names, { stepsMax: 200_000 }));
+    const fault = catchTemplateError(() => render('#import re\n${re.match($p, $t)}', names, { stepsMax: 200_000 }));
     expect([fault.fault, fault.line]).toEqual(['limit', 11]);
     expect(fault.reason).toMatch(/steps|too much backtracking/);
   });
@@ -110,7 +116,7 @@ describe('catastrophic regular expression backtracking is stopped', () => {
     ['('.repeat(500), 'nested'],
     ['(a)'.repeat(500), 'groups'],
   ])('%.30s is rejected as too large', (pattern, reason) => {
-    const fault = faultOf(() => render('#import re\n${re.match($p, "a")}', { p: pattern }));
+    const fault = catchTemplateError(() => render('#import re\n${re.match($p, "a")}', { p: pattern }));
     expect([fault.fault, fault.reason]).toEqual(['limit', expect.stringContaining(reason)]);
   });
 
@@ -143,7 +149,7 @@ describe('deep nesting is rejected without a crash', () => {
     ['indexes in a row', `$x${'[0]'.repeat(many)}`],
     ['f-strings', `\${(f"${'{1:'.repeat(many)}")}`],
   ])('%s', (_, template) => {
-    expect(['limit', 'syntax']).toContain(faultOf(() => compileTemplate(template, place)).fault);
+    expect(['limit', 'syntax']).toContain(catchTemplateError(() => compileTemplate(template, TEMPLATE_LOCATION)).fault);
   });
 
   it.each<[string, string, string]>([
@@ -235,7 +241,9 @@ describe('for arbitrary text', () => {
       fc.property(fc.array(chunk, { maxLength: 30 }), (parts) => {
         const template = parts.join('');
         try {
-          expect(typeof render(template, tableNames, { ...limits, outputCharsMax: 10_000 })).toBe('string');
+          expect(typeof render(template, TEMPLATE_CASE_VARIABLES, { ...limits, outputCharsMax: 10_000 })).toBe(
+            'string',
+          );
         } catch (error) {
           if (!(error instanceof TemplateError)) throw error;
           const lines = template.split(/\r\n|\r|\n/);
@@ -252,7 +260,9 @@ describe('for arbitrary text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         fc.pre(!/[$#\\<]/.test(text));
-        expect(compileTemplate(text, place).render(namesOf(tableNames))).toBe(text);
+        expect(compileTemplate(text, TEMPLATE_LOCATION).render(toTemplateVariables(TEMPLATE_CASE_VARIABLES))).toBe(
+          text,
+        );
       }),
     );
   });

@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { faultOf, render, tableNames } from '../../../../fixtures/node/toolbox/cheetah/render.js';
+import {
+  catchTemplateError,
+  render,
+  TEMPLATE_CASE_VARIABLES,
+} from '../../../../fixtures/node/toolbox/cheetah/render.js';
 
 describe('a template for Python 2', () => {
   it.each([
@@ -96,7 +100,7 @@ describe('a template for Python 2', () => {
       'WORLD 3, 1, 2 3.5 2',
     ],
   ])('%s', (_, template, output) => {
-    expect(render(template, tableNames, { python: 2 })).toBe(output);
+    expect(render(template, TEMPLATE_CASE_VARIABLES, { python: 2 })).toBe(output);
   });
 
   it.each([
@@ -107,6 +111,6 @@ describe('a template for Python 2', () => {
     ['${10L}', 'is not a valid number'],
     ['#try\na\n#except ValueError, e\n#end try', "unexpected ', e'"],
   ])('fails in Python 3: %s', (template, reason) => {
-    expect(faultOf(() => render(template)).reason).toContain(reason);
+    expect(catchTemplateError(() => render(template)).reason).toContain(reason);
   });
 });

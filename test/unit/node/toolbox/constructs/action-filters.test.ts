@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { contextOf, hda, withTool } from '../../../../fixtures/node/toolbox/constructs/construct.js';
+import { createFixtureContext, hdaRef, withTool } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
 const inputs = `<param name="i" type="data" format="data"/><param name="list" type="text"/>
 <param name="b" type="boolean" checked="true" truevalue="--yes"/>`;
@@ -9,8 +9,8 @@ const SPLIT = '<filter type="multiple_splitter" column="0"/>';
 function metadataAfter(actions: string, list = '') {
   const outputs = `<data name="out" format="txt"><actions>${actions}</actions></data>`;
   return withTool({ command: 'x', inputs, outputs }, async ({ toolbox, tool, expand }) => {
-    const { jobs } = expand({ i: hda(1), list }, fixture);
-    return jobs.flatMap((job) => toolbox.plan(tool, job, contextOf(fixture)))[0]?.metadata;
+    const { jobs } = expand({ i: hdaRef(1), list }, fixture);
+    return jobs.flatMap((job) => toolbox.plan(tool, job, createFixtureContext(fixture)))[0]?.metadata;
   });
 }
 

@@ -1,11 +1,11 @@
 /** Tests job failure detection and its messages. Titles give the number of real tools that use each feature. */
 import { describe, expect, it } from 'vitest';
-import { problemsOf, run } from '../../../../fixtures/node/toolbox/constructs/construct.js';
+import { getLoadProblems, runWrapper } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
 const runForOutcome = async (
   command: string,
   more: { before?: string; commandAttributes?: string; attributes?: string } = {},
-) => (await run({ command, ...more })).verdict;
+) => (await runWrapper({ command, ...more })).verdict;
 const stdio = (rules: string) => ({ before: `<stdio>${rules}</stdio>` });
 
 describe('job failure detection', () => {
@@ -37,12 +37,12 @@ describe('job failure detection', () => {
 
   it('errors <stdio> (992 tools): open-ended ranges and range syntax', async () => {
     for (const range of [':-1', ':', '1:', ' 3 : 5 ']) {
-      expect(await problemsOf({ command: 'x', ...stdio(`<exit_code range="${range}"/>`) })).toEqual([]);
+      expect(await getLoadProblems({ command: 'x', ...stdio(`<exit_code range="${range}"/>`) })).toEqual([]);
     }
     expect(await runForOutcome('exit 9', stdio('<exit_code range=":-1"/><exit_code range="1:"/>'))).toMatchObject({
       state: 'error',
     });
-    const [problem] = await problemsOf({ command: 'x', ...stdio('<exit_code range="many"/>') });
+    const [problem] = await getLoadProblems({ command: 'x', ...stdio('<exit_code range="many"/>') });
     expect(problem?.message).toContain('many');
   });
 
@@ -70,7 +70,7 @@ describe('job failure detection', () => {
       state: 'error',
       message: expect.stringContaining('Matched on'),
     });
-    const [problem] = await problemsOf({ command: 'x', ...stdio('<regex match="("/>') });
+    const [problem] = await getLoadProblems({ command: 'x', ...stdio('<regex match="("/>') });
     expect(problem?.message).toContain('regular expression');
   });
 
@@ -108,9 +108,9 @@ describe('job failure detection', () => {
 
   it('errors by profile: from 20.09 the command stops at the first failing step', async () => {
     const command = "false ;\necho after > '$out'";
-    expect((await run({ command, attributes: 'profile="20.09"' })).outputs.out).toBe('');
-    expect((await run({ command, attributes: 'profile="20.05"' })).outputs.out).toBe('after\n');
+    expect((await runWrapper({ command, attributes: 'profile="20.09"' })).outputs.out).toBe('');
+    expect((await runWrapper({ command, attributes: 'profile="20.05"' })).outputs.out).toBe('after\n');
     const set = { command, attributes: 'profile="20.05"', commandAttributes: 'strict="true"' };
-    expect((await run(set)).verdict).toMatchObject({ state: 'error' });
+    expect((await runWrapper(set)).verdict).toMatchObject({ state: 'error' });
   });
 });

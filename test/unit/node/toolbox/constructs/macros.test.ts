@@ -1,6 +1,11 @@
 /** Tests macros as real wrapper repositories use them. Titles give the number of real tools that use each feature. */
 import { describe, expect, it } from 'vitest';
-import { line, out, problemsOf, withTool } from '../../../../fixtures/node/toolbox/constructs/construct.js';
+import {
+  getLoadProblems,
+  renderTestCommand,
+  runForOutput,
+  withTool,
+} from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
 describe('macros', () => {
   it('macro <macros> (2268 tools)', async () => {
@@ -15,7 +20,7 @@ describe('macros', () => {
       outputs: '<expand macro="o"/>',
       command: "@RUN@ $n > '$out'",
     };
-    expect(await out(tool)).toBe('5\n');
+    expect(await runForOutput(tool)).toBe('5\n');
   });
 
   it('macro <import> (2038 tools)', async () => {
@@ -29,8 +34,8 @@ describe('macros', () => {
       command: 'x $n',
       beside,
     };
-    expect(await line(tool)).toBe('x 6');
-    const [problem] = await problemsOf({ ...tool, before: '<macros><import>../../etc/passwd</import></macros>' });
+    expect(await renderTestCommand(tool)).toBe('x 6');
+    const [problem] = await getLoadProblems({ ...tool, before: '<macros><import>../../etc/passwd</import></macros>' });
     expect(problem?.message).toMatch(/import/);
   });
 
@@ -41,11 +46,11 @@ describe('macros', () => {
     </macros>`;
     const inputs = `<expand macro="pair" kind="a" more="1"><param name="b" type="text" value="2"/></expand>
       <expand macro="named"><token name="inside"><param name="c" type="text" value="3"/></token><param name="d" type="text" value="4"/></expand>`;
-    expect(await line({ before, inputs, command: 'x $a $b $s.c $d' })).toBe('x 1 2 3 4');
+    expect(await renderTestCommand({ before, inputs, command: 'x $a $b $s.c $d' })).toBe('x 1 2 3 4');
     // An `<expand>` inside a macro is expanded too.
     const nested = `<macros><xml name="outer"><expand macro="inner"/></xml><xml name="inner"><param name="n" type="integer" value="9"/></xml></macros>`;
-    expect(await line({ before: nested, inputs: '<expand macro="outer"/>', command: 'x $n' })).toBe('x 9');
-    const [problem] = await problemsOf({ inputs: '<expand macro="nowhere"/>', command: 'x' });
+    expect(await renderTestCommand({ before: nested, inputs: '<expand macro="outer"/>', command: 'x $n' })).toBe('x 9');
+    const [problem] = await getLoadProblems({ inputs: '<expand macro="nowhere"/>', command: 'x' });
     expect(problem?.message).toContain('nowhere');
   });
 
@@ -54,7 +59,7 @@ describe('macros', () => {
       echo 'one' &&
     ]]></token></macros><requirements><requirement type="package" version="@V@">samtools</requirement></requirements>`;
     const tool = { before, attributes: 'profile="20.05"', command: "@CMD@ echo '@V@+galaxy@SUFFIX@' > '$out'" };
-    expect(await out(tool)).toBe('2.1+galaxy3\n');
+    expect(await runForOutput(tool)).toBe('2.1+galaxy3\n');
     await withTool(tool, async (bench) =>
       expect(bench.tool.requirements).toMatchObject([{ name: 'samtools', version: '2.1' }]),
     );

@@ -5,26 +5,26 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import {
-  contextOf,
-  hda,
-  hdca,
-  problemsOf,
-  run,
-  tables,
-  type World,
+  createFixtureContext,
+  getLoadProblems,
+  hdaRef,
+  hdcaRef,
+  runWrapper,
+  type ToolFixture,
+  withDataTables,
   withTool,
 } from '../../../../fixtures/node/toolbox/constructs/construct.js';
-import { id } from '../../../../fixtures/node/toolbox/fake-context.js';
+import { fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
 
 const DATA = '<param name="in" type="data" format="data"/>';
 const KIND = '<param name="kind" type="select"><option value="bam">B</option><option value="sam">S</option></param>';
 const FLAG = '<param name="flag" type="boolean" truevalue="--f" falsevalue=""/>';
 
-const plan = (outputs: string, inputs: string, given: JsonObject = {}, fixture: World = {}) =>
+const plan = (outputs: string, inputs: string, given: JsonObject = {}, fixture: ToolFixture = {}) =>
   withTool({ inputs, outputs, command: 'x' }, async ({ toolbox, tool, expand }) => {
     const { jobs, errors } = expand(given, fixture);
     expect(errors).toEqual({});
-    const context = contextOf(fixture);
+    const context = createFixtureContext(fixture);
     return toolbox.outputPlan(tool, jobs[0]!, context);
   });
 const names = async (...given: Parameters<typeof plan>) => (await plan(...given)).outputs.map(({ name }) => name);
@@ -36,7 +36,7 @@ describe('outputs', () => {
   it('output <data> (2936 tools)', async () => {
     const outputs = `<data name="out" format="txt" label="\${tool.name} on \${on_string}: $kind"/><data name="hidden" format="bed" hidden="true"/><data name="plain" format="tabular"/>`;
     const fixture = { data: [{ name: "it's" }] };
-    const planned = await plan(outputs, DATA + KIND, { in: hda(1) }, fixture);
+    const planned = await plan(outputs, DATA + KIND, { in: hdaRef(1) }, fixture);
     expect(planned.outputs.map(({ name, label, extension, hidden }) => [name, label, extension, hidden])).toEqual([
       ['out', 'Tool on data 1: bam', 'txt', false],
       ['hidden', 'Tool on data 1', 'bed', true],
@@ -47,11 +47,11 @@ describe('outputs', () => {
       await labels(
         '<data name="out" format="txt" label="$in.name $in.element_identifier"/>',
         DATA,
-        { in: hda(1) },
+        { in: hdaRef(1) },
         fixture,
       ),
     ).toEqual(["it's it's"]);
-    const result = await run({
+    const result = await runWrapper({
       command: "printf 'a\\tb\\n1\\t2\\n' > '$out'",
       outputs: '<data name="out" format="tabular"/>',
     });
@@ -79,10 +79,13 @@ describe('outputs', () => {
   it('output from_work_dir (914 tools)', async () => {
     const outputs =
       '<data name="a" format="txt" from_work_dir="sub/result.txt"/><data name="b" format="txt" from_work_dir="*.log"/><data name="gone" format="txt" from_work_dir="not.there"/>';
-    const result = await run({ command: 'mkdir sub && echo one > sub/result.txt && echo two > run.log', outputs });
+    const result = await runWrapper({
+      command: 'mkdir sub && echo one > sub/result.txt && echo two > run.log',
+      outputs,
+    });
     expect(result.outputs).toEqual({ a: 'one\n', b: 'two\n', gone: '' });
     expect(result.results.find(({ name }) => name === 'gone')?.info).toContain('did not write not.there');
-    const [problem] = await problemsOf({
+    const [problem] = await getLoadProblems({
       command: 'x',
       outputs: '<data name="a" format="txt" from_work_dir="../up"/>',
     });
@@ -92,7 +95,7 @@ describe('outputs', () => {
   it('output <discover_datasets> (316 tools): named patterns', async () => {
     const found = async (pattern: string, files: string, more = '') => {
       const outputs = `<data name="out" format="txt" label="Made"><discover_datasets pattern="${pattern}" directory="d" ${more}/></data>`;
-      const result = await run({
+      const result = await runWrapper({
         command: `mkdir d && cd d && for f in ${files}; do echo "\\$f" > "\\$f"; done`,
         outputs,
       });
@@ -128,7 +131,7 @@ describe('outputs', () => {
       await found('(?P&lt;designation&gt;.+)\\.(?P&lt;ext&gt;bed|txt)\\.(?P&lt;dbkey&gt;\\w+)', 'q.bed.mm10 q.fa.mm10'),
     ).toEqual([['out/q', 'Made (q)', 'bed', false, 'mm10']]);
     expect(
-      await problemsOf({
+      await getLoadProblems({
         command: 'x',
         outputs: '<data name="o" format="txt"><discover_datasets pattern="__odd__"/></data>',
       }),
@@ -142,9 +145,9 @@ describe('outputs', () => {
       '$',
       '\\$',
     );
-    const result = await run(
+    const result = await runWrapper(
       { inputs: DATA, command, outputs },
-      { in: hda(1) },
+      { in: hdaRef(1) },
       { data: [{ metadata: { dbkey: 'hg38' } }] },
     );
     expect(result.outputs.out).toBe('10\n');
@@ -165,7 +168,7 @@ describe('outputs', () => {
       out: { name: 'Mine', ext: 'tabular', elements: [{ filename: 'p.bed', name: 'part', ext: 'bed', dbkey: 'hg38' }] },
     };
     const before = `<configfiles><configfile name="j">${JSON.stringify(json)}</configfile></configfiles>`;
-    const result = await run({
+    const result = await runWrapper({
       before,
       command: "echo part > p.bed && cp '$j' galaxy.json && echo own > '$out'",
       outputs,
@@ -192,7 +195,7 @@ describe('outputs', () => {
         ],
       },
     };
-    const result = await run({
+    const result = await runWrapper({
       command:
         "mkdir -p a_files/in ../outside && echo x > a_files/in/x.png && echo y > ../outside/y && printf '1\\t2\\n' > a.txt && echo b > b.txt && cp '$j' galaxy.json && echo own > '$out'",
       before: `<configfiles><configfile name="j">${JSON.stringify(provided)}</configfile></configfiles>`,
@@ -220,7 +223,7 @@ describe('outputs', () => {
   it('output <collection> (310 tools): static, paired, discovered, nested and structured_like', async () => {
     const pair =
       '<collection name="pair" type="paired" format="fastq" label="P"><data name="forward" from_work_dir="f"/><data name="reverse" format="txt"/></collection>';
-    const result = await run({
+    const result = await runWrapper({
       command: "echo f > f && echo r > '$pair.reverse' && echo '${pair.reverse.ext}'",
       outputs: pair,
     });
@@ -234,7 +237,10 @@ describe('outputs', () => {
 
     const list =
       '<collection name="list" type="list"><discover_datasets pattern="__name_and_ext__" directory="parts"/></collection>';
-    const found = await run({ command: 'mkdir parts && touch parts/b.bed && echo a > parts/a.txt', outputs: list });
+    const found = await runWrapper({
+      command: 'mkdir parts && touch parts/b.bed && echo a > parts/a.txt',
+      outputs: list,
+    });
     expect(found.found.elements).toEqual({
       list: [
         { identifiers: ['a'], key: 'list/a' },
@@ -248,7 +254,7 @@ describe('outputs', () => {
 
     const nested =
       '<collection name="n" type="list:paired"><discover_datasets pattern="(?P&lt;identifier_0&gt;[^_]+)_(?P&lt;identifier_1&gt;forward|reverse)\\.(?P&lt;ext&gt;.+)"/></collection>';
-    const deep = await run({
+    const deep = await runWrapper({
       command:
         'for s in x y; do for d in forward reverse; do echo 1 > "\\${s}_\\$d.txt"; done; done; echo 1 > other.txt',
       outputs: nested,
@@ -267,8 +273,8 @@ describe('outputs', () => {
         hid: 3,
         type: 'list',
         elements: [
-          ['s1', id(1)],
-          ['s2', id(2)],
+          ['s1', fakeDatasetId(1)],
+          ['s2', fakeDatasetId(2)],
         ] as [string, string][],
       },
     };
@@ -276,7 +282,7 @@ describe('outputs', () => {
     const like = await plan(
       '<collection name="o" type="list" structured_like="c" inherit_format="true"/>',
       inputs,
-      { c: hdca('l') },
+      { c: hdcaRef('l') },
       fixture,
     );
     expect(like.outputs.map(({ name, extension }) => [name, extension])).toEqual([
@@ -286,7 +292,7 @@ describe('outputs', () => {
     const typed = await plan(
       '<collection name="o" type_source="c"><discover_datasets pattern="__name__"/></collection>',
       inputs,
-      { c: hdca('l') },
+      { c: hdcaRef('l') },
       fixture,
     );
     expect(typed.collections).toMatchObject([{ collectionType: 'list' }]);
@@ -294,7 +300,10 @@ describe('outputs', () => {
 
   it('a large structured_like collection evaluates shared templates only once', async () => {
     const count = 3000;
-    const elements = Array.from({ length: count }, (_, index): [string, string] => [`s${index}`, id(1 + (index % 2))]);
+    const elements = Array.from({ length: count }, (_, index): [string, string] => [
+      `s${index}`,
+      fakeDatasetId(1 + (index % 2)),
+    ]);
     const fixture = {
       data: [
         { extension: 'bed', metadata: { dbkey: 'hg38' } },
@@ -308,7 +317,7 @@ describe('outputs', () => {
       plan(
         `<collection name="o" type="list" structured_like="c" inherit_format="true" label="\${${busy}}">${more}</collection>`,
         inputs,
-        { c: hdca('l') },
+        { c: hdcaRef('l') },
         fixture,
       );
     const planned = await like(`<change_format><when input="${busy}" value="7" format="txt"/></change_format>`);
@@ -337,14 +346,14 @@ describe('outputs', () => {
     expect(await formats(outputs, inputs, { kind: 'sam', s: { deep: 'yes' } })).toEqual(['txt']);
     const byData =
       '<data name="out" format="txt"><change_format><when input_dataset="in" attribute="ext" value="bed" format="interval"/></change_format></data>';
-    expect(await formats(byData, DATA, { in: hda(1) }, { data: [{ extension: 'bed' }] })).toEqual(['interval']);
+    expect(await formats(byData, DATA, { in: hdaRef(1) }, { data: [{ extension: 'bed' }] })).toEqual(['interval']);
   });
 
   it('output format_source (208 tools), metadata_source and format="input"', async () => {
     const inputs = `${DATA}<conditional name="c"><param name="k" type="select"><option value="x">X</option></param><when value="x"><param name="deep" type="data" format="data"/></when></conditional>`;
     const fixture = { data: [{ extension: 'fastqsanger.gz' }, { extension: 'bed', metadata: { dbkey: 'mm10' } }] };
     const outputs = `<data name="a" format_source="in"/><data name="b" format_source="c|deep" format="txt"/><data name="c2" format="input"/><data name="d" format="txt" metadata_source="deep"/><data name="e" format_source="nowhere" format="bam"/><data name="f" auto_format="true"/>`;
-    const planned = await plan(outputs, inputs, { in: hda(1), c: { k: 'x', deep: hda(2) } }, fixture);
+    const planned = await plan(outputs, inputs, { in: hdaRef(1), c: { k: 'x', deep: hdaRef(2) } }, fixture);
     expect(planned.outputs.map(({ extension }) => extension)).toEqual([
       'fastqsanger.gz',
       'bed',
@@ -366,7 +375,7 @@ describe('outputs', () => {
     const inputs = `${DATA}${KIND}${FLAG}<param name="ref" type="select"><options from_data_table="genomes"/></param>`;
     const fixture = {
       data: [{ extension: 'bed' }],
-      ...tables({
+      ...withDataTables({
         genomes: {
           columns: ['value', 'dbkey'],
           rows: [
@@ -377,7 +386,7 @@ describe('outputs', () => {
       }),
     };
     const planned = async (given: JsonObject) =>
-      (await plan(outputs, inputs, { in: hda(1), ref: 'mm', ...given }, fixture)).outputs[0];
+      (await plan(outputs, inputs, { in: hdaRef(1), ref: 'mm', ...given }, fixture)).outputs[0];
     expect(await planned({})).toMatchObject({
       extension: 'bed',
       genomeBuild: 'mm10',
@@ -394,8 +403,8 @@ describe('outputs', () => {
     const fixture = { data: [{ extension: 'bed' }, { extension: 'fasta' }] };
     const given = {
       r: [
-        { in: hda(1), kind: 'bam' },
-        { in: hda(2), kind: 'sam' },
+        { in: hdaRef(1), kind: 'bam' },
+        { in: hdaRef(2), kind: 'sam' },
       ],
     };
     const planned = await plan(outputs, `<repeat name="r" title="R">${DATA}${KIND}</repeat>`, given, fixture);
@@ -408,7 +417,7 @@ describe('outputs', () => {
       <conditional name="pair"><when datatype_isinstance="bed"><action type="metadata" name="columns" default="4"/></when></conditional>
       </actions></data>`;
     const inputs = '<param name="pair" type="data_collection" collection_type="paired" format="data"/>';
-    const base = contextOf({
+    const base = createFixtureContext({
       data: [{ extension: 'bed' }, { extension: 'fasta' }, { extension: 'bed' }, { extension: 'gff' }],
     });
     const pair = (name: string, first: number) => ({
@@ -417,8 +426,8 @@ describe('outputs', () => {
       hid: 5,
       collectionType: 'paired',
       elements: [
-        { identifier: 'forward', dataset: base.dataset(id(first))! },
-        { identifier: 'reverse', dataset: base.dataset(id(first + 1))! },
+        { identifier: 'forward', dataset: base.dataset(fakeDatasetId(first))! },
+        { identifier: 'reverse', dataset: base.dataset(fakeDatasetId(first + 1))! },
       ],
     });
     const pairs = [pair('p1', 1), pair('p2', 3)];
@@ -428,9 +437,9 @@ describe('outputs', () => {
       context: { ...base, collection: (wanted: string) => [whole, ...pairs].find((one) => one.id === wanted) },
     };
     await withTool({ inputs, outputs, command: 'x' }, async ({ toolbox, tool, expand }) => {
-      const { jobs, errors } = expand({ pair: hdca('l') }, fixture);
+      const { jobs, errors } = expand({ pair: hdcaRef('l') }, fixture);
       expect(errors).toEqual({});
-      const planned = jobs.map((job) => toolbox.outputPlan(tool, job, contextOf(fixture)).outputs[0]);
+      const planned = jobs.map((job) => toolbox.outputPlan(tool, job, createFixtureContext(fixture)).outputs[0]);
       expect(planned.map((one) => [one?.extension, one?.metadata])).toEqual([
         ['fasta', { columns: 4 }],
         ['gff', { columns: 4 }],
@@ -444,7 +453,7 @@ describe('outputs', () => {
       labels(
         '<data name="out" format="txt" label="$on_string"/>',
         inputs,
-        { in: Array.from({ length: count }, (_, i) => hda(i + 1)) },
+        { in: Array.from({ length: count }, (_, i) => hdaRef(i + 1)) },
         { data: ['', '', '', ''] },
       );
     expect(await on(1)).toEqual(['data 1']);
@@ -456,7 +465,7 @@ describe('outputs', () => {
   it('extra files of an HTML output are collected', async () => {
     const command =
       "mkdir -p '$out.files_path/img' && echo png > '$out.files_path/img/a.png' && echo '<html></html>' > '$out'";
-    const result = await run({ command, outputs: '<data name="out" format="html"/>' });
+    const result = await runWrapper({ command, outputs: '<data name="out" format="html"/>' });
     expect(result.results[0]?.extra?.map(({ path }) => path)).toEqual(['img/a.png']);
   });
 });

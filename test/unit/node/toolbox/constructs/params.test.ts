@@ -1,23 +1,23 @@
 /** Tests validation and rendering of every parameter type. Titles give the number of real tools that use each. */
 import { describe, expect, it } from 'vitest';
-import type { Table } from '../../../../fixtures/node/toolbox/constructs/construct.js';
+import type { TestDataTable } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 import {
-  contextOf,
-  errorsOf,
-  hda,
-  hdca,
-  line,
-  problemsOf,
-  tables,
+  createFixtureContext,
+  getLoadProblems,
+  getRequestErrors,
+  hdaRef,
+  hdcaRef,
+  renderTestCommand,
+  withDataTables,
   withTool,
 } from '../../../../fixtures/node/toolbox/constructs/construct.js';
-import { id } from '../../../../fixtures/node/toolbox/fake-context.js';
+import { fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
 
 const command = (what: string) => `x ${what}`;
 const getErrors = async (inputs: string, given = {}, fixture = {}) =>
-  Object.values(await errorsOf({ inputs, command: 'x' }, given, fixture)).join(' ');
+  Object.values(await getRequestErrors({ inputs, command: 'x' }, given, fixture)).join(' ');
 
-const GENOMES: Table = {
+const GENOMES: TestDataTable = {
   columns: ['value', 'dbkey', 'name', 'path'],
   rows: [
     ['hg', 'hg38', 'Human', '/ref/hg.fa'],
@@ -29,11 +29,13 @@ const GENOMES: Table = {
 describe('params', () => {
   it('param data (2847 tools)', async () => {
     const inputs = '<param name="in" type="data" format="fastqsanger,fastqsanger.gz" label="Reads"/>';
-    expect(await line({ inputs, command: command("'$in'") }, { in: hda(1) }, { data: [''] })).toBe("x '/data/1.dat'");
+    expect(await renderTestCommand({ inputs, command: command("'$in'") }, { in: hdaRef(1) }, { data: [''] })).toBe(
+      "x '/data/1.dat'",
+    );
     expect(await getErrors(inputs)).toContain('Choose a dataset for “Reads”');
-    expect(await getErrors(inputs, { in: hda(9) })).toContain(`The dataset “${id(9)}” was not found`);
-    expect(await getErrors(inputs, { in: hda(1) }, { data: [{ state: 'error' }] })).toContain('in an error state');
-    expect(await getErrors(inputs, { in: hda(1) }, { data: [{ deleted: true }] })).toContain('deleted');
+    expect(await getErrors(inputs, { in: hdaRef(9) })).toContain(`The dataset “${fakeDatasetId(9)}” was not found`);
+    expect(await getErrors(inputs, { in: hdaRef(1) }, { data: [{ state: 'error' }] })).toContain('in an error state');
+    expect(await getErrors(inputs, { in: hdaRef(1) }, { data: [{ deleted: true }] })).toContain('deleted');
   });
 
   it('param data (2847 tools): optional and multiple', async () => {
@@ -41,38 +43,45 @@ describe('params', () => {
       '<param name="o" type="data" format="txt" optional="true"/><param name="in" type="data" format="txt" multiple="true" min="2" max="3"/>';
     const both = "#if $o# -o $o #end if# #for $one in $in# -i '$one' #end for# $in";
     const fixture = { data: ['', '', '', ''] };
-    expect(await line({ inputs, command: command(both) }, { in: [hda(2), hda(1)] }, fixture)).toBe(
+    expect(await renderTestCommand({ inputs, command: command(both) }, { in: [hdaRef(2), hdaRef(1)] }, fixture)).toBe(
       "x -i '/data/2.dat' -i '/data/1.dat' /data/2.dat,/data/1.dat",
     );
-    expect(await getErrors(inputs, { in: [hda(1)] }, fixture)).toContain('select at least 2');
-    expect(await getErrors(inputs, { in: [1, 2, 3, 4].map(hda) }, fixture)).toContain('select at most 3');
+    expect(await getErrors(inputs, { in: [hdaRef(1)] }, fixture)).toContain('select at least 2');
+    expect(await getErrors(inputs, { in: [1, 2, 3, 4].map(hdaRef) }, fixture)).toContain('select at most 3');
   });
 
   it('param select (2164 tools)', async () => {
     const inputs = `<param name="s" type="select"><option value="a">First</option><option value="b" selected="true">Second</option></param>
       <param name="d" type="select"><option value="1">One</option><option value="2">Two</option></param>
       <param name="o" type="select" optional="true"><option value="z">Z</option></param>`;
-    expect(await line({ inputs, command: command('$s $d $o $s.value_label') })).toBe('x b 1 None Second');
-    expect(await line({ inputs, command: command('$s $o') }, { s: 'a', o: 'z' })).toBe('x a z');
+    expect(await renderTestCommand({ inputs, command: command('$s $d $o $s.value_label') })).toBe('x b 1 None Second');
+    expect(await renderTestCommand({ inputs, command: command('$s $o') }, { s: 'a', o: 'z' })).toBe('x a z');
     expect(await getErrors(inputs, { s: 'c' })).toContain('“c” is not a valid option. Choose from: “First”, “Second”.');
     expect(await getErrors(inputs, { s: null })).toContain('Choose one');
   });
 
   it('param boolean (1575 tools)', async () => {
     const inputs = `<param name="a" type="boolean" truevalue="--a" falsevalue="" checked="true"/><param name="b" type="boolean" truevalue="--b" falsevalue="--no-b"/><param name="c" type="boolean"/>`;
-    expect(await line({ inputs, command: command('$a $b $c') })).toBe('x --a --no-b false');
-    expect(await line({ inputs, command: command('$a $b $c') }, { a: false, b: 'true', c: true })).toBe('x --b true');
-    expect(await line({ inputs, command: command('$b') }, { b: '--b' })).toBe('x --b');
+    expect(await renderTestCommand({ inputs, command: command('$a $b $c') })).toBe('x --a --no-b false');
+    expect(await renderTestCommand({ inputs, command: command('$a $b $c') }, { a: false, b: 'true', c: true })).toBe(
+      'x --b true',
+    );
+    expect(await renderTestCommand({ inputs, command: command('$b') }, { b: '--b' })).toBe('x --b');
     expect(await getErrors(inputs, { a: 'perhaps' })).toContain('must be true or false, not “perhaps”');
   });
 
   it('param integer (1465 tools)', async () => {
     const inputs =
       '<param name="n" type="integer" value="10" min="1" max="100"/><param name="o" type="integer" optional="true"/>';
-    expect(await line({ inputs, command: command("$n '$o' #if $o# never #end if# #if str($o)# never #end if#") })).toBe(
-      "x 10 ''",
+    expect(
+      await renderTestCommand({
+        inputs,
+        command: command("$n '$o' #if $o# never #end if# #if str($o)# never #end if#"),
+      }),
+    ).toBe("x 10 ''");
+    expect(await renderTestCommand({ inputs, command: command('$n $o ${int($n) + 1}') }, { n: '7', o: 0 })).toBe(
+      'x 7 0 8',
     );
-    expect(await line({ inputs, command: command('$n $o ${int($n) + 1}') }, { n: '7', o: 0 })).toBe('x 7 0 8');
     for (const n of ['1.5', 'ten', '', '0', '101', '1e3', '0x10', '1;ls', null])
       expect([n, await getErrors(inputs, { n })]).not.toEqual([n, '']);
   });
@@ -80,8 +89,8 @@ describe('params', () => {
   it('param float (995 tools)', async () => {
     const inputs =
       '<param name="f" type="float" value="0.05" min="0" max="1"/><param name="w" type="float" value="1"/><param name="e" type="float" value="1e-10"/>';
-    expect(await line({ inputs, command: command('$f $w $e') })).toBe('x 0.05 1.0 1e-10');
-    expect(await line({ inputs, command: command('$f $w') }, { f: '.5', w: 3 })).toBe('x 0.5 3.0');
+    expect(await renderTestCommand({ inputs, command: command('$f $w $e') })).toBe('x 0.05 1.0 1e-10');
+    expect(await renderTestCommand({ inputs, command: command('$f $w') }, { f: '.5', w: 3 })).toBe('x 0.5 3.0');
     for (const f of ['1.1', 'nan', 'inf', 'a', '1 2']) expect([f, await getErrors(inputs, { f })]).not.toEqual([f, '']);
   });
 
@@ -91,12 +100,14 @@ describe('params', () => {
       <when value="y"><conditional name="d"><param name="b" type="boolean" truevalue="yes" falsevalue="no" checked="true"/>
         <when value="yes"><param name="v" type="text" value="deep"/></when><when value="no"/></conditional></when></conditional>`;
     const what = "$c.k #if str($c.k) == 'x'# $c.v #elif $c.d.b# $c.d.v $c['d']['v'] #else# none #end if#";
-    expect(await line({ inputs, command: command(what) })).toBe('x x 1');
-    expect(await line({ inputs, command: command(what) }, { 'c|k': 'y' })).toBe('x y deep deep');
-    expect(await line({ inputs, command: command(what) }, { c: { k: 'y', d: { b: true, v: 'mine' } } })).toBe(
-      'x y mine mine',
+    expect(await renderTestCommand({ inputs, command: command(what) })).toBe('x x 1');
+    expect(await renderTestCommand({ inputs, command: command(what) }, { 'c|k': 'y' })).toBe('x y deep deep');
+    expect(
+      await renderTestCommand({ inputs, command: command(what) }, { c: { k: 'y', d: { b: true, v: 'mine' } } }),
+    ).toBe('x y mine mine');
+    expect(await renderTestCommand({ inputs, command: command(what) }, { c: { k: 'y', d: { b: 'no' } } })).toBe(
+      'x y none',
     );
-    expect(await line({ inputs, command: command(what) }, { c: { k: 'y', d: { b: 'no' } } })).toBe('x y none');
     // Parameters of an unselected case are not validated.
     expect(await getErrors(inputs, { c: { k: 'y', v: 'no number' } })).toBe('');
   });
@@ -104,18 +115,21 @@ describe('params', () => {
   it('param conditional (1403 tools) on a boolean: <when> may use true and false', async () => {
     const inputs = `<conditional name="c"><param name="b" type="boolean" truevalue="--on" falsevalue=""/><when value="true"><param name="n" type="integer" value="3"/></when><when value="false"/></conditional>`;
     const what = command('$c.b #if $c.b# $c.n #end if#');
-    expect(await line({ inputs, command: what }, { c: { b: true } })).toBe('x --on 3');
-    expect(await line({ inputs, command: what }, { c: { b: false } })).toBe('x');
+    expect(await renderTestCommand({ inputs, command: what }, { c: { b: true } })).toBe('x --on 3');
+    expect(await renderTestCommand({ inputs, command: what }, { c: { b: false } })).toBe('x');
   });
 
   it('param text (1070 tools)', async () => {
     const inputs = '<param name="t" type="text" value="a b"/><param name="e" type="text"/>';
     expect(
-      await line({ inputs, command: command("'$t' '$e' #if $e# never #end if# #if str($e) == ''# empty #end if#") }),
+      await renderTestCommand({
+        inputs,
+        command: command("'$t' '$e' #if $e# never #end if# #if str($e) == ''# empty #end if#"),
+      }),
     ).toBe("x 'a b' '' empty");
     // In newer profiles an empty text parameter is None, but still renders as an empty string.
     const newer = { attributes: 'profile="23.0"', inputs, command: command("'$e' #if $e# never #end if#") };
-    expect(await line(newer, { e: '' })).toBe("x ''");
+    expect(await renderTestCommand(newer, { e: '' })).toBe("x ''");
     expect(await getErrors(inputs, { t: 'x'.repeat(40_000) })).toContain('longer than');
     expect(await getErrors(inputs, { t: 'a\u0000b' })).toContain('NUL');
   });
@@ -123,29 +137,31 @@ describe('params', () => {
   it('param section (542 tools)', async () => {
     const inputs =
       '<section name="adv" title="Advanced"><param name="n" type="integer" value="1"/><section name="deep" title="D"><param name="t" type="text" value="q"/></section></section>';
-    expect(await line({ inputs, command: command('$adv.n ${adv.deep.t}') })).toBe('x 1 q');
-    expect(await line({ inputs, command: command('$adv.n $adv.deep.t') }, { adv: { n: 2 }, 'adv|deep|t': 'r' })).toBe(
-      'x 2 r',
-    );
-    expect(await errorsOf({ inputs, command: 'x' }, { adv: { n: 'no' } })).toHaveProperty(['adv|n']);
+    expect(await renderTestCommand({ inputs, command: command('$adv.n ${adv.deep.t}') })).toBe('x 1 q');
+    expect(
+      await renderTestCommand({ inputs, command: command('$adv.n $adv.deep.t') }, { adv: { n: 2 }, 'adv|deep|t': 'r' }),
+    ).toBe('x 2 r');
+    expect(await getRequestErrors({ inputs, command: 'x' }, { adv: { n: 'no' } })).toHaveProperty(['adv|n']);
   });
 
   it('param repeat (305 tools)', async () => {
     const inputs =
       '<repeat name="r" title="R" min="1" max="3" default="2"><param name="n" type="integer" value="5"/></repeat>';
     const what = command("#for $i, $one in enumerate($r)# $i:$one.n:${one['n']} #end for# ${len($r)}");
-    expect(await line({ inputs, command: what })).toBe('x 0:5:5 1:5:5 2');
-    expect(await line({ inputs, command: what }, { r_0: {}, 'r_0|n': '7' })).toBe('x 0:7:7 1');
-    expect(await line({ inputs, command: what }, { r: [{ n: 1 }, { n: 2 }, { n: 3 }] })).toBe('x 0:1:1 1:2:2 2:3:3 3');
+    expect(await renderTestCommand({ inputs, command: what })).toBe('x 0:5:5 1:5:5 2');
+    expect(await renderTestCommand({ inputs, command: what }, { r_0: {}, 'r_0|n': '7' })).toBe('x 0:7:7 1');
+    expect(await renderTestCommand({ inputs, command: what }, { r: [{ n: 1 }, { n: 2 }, { n: 3 }] })).toBe(
+      'x 0:1:1 1:2:2 2:3:3 3',
+    );
     expect(await getErrors(inputs, { r: [] })).toContain('the minimum is 1');
     expect(await getErrors(inputs, { r: [{}, {}, {}, {}] })).toContain('the maximum is 3');
-    expect(await errorsOf({ inputs, command: 'x' }, { r: [{ n: 1 }, { n: 'q' }] })).toHaveProperty(['r_1|n']);
+    expect(await getRequestErrors({ inputs, command: 'x' }, { r: [{ n: 1 }, { n: 'q' }] })).toHaveProperty(['r_1|n']);
   });
 
   it('param hidden (232 tools)', async () => {
-    expect(await line({ inputs: '<param name="h" type="hidden" value="fixed"/>', command: command("'$h'") })).toBe(
-      "x 'fixed'",
-    );
+    expect(
+      await renderTestCommand({ inputs: '<param name="h" type="hidden" value="fixed"/>', command: command("'$h'") }),
+    ).toBe("x 'fixed'");
   });
 
   it('param data_column (185 tools)', async () => {
@@ -153,14 +169,14 @@ describe('params', () => {
       <param name="m" type="data_column" data_ref="in" multiple="true" optional="true"/>`;
     const fixture = { data: [{ extension: 'tabular', metadata: { columns: 3 } }] };
     const what = command("-f $c -m '$m' #for $k in $m# c$k #end for# ${int($c) - 1} #if $m# several #end if#");
-    expect(await line({ inputs, command: what }, { in: hda(1) }, fixture)).toBe("x -f 2 -m 'None' 1");
-    expect(await line({ inputs, command: what }, { in: hda(1), c: 'c3', m: ['1', '3'] }, fixture)).toBe(
+    expect(await renderTestCommand({ inputs, command: what }, { in: hdaRef(1) }, fixture)).toBe("x -f 2 -m 'None' 1");
+    expect(await renderTestCommand({ inputs, command: what }, { in: hdaRef(1), c: 'c3', m: ['1', '3'] }, fixture)).toBe(
       "x -f 3 -m '1,3' c1 c3 2 several",
     );
-    expect(await getErrors(inputs, { in: hda(1), c: '4' }, fixture)).toContain(
+    expect(await getErrors(inputs, { in: hdaRef(1), c: '4' }, fixture)).toContain(
       'There is no column 4: the last column of dataset 1 is 3.',
     );
-    expect(await getErrors(inputs, { in: hda(1), c: '1;ls' }, fixture)).toContain('is not a column number');
+    expect(await getErrors(inputs, { in: hdaRef(1), c: '1;ls' }, fixture)).toContain('is not a column number');
   });
 
   it('param data_collection (127 tools)', async () => {
@@ -171,25 +187,25 @@ describe('params', () => {
       hid: 3,
       type: 'paired',
       elements: [
-        ['forward', id(1)],
-        ['reverse', id(2)],
+        ['forward', fakeDatasetId(1)],
+        ['reverse', fakeDatasetId(2)],
       ] as [string, string][],
     };
     const collections = { p: pair, l: { ...pair, type: 'list' } };
     const what = command(
       "-1 '$in.forward' -2 '${in['reverse']}' $in.forward.ext '$in.name' ${','.join($in.keys())} #if $o# never #end if# ${in.is_collection} #for $one in $in# $one.element_identifier #end for# $in[0]",
     );
-    expect(await line({ inputs, command: what }, { in: hdca('p') }, { data: ['', ''], collections })).toBe(
-      "x -1 '/data/1.dat' -2 '/data/2.dat' txt 'sample' forward,reverse True forward reverse /data/1.dat",
-    );
-    expect(await getErrors(inputs, { in: hdca('l') }, { data: ['', ''], collections })).toContain('paired');
+    expect(
+      await renderTestCommand({ inputs, command: what }, { in: hdcaRef('p') }, { data: ['', ''], collections }),
+    ).toBe("x -1 '/data/1.dat' -2 '/data/2.dat' txt 'sample' forward,reverse True forward reverse /data/1.dat");
+    expect(await getErrors(inputs, { in: hdcaRef('l') }, { data: ['', ''], collections })).toContain('paired');
     expect(await getErrors(inputs)).toContain('Choose a dataset collection');
   });
 
   it('param color (20 tools)', async () => {
     const inputs =
       '<param name="c" type="color" value="#aa00Bb"><sanitizer><valid initial="string.letters,string.digits"><add value="#"/></valid></sanitizer></param>';
-    expect(await line({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00Bb' 'aa00Bb'");
+    expect(await renderTestCommand({ inputs, command: command("'$c' '${str($c)[1:]}'") })).toBe("x '#aa00Bb' 'aa00Bb'");
     for (const c of ['red', '#abc', '#12345g', "#aabbcc' x"])
       expect(await getErrors(inputs, { c })).toContain('not a colour');
   });
@@ -201,11 +217,15 @@ describe('params', () => {
     const what = command(
       "'$m' #for $one in $m# -o '$one' #end for# ${str($m).split(',')[0]} $s #if 'b' in $m# b #end if# #if $m# some #end if#",
     );
-    expect(await line({ inputs, command: what })).toBe("x 'None' None p q");
-    expect(await line({ inputs, command: what }, { m: ['a', 'b'] })).toBe("x 'a,b' -o 'a' -o 'b' a p q b some");
-    expect(await line({ inputs, command: what }, { m: 'b,a' })).toBe("x 'b,a' -o 'b' -o 'a' b p q b some");
+    expect(await renderTestCommand({ inputs, command: what })).toBe("x 'None' None p q");
+    expect(await renderTestCommand({ inputs, command: what }, { m: ['a', 'b'] })).toBe(
+      "x 'a,b' -o 'a' -o 'b' a p q b some",
+    );
+    expect(await renderTestCommand({ inputs, command: what }, { m: 'b,a' })).toBe("x 'b,a' -o 'b' -o 'a' b p q b some");
     // As in Galaxy, iterated option values are not sanitized, but the joined value is.
-    expect(await line({ inputs, command: what }, { m: ['c>1'] })).toBe("x 'c__gt__1' -o 'c>1' c__gt__1 p q some");
+    expect(await renderTestCommand({ inputs, command: what }, { m: ['c>1'] })).toBe(
+      "x 'c__gt__1' -o 'c>1' c__gt__1 p q some",
+    );
     expect(await getErrors(inputs, { n: [] })).toContain('at least one');
     expect(await getErrors(inputs, { m: ['a', 'z'] })).toContain('“z” is not a valid option');
   });
@@ -258,7 +278,7 @@ describe('params', () => {
       ),
     ).toBe('Letters only');
     expect(
-      await problemsOf({ inputs: '<param name="v" type="text"><validator type="odd"/></param>', command: 'x' }),
+      await getLoadProblems({ inputs: '<param name="v" type="text"><validator type="odd"/></param>', command: 'x' }),
     ).toHaveLength(1);
   });
 
@@ -266,8 +286,8 @@ describe('params', () => {
     const of = (validator: string, data: object) =>
       getErrors(
         `<param name="in" type="data" format="data">${validator}</param>`,
-        { in: hda(1) },
-        { data: [data], ...tables({ genomes: GENOMES }) },
+        { in: hdaRef(1) },
+        { data: [data], ...withDataTables({ genomes: GENOMES }) },
       );
     expect(await of('<validator type="unspecified_build"/>', {})).toContain('genome build');
     expect(await of('<validator type="unspecified_build"/>', { metadata: { dbkey: 'hg38' } })).toBe('');
@@ -298,7 +318,7 @@ describe('params', () => {
 
   it('param <sanitizer> (478 tools)', async () => {
     const text = (inside: string, value: string, more = '') =>
-      line(
+      renderTestCommand(
         {
           inputs: `<param name="t" type="text"><sanitizer ${more}>${inside}</sanitizer></param>`,
           command: command("'$t'"),
@@ -324,7 +344,7 @@ describe('params', () => {
       ),
     ).toBe("x 'aXX__cn__'");
     expect(
-      await line(
+      await renderTestCommand(
         { inputs: `<param name="t" type="text"><sanitizer sanitize="false"/></param>`, command: command('$t') },
         { t: 'a&b' },
       ),
@@ -334,17 +354,21 @@ describe('params', () => {
   it('param from_data_table (314 tools)', async () => {
     const inputs = (inside: string) =>
       `<param name="in" type="data" format="data" optional="true"/><param name="s" type="select"><options from_data_table="genomes">${inside}</options></param>`;
-    const fixture = { data: [{ metadata: { dbkey: 'mm10' } }, {}], ...tables({ genomes: GENOMES }) };
+    const fixture = { data: [{ metadata: { dbkey: 'mm10' } }, {}], ...withDataTables({ genomes: GENOMES }) };
     const choices = async (inside: string, given = {}) =>
       withTool({ inputs: inputs(inside), command: 'x $s $s.fields.path' }, async ({ toolbox, tool, expand }) => {
-        const form = toolbox.form(tool, contextOf(fixture), given);
+        const form = toolbox.form(tool, createFixtureContext(fixture), given);
         const [, { options }] = form.inputs as unknown as [unknown, { options: [label: string, value: string][] }];
         const labels = options.map(([label]) => `“${label}”`).join(', ');
         expect(expand({ s: '?', ...given }, fixture).errors.s).toContain(`Choose from: ${labels}.`);
         return options.map(([, value]) => value);
       });
     expect(
-      await line({ inputs: inputs(''), command: command('$s $s.fields.path $s.value_label') }, { s: 'dm' }, fixture),
+      await renderTestCommand(
+        { inputs: inputs(''), command: command('$s $s.fields.path $s.value_label') },
+        { s: 'dm' },
+        fixture,
+      ),
     ).toBe('x dm /ref/dm.fa A fly');
     expect(await choices('')).toEqual(['hg', 'mm', 'dm']);
     expect(await choices('<filter type="sort_by" column="name"/>')).toEqual(['dm', 'hg', 'mm']);
@@ -356,15 +380,15 @@ describe('params', () => {
     expect(await choices('<filter type="static_value" column="dbkey" value="hg38"/>')).toEqual(['hg']);
     expect(await choices('<filter type="regexp" column="name" value="H|M" keep="false"/>')).toEqual(['dm']);
     const byData = '<filter type="data_meta" ref="in" key="dbkey" column="dbkey"/>';
-    expect(await choices(byData, { in: hda(1) })).toEqual(['mm']);
+    expect(await choices(byData, { in: hdaRef(1) })).toEqual(['mm']);
     // A dataset without a genome build does not filter the options.
-    expect(await choices(byData, { in: hda(2) })).toEqual(['hg', 'mm', 'dm']);
+    expect(await choices(byData, { in: hdaRef(2) })).toEqual(['hg', 'mm', 'dm']);
     expect(await getErrors(inputs(''), { s: 'hg' }, { data: [] })).toContain('There is no data table genomes');
     expect(
       await getErrors(
         inputs('<validator type="no_options" message="No genome"/>'),
         {},
-        { ...tables({ genomes: { ...GENOMES, rows: [] } }) },
+        { ...withDataTables({ genomes: { ...GENOMES, rows: [] } }) },
       ),
     ).not.toBe('');
   });
@@ -372,13 +396,13 @@ describe('params', () => {
   it('param from_data_table: the table is read once per validation, form or render', async () => {
     const inputs =
       '<param name="s" type="select"><options from_data_table="genomes"><filter type="sort_by" column="name"/></options></param>';
-    const { context = {} } = tables({ genomes: GENOMES });
+    const { context = {} } = withDataTables({ genomes: GENOMES });
     let lookups = 0;
     const table = (name: string) => {
       if (name === 'genomes') lookups += 1;
       return context.tables?.table(name);
     };
-    const counted = contextOf({ context: { tables: { table } } });
+    const counted = createFixtureContext({ context: { tables: { table } } });
     await withTool(
       { inputs, command: 'x $s.fields.path $s.fields.dbkey $s.value_label' },
       async ({ toolbox, tool }) => {
@@ -396,28 +420,30 @@ describe('params', () => {
   });
 
   it('param <code> (80 tools) is rejected if it would need Python in the server', async () => {
-    const problems = await problemsOf({ before: '<code file="x.py"/>', command: 'x' });
+    const problems = await getLoadProblems({ before: '<code file="x.py"/>', command: 'x' });
     expect(problems).toMatchObject([{ message: expect.stringContaining('<code>') }]);
     const hooks = { 'x.py': 'def exec_before_job(app, inp_data, out_data, param_dict, tool):\n    pass\n' };
-    expect(await problemsOf({ before: '<code file="x.py"/>', command: 'x', beside: hooks })).toHaveLength(1);
+    expect(await getLoadProblems({ before: '<code file="x.py"/>', command: 'x', beside: hooks })).toHaveLength(1);
   });
 
   it('param <code> that only provides options is ignored, and the value is free text', async () => {
     const inputs = '<param name="s" type="select" dynamic_options="choices()"/>';
     const beside = { 'x.py': "def choices():\n    return [('One', '1', True)]\n" };
     const given = { before: '<code file="x.py"/>', command: "'$s'", inputs, beside };
-    expect(await line(given, { s: "1'" })).toBe("'1__sq__'");
+    expect(await renderTestCommand(given, { s: "1'" })).toBe("'1__sq__'");
   });
 
   it('param drill_down, genomebuild and group_tag', async () => {
     const tree = `<options><option name="A" value="a"><option name="A1" value="a1"/><option name="A2" value="a2"/></option><option name="B" value="b"/></options>`;
     const inputs = `<param name="r" type="drill_down" multiple="true" hierarchy="recurse">${tree}</param><param name="e" type="drill_down" multiple="true" hierarchy="exact">${tree}</param>
       <param name="g" type="genomebuild" value="hg38"/>`;
-    expect(await line({ inputs, command: command('$r $e $g') }, { r: ['a', 'b'], e: ['a'] })).toBe('x a1,a2,b a hg38');
+    expect(await renderTestCommand({ inputs, command: command('$r $e $g') }, { r: ['a', 'b'], e: ['a'] })).toBe(
+      'x a1,a2,b a hg38',
+    );
     expect(await getErrors(inputs, { r: ['c'], e: ['a'] })).toContain('“c” is not a valid option');
     expect(await getErrors(inputs, { r: ['a'], e: ['a'], g: 'hg38; ls' })).toContain('not a genome build');
     const group =
       '<param name="in" type="data" format="txt" multiple="true"/><param name="g" type="group_tag" data_ref="in"/>';
-    expect(await getErrors(group, { in: [hda(1)], g: 'none' }, { data: [''] })).toContain('not a valid option');
+    expect(await getErrors(group, { in: [hdaRef(1)], g: 'none' }, { data: [''] })).toContain('not a valid option');
   });
 });

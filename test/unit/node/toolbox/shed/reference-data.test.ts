@@ -17,7 +17,10 @@ import type { RunResult, RunSpec } from '../../../../../node/jobs/run-spec.js';
 import { addDataTableRow } from '../../../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../../../node/toolbox/data-tables/data-tables.js';
 import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
-import { type DataManager, readDataManagerConfig } from '../../../../../node/toolbox/wrapper/data-manager-conf.js';
+import {
+  type DataManagerConfig,
+  readDataManagerConfig,
+} from '../../../../../node/toolbox/wrapper/data-manager-conf.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { scratchFolder } from '../../../../support/processes.js';
 
@@ -48,7 +51,7 @@ describe('a data manager', () => {
       { tables: tables(), isAdmin: (account) => admins.includes(account), log: silentLogger },
       { peerId, dataFolder: at('node'), toolData: at('node/tool-data'), folder: at('node/tool-data/managed') },
     );
-  const finishRun = (lines: unknown, dataManager: DataManager = declared, state = 'ok', isolation?: object) => {
+  const finishRun = (lines: unknown, dataManager: DataManagerConfig = declared, state = 'ok', isolation?: object) => {
     write('node/jobs/j-1/outputs/out.dat', typeof lines === 'string' ? lines : JSON.stringify({ data_tables: lines }));
     const outputs = [{ name: 'out_file', file: at('node/jobs/j-1/outputs/out.dat'), extension: 'data_manager_json' }];
     const spec = {

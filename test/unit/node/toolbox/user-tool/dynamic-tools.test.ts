@@ -6,7 +6,7 @@ import { DynamicTools } from '../../../../../node/toolbox/user-tool/dynamic-tool
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi } from '../../../../fixtures/node/api/data-api.js';
-import { hereIsolate } from '../../../../fixtures/node/toolbox/user-tool/here-isolate.js';
+import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
 afterEach(closeTestApis);
@@ -24,7 +24,7 @@ const REPRESENTATION = {
 
 const newToolbox = () =>
   createToolbox(
-    { datatypes: createDatatypes(), log: silentLogger, isolate: hereIsolate() },
+    { datatypes: createDatatypes(), log: silentLogger, isolate: createInThreadIsolate() },
     { folders: [], bundled: false, userTools: true },
   );
 

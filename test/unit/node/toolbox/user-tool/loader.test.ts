@@ -10,9 +10,9 @@ import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
 import { readUserTool } from '../../../../../node/toolbox/user-tool/user-tool.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
+import { fakeContext, fakeDatasetId } from '../../../../fixtures/node/toolbox/fake-context.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
-import { hereIsolate } from '../../../../fixtures/node/toolbox/user-tool/here-isolate.js';
+import { createInThreadIsolate } from '../../../../fixtures/node/toolbox/user-tool/in-thread-isolate.js';
 
 const TOOL = `class: GalaxyUserTool
 id: pick-lines
@@ -266,7 +266,7 @@ describe('a folder with YAML tools', () => {
 
   const toolbox = (files: Record<string, string>): Promise<Toolbox> => {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(folder.path, name), text);
-    const deps = { datatypes: createDatatypes(), log: silentLogger, isolate: hereIsolate() };
+    const deps = { datatypes: createDatatypes(), log: silentLogger, isolate: createInThreadIsolate() };
     return createToolbox(deps, { folders: [folder.path], bundled: false });
   };
 
@@ -325,17 +325,19 @@ describe('a folder with YAML tools', () => {
       inputs: [{ name: 'text' }, { name: 'pattern' }, { name: 'lines' }, { name: 'options' }],
       outputs: [{ name: 'picked' }, { name: 'used' }],
     });
-    const form = box.form(tool, fakeContext([{ id: id(1), hid: 1 }]), {});
+    const form = box.form(tool, fakeContext([{ id: fakeDatasetId(1), hid: 1 }]), {});
     expect(form).toMatchObject({ errors: {}, help: expect.stringContaining('<strong>lines</strong>') });
   });
 
   it('runs their jobs: values, functions, configuration files and labels', async () => {
-    const box = await toolbox({ 'pick.yml': TOOL, [id(1)]: 'apple\nbanana\ncherry\nit\'s $HOME; "x"\n' });
-    const context = fakeContext([{ id: id(1), hid: 1, name: 'fruit.txt' }]);
-    const text = { src: 'hda', id: id(1) };
+    const box = await toolbox({ 'pick.yml': TOOL, [fakeDatasetId(1)]: 'apple\nbanana\ncherry\nit\'s $HOME; "x"\n' });
+    const context = fakeContext([{ id: fakeDatasetId(1), hid: 1, name: 'fruit.txt' }]);
+    const text = { src: 'hda', id: fakeDatasetId(1) };
     const result = await run(box, 'pick-lines', { text, 'options|invert': true }, context);
     expect(result.files.picked).toBe('cherry\nit\'s $HOME; "x"\n'.replace(/it.*\n/, (line) => line));
-    expect(result.commandLine).toContain(`grep -v -e 'a' '${join(folder.path, id(1))}' | head -n 10 > out.txt`);
+    expect(result.commandLine).toContain(
+      `grep -v -e 'a' '${join(folder.path, fakeDatasetId(1))}' | head -n 10 > out.txt`,
+    );
     const strange = await run(box, 'pick-lines', { text, pattern: `it's $HOME; "x"` }, context);
     expect(strange.files).toMatchObject({
       picked: 'it\'s $HOME; "x"\n',
@@ -371,32 +373,32 @@ inputs:
 outputs:
   - {name: out, type: data, format: txt, from_work_dir: out.txt}
 `,
-      [id(1)]: 'one\n',
-      [id(2)]: 'two\n',
+      [fakeDatasetId(1)]: 'one\n',
+      [fakeDatasetId(2)]: 'two\n',
     });
     const strange = `it's "$(touch escaped)" \`touch escaped\`; touch escaped.tar.gz`;
     const context = fakeContext(
       [
-        { id: id(1), hid: 1, name: strange },
-        { id: id(2), hid: 2, name: '-rf *' },
+        { id: fakeDatasetId(1), hid: 1, name: strange },
+        { id: fakeDatasetId(2), hid: 2, name: '-rf *' },
       ],
       {
-        [id(9)]: {
+        [fakeDatasetId(9)]: {
           name: 'a pair',
           hid: 9,
           type: 'paired',
           elements: [
-            ['forward', id(1)],
-            ['reverse', id(2)],
+            ['forward', fakeDatasetId(1)],
+            ['reverse', fakeDatasetId(2)],
           ],
         },
       },
     );
-    const values = [1, 2].map((n) => ({ src: 'hda', id: id(n) }));
+    const values = [1, 2].map((n) => ({ src: 'hda', id: fakeDatasetId(n) }));
     const { files, script } = await run(
       box,
       'join-all',
-      { files: { values }, pair: { values: [{ src: 'hdca', id: id(9) }] } },
+      { files: { values }, pair: { values: [{ src: 'hdca', id: fakeDatasetId(9) }] } },
       context,
     );
     expect(files.out).toBe(
@@ -404,7 +406,9 @@ outputs:
         '\n',
       ),
     );
-    expect(script).toContain(`cat '${join(folder.path, id(1))}' '${join(folder.path, id(2))}' > out.txt`);
+    expect(script).toContain(
+      `cat '${join(folder.path, fakeDatasetId(1))}' '${join(folder.path, fakeDatasetId(2))}' > out.txt`,
+    );
   });
 
   it('reports the file and line of an expression that fails during job preparation', async () => {
@@ -420,7 +424,7 @@ outputs:
   it('is linted, including expressions and tests', async () => {
     const lint = async (text: string) => {
       writeFileSync(join(folder.path, 'tool.yml'), text);
-      const found = await lintFile(join(folder.path, 'tool.yml'), hereIsolate());
+      const found = await lintFile(join(folder.path, 'tool.yml'), createInThreadIsolate());
       return found.map(({ level, code, line }) => [level, code, line]);
     };
     expect(await lint(TOOL)).toEqual([['warning', 'test', 73]]);

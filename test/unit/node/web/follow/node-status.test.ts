@@ -2,22 +2,26 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Holder } from '../../../../../node/network/replication/holders.js';
 import { buildPeerReports } from '../../../../../node/status/node-status.js';
 import type { PeerStatus } from '../../../../../protocol/calls/register.js';
-import { json, openWorld, type World } from '../../../../fixtures/node/web/follow/world.js';
-import type { Browser } from '../../../../support/browser.js';
+import {
+  ACCEPT_JSON_HEADERS,
+  type MemberApiFixture,
+  openMemberApi,
+} from '../../../../fixtures/node/web/follow/member-api.js';
+import type { InProcessBrowser } from '../../../../support/browser.js';
 
-let fixture: World;
-let browser: Browser;
+let fixture: MemberApiFixture;
+let browser: InProcessBrowser;
 let account: string;
 
 beforeEach(async () => {
-  fixture = await openWorld();
+  fixture = await openMemberApi();
   browser = fixture.browser();
   account = await fixture.signUp(browser);
   for (const name of ['galaxyhandoff', 'galaxyhandoffdue']) browser.cookies.delete(name);
 });
 afterEach(() => fixture.close());
 
-const get = (url: string, from = browser) => from.send({ method: 'GET', url, headers: json });
+const get = (url: string, from = browser) => from.send({ method: 'GET', url, headers: ACCEPT_JSON_HEADERS });
 
 const holder = (peer: string, domain: string, kind: Holder['kind'] = 'node'): Holder => ({
   peer,

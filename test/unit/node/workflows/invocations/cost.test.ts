@@ -1,25 +1,36 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
-import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
-import { engineOf, step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+import { createCollectionToolbox, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
+import {
+  ANNA_ACCOUNT_ID,
+  JOB_HISTORY_ID,
+  JobManagerFixture,
+  nextId,
+  removeJobFixtures,
+} from '../../../../fixtures/node/jobs/job-manager-fixture.js';
+import {
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+  startWorkflowEngine,
+} from '../../../../fixtures/node/workflows/invocations/workflows.js';
 
 let toolbox: Toolbox;
 beforeAll(async () => {
-  toolbox = await collectionTools();
+  toolbox = await createCollectionToolbox();
 });
 afterAll(removeCollectionTools);
-afterEach(removeWorlds);
+afterEach(removeJobFixtures);
 
 it('an invocation of 200 jobs writes only a few log entries besides its jobs and their outputs', async () => {
-  const fixture = await World.create();
+  const fixture = await JobManagerFixture.create();
   fixture.deps = { toolbox };
   await fixture.open();
-  const engine = await engineOf(fixture, toolbox);
+  const engine = await startWorkflowEngine(fixture, toolbox);
   const [input, list] = [nextId(), nextId()];
   const elements = Array.from({ length: 100 }, (_, at) => ({ identifier: `e${at}`, kind: 'dataset', id: input }));
-  const common = { history: HISTORY, createdAt: 1, name: 'x' };
-  await fixture.log.append(ANNA, () => [
+  const common = { history: JOB_HISTORY_ID, createdAt: 1, name: 'x' };
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [
     { type: 'dataset.created', payload: { ...common, id: input, hid: 1, uuid: input, extension: 'txt' } },
     { type: 'collection.created', payload: { ...common, id: list, hid: 2, collectionType: 'list', elements } },
   ]);
@@ -27,10 +38,10 @@ it('an invocation of 200 jobs writes only a few log entries besides its jobs and
   const stop = fixture.log.onApplied(({ entries }) => {
     for (const { type } of entries) counts[type] = (counts[type] ?? 0) + 1;
   });
-  const chain = workflow(
-    step('data_collection_input'),
-    toolStep('double', { one: [0, 'output'] }),
-    toolStep('double', { one: [1, 'out'] }),
+  const chain = buildTestWorkflow(
+    buildWorkflowStep('data_collection_input'),
+    buildToolStep('double', { one: [0, 'output'] }),
+    buildToolStep('double', { one: [1, 'out'] }),
   );
   await engine.ended(await engine.run(chain, { inputs: { 0: { kind: 'collection', id: list } } }));
   stop();
@@ -42,15 +53,25 @@ it('an invocation of 200 jobs writes only a few log entries besides its jobs and
 });
 
 it('a long workflow does not keep the node from stopping', async () => {
-  const fixture = await World.create();
+  const fixture = await JobManagerFixture.create();
   fixture.deps = { toolbox };
   await fixture.open();
-  const engine = await engineOf(fixture, toolbox);
+  const engine = await startWorkflowEngine(fixture, toolbox);
   const input = nextId();
-  const payload = { id: input, history: HISTORY, hid: 1, uuid: input, createdAt: 1, name: 'x', extension: 'txt' };
-  await fixture.log.append(ANNA, () => [{ type: 'dataset.created', payload }]);
-  const steps = Array.from({ length: 200 }, (_, at) => toolStep('double', { one: [at, at === 0 ? 'output' : 'out'] }));
-  const id = await engine.run(workflow(step('data_input'), ...steps), {
+  const payload = {
+    id: input,
+    history: JOB_HISTORY_ID,
+    hid: 1,
+    uuid: input,
+    createdAt: 1,
+    name: 'x',
+    extension: 'txt',
+  };
+  await fixture.log.append(ANNA_ACCOUNT_ID, () => [{ type: 'dataset.created', payload }]);
+  const steps = Array.from({ length: 200 }, (_, at) =>
+    buildToolStep('double', { one: [at, at === 0 ? 'output' : 'out'] }),
+  );
+  const id = await engine.run(buildTestWorkflow(buildWorkflowStep('data_input'), ...steps), {
     inputs: { 0: { kind: 'dataset', id: input } },
   });
   const jobs = async () => [...(await fixture.view()).list('job')].length;

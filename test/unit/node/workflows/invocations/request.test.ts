@@ -6,10 +6,17 @@ import { expandInvocationRequest } from '../../../../../node/workflows/invocatio
 import { putToolStateValue } from '../../../../../node/workflows/invocations/step-state.js';
 import { buildRunFormInput } from '../../../../../node/workflows/run-form.js';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
-import { step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+import {
+  buildTestWorkflow,
+  buildToolStep,
+  buildWorkflowStep,
+} from '../../../../fixtures/node/workflows/invocations/workflows.js';
 
-const parameter = (state: JsonObject) => step('parameter_input', { label: 'n', uuid: 'u-1', state });
-const plain = workflow(step('data_input', { label: 'reads', uuid: 'u-0' }), toolStep('cut', {}, { uuid: 'u-2' }));
+const parameter = (state: JsonObject) => buildWorkflowStep('parameter_input', { label: 'n', uuid: 'u-1', state });
+const plain = buildTestWorkflow(
+  buildWorkflowStep('data_input', { label: 'reads', uuid: 'u-0' }),
+  buildToolStep('cut', {}, { uuid: 'u-2' }),
+);
 
 it('reads parameters of steps in every form that clients have sent', () => {
   const forms: JsonObject[] = [
@@ -40,7 +47,7 @@ it('reports an input or parameter that matches no step', () => {
 it('converts a parameter value to its type, and leaves an omitted one to its default', () => {
   const given = (state: JsonObject, value?: string | number | boolean | null) =>
     expandInvocationRequest(
-      workflow(parameter(state)),
+      buildTestWorkflow(parameter(state)),
       value === undefined ? {} : { inputs: { n: value }, inputsBy: 'name' },
     )[0]?.inputs;
   expect(given({ parameter_type: 'integer' }, '5')).toEqual({ 0: 5 });
@@ -52,7 +59,7 @@ it('converts a parameter value to its type, and leaves an omitted one to its def
 });
 
 it('offers options for a restricted parameter that a request then accepts', () => {
-  const places = workflow(
+  const places = buildTestWorkflow(
     parameter({ parameter_type: 'text', restrictions: ['chr1:1-100', 'a,b', { value: 'c', label: 'C' }] }),
   );
   const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
@@ -80,13 +87,21 @@ it('asks for the columns of a sample sheet, and offers the sheets of the history
     historyId: '',
   };
   const deps = { datatypes: createDatatypes(), context };
-  const [model] = buildRunFormInput(workflow(step('data_collection_input', { state })), 0, deps, []);
+  const [model] = buildRunFormInput(
+    buildTestWorkflow(buildWorkflowStep('data_collection_input', { state })),
+    0,
+    deps,
+    [],
+  );
   expect(model).toMatchObject({ column_definitions: columns, collection_types: ['sample_sheet'] });
   expect(model?.options).toMatchObject({ hdca: [{ id: 'sheet' }] });
 });
 
 it('runs once for each pair of linked values, and for all combinations of the others', () => {
-  const two = workflow(step('data_input', { uuid: 'a' }), step('data_input', { uuid: 'b' }));
+  const two = buildTestWorkflow(
+    buildWorkflowStep('data_input', { uuid: 'a' }),
+    buildWorkflowStep('data_input', { uuid: 'b' }),
+  );
   const batch = (values: string[], more = {}) => ({ batch: true, values, ...more });
   const runs = (inputs: JsonObject) =>
     expandInvocationRequest(two, { inputs }).map((run) => Object.values(run.inputs).join(''));

@@ -3,23 +3,23 @@ import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
-import { ControlServer } from '../../../../../protocol/runtime/control.js';
+import { ControlSocketServer } from '../../../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
 import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
 import { readFormatVersions, writeStoreFormat } from '../../../../../protocol/runtime/store/migrations/store-format.js';
 import { upgradeFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
 import { levelStoreFactory as stores } from '../../../../../protocol/runtime/store/store.js';
-import { Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
-import { rowsOf, unpackFolder } from '../../../../support/upgrade/stored-folder.js';
+import { BackupFixture } from '../../../../fixtures/protocol/ops/backup/fixture.js';
+import { readAllStoreRows, unpackFolderFixture } from '../../../../support/upgrade/stored-folder.js';
 
 const open = (path: string) => DataFolder.open(path, 'node');
 const upgrade = (path: string) =>
   upgradeFolder({ folder: open(path), migrations: NODE_MIGRATIONS, stores, clock: systemClock, log });
 
 async function oldFormatFixture() {
-  const site = new Site();
+  const site = new BackupFixture();
   rmSync(site.data, { recursive: true });
-  return { site, stored: await unpackFolder(site.data) };
+  return { site, stored: await unpackFolderFixture(site.data) };
 }
 
 describe('a backup', () => {
@@ -29,7 +29,7 @@ describe('a backup', () => {
     expect([snapshot.blobs.files > 0, lacking]).toEqual([true, []]);
     await site.restore();
     expect(await upgrade(site.restored)).toEqual({ from: 1, to: 3 });
-    expect(await rowsOf(`${site.restored}/upgrade/format-1`)).toMatchObject(stored.rows);
+    expect(await readAllStoreRows(`${site.restored}/upgrade/format-1`)).toMatchObject(stored.rows);
   });
 
   it('preserves the state of an unfinished upgrade', async () => {
@@ -53,11 +53,11 @@ describe('a backup', () => {
   });
 
   it('rejects a newer or partly restored store, and a process that does not support backups', async () => {
-    const site = new Site();
+    const site = new BackupFixture();
     writeStoreFormat(`${site.data}/store`, 99);
     await expect(site.backup()).rejects.toMatchObject({ code: 'folder/newer' });
     writeStoreFormat(`${site.data}/store`, 2);
-    const control = new ControlServer({ folder: open(site.data).lock(''), log }, {});
+    const control = new ControlSocketServer({ folder: open(site.data).lock(''), log }, {});
     await control.start();
     onTestFinished(() => control.stop());
     await expect(site.backup()).rejects.toMatchObject({ code: 'backup/older-process' });

@@ -4,11 +4,11 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { EventLoopMonitor } from '../../../../../protocol/ops/monitor/loop-watch.js';
 import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
-import { openEventLoop } from '../../../../../protocol/runtime/event-loop.js';
+import { openEventLoopProbe } from '../../../../../protocol/runtime/event-loop.js';
 import { BackgroundTasks } from '../../../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import { onTaskActivity } from '../../../../../protocol/runtime/work-marks.js';
-import { seriesIn } from '../../../../fixtures/protocol/ops/monitor/support.js';
+import { parseMetricSeries } from '../../../../fixtures/protocol/ops/monitor/support.js';
 
 function setUp() {
   const time = { wall: 0, cpu: 0 };
@@ -70,7 +70,7 @@ describe('the event loop monitor', () => {
       { ...line, level: 'info', ms: 80, times: 1 },
       { ...line, level: 'warn', ms: 1730, times: 3 },
     ]);
-    expect(seriesIn((await metrics.scrape()).text)).toEqual({
+    expect(parseMetricSeries((await metrics.scrape()).text)).toEqual({
       'galaxy_event_loop_holds_total{work="PUT /slow/:id"}': 4,
       'galaxy_event_loop_held_seconds_total{work="PUT /slow/:id"}': 2,
     });
@@ -127,7 +127,7 @@ describe('the event loop monitor', () => {
   });
 
   it('does not count a waiting thread as CPU time on the real event loop', () => {
-    const loop = openEventLoop(() => {});
+    const loop = openEventLoopProbe(() => {});
     onTestFinished(() => loop.close());
     const before = loop.cpuMs();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);

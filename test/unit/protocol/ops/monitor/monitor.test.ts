@@ -8,7 +8,7 @@ import { registerJobMetrics } from '../../../../../node/status/job-metrics.js';
 import { getMetricsDenialReason } from '../../../../../protocol/ops/monitor/access.js';
 import { registerP2pMetrics } from '../../../../../protocol/ops/monitor/host-metrics.js';
 import { Metrics } from '../../../../../protocol/ops/monitor/metrics.js';
-import { Monitor } from '../../../../../protocol/ops/monitor/monitor.js';
+import { HealthAndMetricsService } from '../../../../../protocol/ops/monitor/monitor.js';
 import { METRICS_OPTIONS, type MetricsOptions } from '../../../../../protocol/ops/monitor/options.js';
 import {
   decideReadiness,
@@ -21,8 +21,13 @@ import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js'
 import { type LevelDatabase, openLevel, openStore } from '../../../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
 import { eventually } from '../../../../fixtures/coordinator/support.js';
-import { seriesIn, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
-import { connect, Ear, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { parseMetricSeries, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
+import {
+  connect,
+  GossipCollector,
+  hangTimeoutSignal,
+  TestHostPool,
+} from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { scratchFolder } from '../../../../support/processes.js';
 
@@ -30,11 +35,14 @@ const scratch = scratchFolder();
 afterAll(() => scratch.remove());
 
 const OFF: MetricsOptions = { 'metrics.listen': null, 'metrics.token': null };
-const scraped = async (metrics: Metrics | undefined) => seriesIn((await metrics?.scrape())?.text ?? '');
+const scraped = async (metrics: Metrics | undefined) => parseMetricSeries((await metrics?.scrape())?.text ?? '');
 
 async function started(change: Partial<MetricsOptions> = {}) {
   const clock = new ManualClock();
-  const monitor = await Monitor.create({ program: 'node', clock, log: silentLogger }, { ...OFF, ...change });
+  const monitor = await HealthAndMetricsService.create(
+    { program: 'node', clock, log: silentLogger },
+    { ...OFF, ...change },
+  );
   onTestFinished(() => monitor.stop());
   await monitor.start();
   await monitor.running.start?.();
@@ -205,14 +213,14 @@ it("measures a job's wait from queueing to start, and counts it once", async () 
 });
 
 it('counts gossip messages and DHT operations by result', async () => {
-  const hosts = new Hosts();
+  const hosts = new TestHostPool();
   onTestFinished(() => hosts.stop());
   const [local, other] = await hosts.members(2, { gossip: true, dht: true });
   if (local === undefined || other === undefined) throw new Error('two hosts');
   const metrics = Metrics.create(silentLogger);
   registerP2pMetrics(metrics, () => local.figures?.());
-  const collector = new Ear(local, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
-  new Ear(other, 'news');
+  const collector = new GossipCollector(local, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
+  new GossipCollector(other, 'news');
   await connect(local, other);
   await eventually(() => [local, other].every((host) => host.figures?.()?.dht?.peers === 1));
   await eventually(() => other.figures?.()?.topics.news?.subscribers === 1);
@@ -221,8 +229,9 @@ it('counts gossip messages and DHT operations by result', async () => {
     return collector.texts.length > 0 && local.figures?.()?.topics.news?.received.ignore !== 0;
   });
   await local.publish('news', Buffer.from('mine'));
-  await local.provide('a key', soon());
-  for (const key of ['a key', 'another key']) for await (const _found of local.findProviders(key, soon())) break;
+  await local.provide('a key', hangTimeoutSignal());
+  for (const key of ['a key', 'another key'])
+    for await (const _found of local.findProviders(key, hangTimeoutSignal())) break;
   const series = await scraped(metrics);
   expect(series).toMatchObject({
     'galaxy_gossip_published_total{topic="news"}': 1,

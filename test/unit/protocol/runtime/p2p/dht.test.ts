@@ -4,26 +4,26 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { CID } from 'multiformats/cid';
 import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
-import type { Host } from '../../../../../protocol/runtime/p2p/host.js';
-import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
+import type { P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
+import { createLibp2pNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
 import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
-import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { connect, hangTimeoutSignal, TestHostPool } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 
 afterEach(() => hosts.stop());
 
-async function holders(host: Host, key: string): Promise<{ peer: string; addresses: string[] }[]> {
+async function holders(host: P2pHost, key: string): Promise<{ peer: string; addresses: string[] }[]> {
   const found: { peer: string; addresses: string[] }[] = [];
-  for await (const provider of host.findProviders(key, soon())) found.push(provider);
+  for await (const provider of host.findProviders(key, hangTimeoutSignal())) found.push(provider);
   return found;
 }
 
 /** Announces the key until `seeker` finds it. Polls because no event signals that the routing table is filled. */
-async function provideUntilFound(holder: Host, seeker: Host, key: string) {
+async function provideUntilFound(holder: P2pHost, seeker: P2pHost, key: string) {
   for (let attempt = 0; attempt < 50; attempt++) {
-    await holder.provide(key, soon());
+    await holder.provide(key, hangTimeoutSignal());
     const found = await holders(seeker, key);
     if (found.some((provider) => provider.peer === holder.peerId)) return found;
     await sleep(systemClock, 100);
@@ -40,7 +40,7 @@ describe('the DHT', () => {
     const found = await provideUntilFound(a, c, 'an account');
     const holder = found.find((provider) => provider.peer === a.peerId);
     expect(holder?.addresses.length).toBeGreaterThan(0);
-    await c.connect(a.peerId, holder?.addresses ?? [], soon());
+    await c.connect(a.peerId, holder?.addresses ?? [], hangTimeoutSignal());
     expect(c.isConnected(a.peerId)).toBe(true);
   });
 
@@ -73,7 +73,7 @@ describe('the DHT', () => {
     const holder = await hosts.start({ dht: true });
     const key = { peerId: 'other', privateKey: (await NodeKey.generate()).privateKey };
     const options = { listen: [], announce: [], gossip: false, dht: true };
-    const other = await createNode({ key, gate: allowAllPeersGate }, options);
+    const other = await createLibp2pNode({ key, gate: allowAllPeersGate }, options);
     await other.start();
     try {
       await other.dial(holder.addresses().map((address) => multiaddr(address)));
@@ -84,8 +84,8 @@ describe('the DHT', () => {
       const [, name, digest] = /For `(account\/\w+)` the 32 bytes are\s+`(\w{64})`/.exec(specification) ?? [];
       const cid = CID.decode(Buffer.from(`01551220${digest}`, 'hex'));
       for (let attempt = 0; attempt < 50; attempt++) {
-        await holder.provide(name ?? '', soon());
-        for await (const event of other.services.dht?.findProviders(cid, { signal: soon() }) ?? []) {
+        await holder.provide(name ?? '', hangTimeoutSignal());
+        for await (const event of other.services.dht?.findProviders(cid, { signal: hangTimeoutSignal() }) ?? []) {
           if (event.name !== 'PROVIDER') continue;
           return expect(event.providers.map(({ id }) => id.toString())).toEqual([holder.peerId]);
         }
@@ -108,12 +108,12 @@ describe('the DHT', () => {
     const [only] = await hosts.members(1, { dht: true });
     if (only === undefined) throw new Error('one host');
     const key = 'mine';
-    await only.provide(key, soon());
+    await only.provide(key, hangTimeoutSignal());
     expect((await holders(only, key)).filter((provider) => provider.peer !== only.peerId)).toEqual([]);
   });
 
   it('is not available on a lobby host', async () => {
     const lobby = await hosts.start();
-    await expect(lobby.provide('x', soon())).rejects.toMatchObject({ code: 'host/no-dht' });
+    await expect(lobby.provide('x', hangTimeoutSignal())).rejects.toMatchObject({ code: 'host/no-dht' });
   });
 });

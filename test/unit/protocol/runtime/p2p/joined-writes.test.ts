@@ -3,7 +3,7 @@ import { Writable } from 'node:stream';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
 import { coalesceSocketWrites } from '../../../../../protocol/runtime/p2p/joined-writes.js';
-import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { connect, hangTimeoutSignal, TestHostPool } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
 /** Returns a fake connection with write coalescing. `calls` records the byte count of each system call. */
 function connection() {
@@ -24,7 +24,7 @@ function connection() {
 }
 
 describe('writes to a peer', () => {
-  const hosts = new Hosts();
+  const hosts = new TestHostPool();
   afterEach(() => hosts.stop().finally(() => vi.restoreAllMocks()));
 
   it('in the same tick are coalesced without causing backpressure', async () => {
@@ -53,7 +53,7 @@ describe('writes to a peer', () => {
     await b.handle('/galaxy/test/1', { inboundStreamsMax: 1, outboundStreamsMax: 1 }, async (stream) => {
       for await (const bytes of stream.source()) await stream.write(bytes);
     });
-    const stream = await a.openStream(b.peerId, '/galaxy/test/1', soon());
+    const stream = await a.openStream(b.peerId, '/galaxy/test/1', hangTimeoutSignal());
     const echoes = stream.source();
     // The spy covers both ends, which share this class. Without batching they would receive 300 window updates.
     const { stream: muxed } = stream as unknown as { stream: object };

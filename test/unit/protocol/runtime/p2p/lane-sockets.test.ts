@@ -9,16 +9,16 @@ import {
   TlsFastChannelTransport,
   UNAUTHENTICATED_SOCKETS_MAX,
 } from '../../../../../protocol/runtime/p2p/lane-sockets.js';
-import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
+import { createLibp2pNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
 import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { FrameReader } from '../../../../../protocol/wire/bulk.js';
-import { MiB, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
-import { soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { generateTestBytes, MiB } from '../../../../fixtures/protocol/blobs/fixture.js';
+import { hangTimeoutSignal } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-const PASS = { name: 'a name', key: someBytes(32) };
+const PASS = { name: 'a name', key: generateTestBytes(32) };
 
 let clock: ManualClock;
 let server: Server;
@@ -44,19 +44,19 @@ afterEach(() => {
   server.close();
 });
 
-const dial = (pass = PASS) => dialler.dial('here', 'test', { ...pass, addresses: [] }, soon());
+const dial = (pass = PASS) => dialler.dial('here', 'test', { ...pass, addresses: [] }, hangTimeoutSignal());
 const closed = (socket: Socket) => new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
 
 describe('the port of a host', () => {
   it('accepts a pre-shared key exactly once, even after failed attempts', async () => {
     const { arrived } = listener.expect('there', 'test', PASS);
-    await expect(dial({ ...PASS, key: someBytes(32, 2) })).rejects.toThrow();
+    await expect(dial({ ...PASS, key: generateTestBytes(32, 2) })).rejects.toThrow();
     await expect(dial({ ...PASS, name: 'another' })).rejects.toThrow();
     await closed(connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false }));
     expect(listener.counts.opened.accepted).toBe(0);
     await dial();
     expect((await arrived).remotePeer).toBe('there');
-    listener.expect('somebody else', 'test', { name: 'another', key: someBytes(32, 3) });
+    listener.expect('somebody else', 'test', { name: 'another', key: generateTestBytes(32, 3) });
     await expect(dial()).rejects.toThrow();
     expect(listener.counts).toMatchObject({ opened: { accepted: 1 }, refused: 4 });
   });
@@ -75,7 +75,7 @@ describe('the port of a host', () => {
 
   it('drops a connection whose first byte arrives after libp2p has stopped listening', async () => {
     const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
-    const node = await createNode(
+    const node = await createLibp2pNode(
       { key: await NodeKey.generate(), gate: allowAllPeersGate },
       { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
       (socket, handOn) => waiting.push({ socket, handOn }),
@@ -116,7 +116,7 @@ describe.each(['dialled', 'accepted'])('a fast transfer channel that was %s', (s
 
   it('buffers little for a paused reader, and reuses only buffers that were released', async () => {
     const { reading, writing, counts } = await ends();
-    const bytes = someBytes(12 * MiB);
+    const bytes = generateTestBytes(12 * MiB);
     const written = writing.write(bytes).then(() => writing.closeWrite());
     await vi.waitFor(() => expect(counts.bytes.received).toBeGreaterThanOrEqual(2 * MiB), HANG_MS);
     for (let turn = 0; turn < 100; turn++) await yieldToEventLoop();

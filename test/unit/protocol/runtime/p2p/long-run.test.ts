@@ -5,14 +5,14 @@ import { Worker } from 'node:worker_threads';
 import type { GossipSub } from '@libp2p/gossipsub';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { sleep, systemClock } from '../../../../../protocol/runtime/clock.js';
-import type { Host } from '../../../../../protocol/runtime/p2p/host.js';
-import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
+import type { P2pHost } from '../../../../../protocol/runtime/p2p/host.js';
+import { createLibp2pNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
 import { allowAllPeersGate } from '../../../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../../../protocol/trust/identity.js';
-import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { connect, hangTimeoutSignal, TestHostPool } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
 
 const HOUR_MS = 3600 * 1000;
-const hosts = new Hosts();
+const hosts = new TestHostPool();
 const cleanups: (() => unknown)[] = [];
 
 afterEach(async () => {
@@ -21,23 +21,23 @@ afterEach(async () => {
   await hosts.stop();
 });
 
-async function holders(host: Host, key: string): Promise<{ peer: string; addresses: string[] }[]> {
+async function holders(host: P2pHost, key: string): Promise<{ peer: string; addresses: string[] }[]> {
   const found: { peer: string; addresses: string[] }[] = [];
-  for await (const provider of host.findProviders(key, soon())) found.push(provider);
+  for await (const provider of host.findProviders(key, hangTimeoutSignal())) found.push(provider);
   return found;
 }
 
 /** Announces the key until `seeker` finds it. Polls because no event signals that the routing table is filled. */
-async function provideUntilFound(holder: Host, seeker: Host, key: string): Promise<void> {
+async function provideUntilFound(holder: P2pHost, seeker: P2pHost, key: string): Promise<void> {
   for (let attempt = 0; attempt < 50; attempt++) {
-    await holder.provide(key, soon());
+    await holder.provide(key, hangTimeoutSignal());
     if ((await holders(seeker, key)).some(({ peer }) => peer === holder.peerId)) return;
     await sleep(systemClock, 100);
   }
   throw new Error('the holder was never found');
 }
 
-async function threeInALine(): Promise<[Host, Host, Host]> {
+async function threeInALine(): Promise<[P2pHost, P2pHost, P2pHost]> {
   const [a, b, c] = await hosts.members(3, { dht: true });
   if (a === undefined || b === undefined || c === undefined) throw new Error('three hosts');
   await connect(a, b);
@@ -64,7 +64,7 @@ describe('the DHT, hours later', () => {
 
 it('a host allows two connections per expected peer', async () => {
   const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
-  const node = await createNode(deps, { listen: [], announce: [], gossip: false, dht: false, peersMax: 4096 });
+  const node = await createLibp2pNode(deps, { listen: [], announce: [], gossip: false, dht: false, peersMax: 4096 });
   const { components } = node as unknown as {
     components: { connectionManager: { getMaxConnections(): number } };
   };
@@ -77,7 +77,7 @@ describe('gossip', () => {
     const start = async () => {
       const deps = { key: await NodeKey.generate(), gate: allowAllPeersGate };
       const options = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: true, dht: false };
-      const node = await createNode(deps, options);
+      const node = await createLibp2pNode(deps, options);
       await node.start();
       cleanups.push(() => node.stop());
       const gossip = node.services.gossip as GossipSub;
@@ -99,7 +99,7 @@ describe('gossip', () => {
     // Publish as many heartbeats as a hundred members send within gossipsub's cache window.
     const missed = Array.from({ length: 60 }, (_, index) => `missed${String(index).padStart(2, '0')}`);
     for (const text of missed) await there.gossip.publish(topic, Buffer.from(text.padEnd(1000)));
-    await back.node.dial(there.node.getMultiaddrs(), { signal: soon() });
+    await back.node.dial(there.node.getMultiaddrs(), { signal: hangTimeoutSignal() });
     await until(() => back.gossip.getSubscribers(topic).length > 0 && there.gossip.getSubscribers(topic).length > 0);
     // Send the IWANT request that a peer outside the mesh sends after an IHAVE.
     const inner = there.gossip as unknown as { mcache: { msgs: Map<string, unknown> } };
@@ -142,7 +142,7 @@ describe('a machine with several addresses', () => {
     const [a, b] = await hosts.members(2);
     if (a === undefined || b === undefined) throw new Error('two hosts');
     const dead = await Promise.all(['127.0.0.3', '127.0.0.4', '127.0.0.5'].map(createBlackHole));
-    await a.connect(b.peerId, [...dead, ...b.addresses()], soon());
+    await a.connect(b.peerId, [...dead, ...b.addresses()], hangTimeoutSignal());
     expect(a.isConnected(b.peerId)).toBe(true);
   });
 
@@ -152,7 +152,7 @@ describe('a machine with several addresses', () => {
     const foreign = [a, other].flatMap((host) =>
       host.addresses().map((address) => address.split('/p2p/')[0] as string),
     );
-    await a.connect(b.peerId, [...foreign, ...b.addresses()], soon());
+    await a.connect(b.peerId, [...foreign, ...b.addresses()], hangTimeoutSignal());
     expect(a.isConnected(b.peerId)).toBe(true);
   });
 
@@ -162,7 +162,7 @@ describe('a machine with several addresses', () => {
     const addresses = b.addresses();
     await b.stop();
     const nobody = ['/ip4/127.0.0.1/tcp/1', ...addresses];
-    await expect(a.connect(b.peerId, nobody, soon())).rejects.toMatchObject({
+    await expect(a.connect(b.peerId, nobody, hangTimeoutSignal())).rejects.toMatchObject({
       code: 'host/unreachable',
       message: expect.stringContaining('ECONNREFUSED'),
     });

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import {
+  RECEIVE_WINDOW_BYTES_GUARANTEED,
+  RECEIVE_WINDOW_BYTES_MAX,
+  RECEIVE_WINDOW_BYTES_MIN,
+  RECEIVE_WINDOW_POOL_BYTES,
   ReceiveWindowManager,
-  WINDOW_BYTES_GUARANTEED,
-  WINDOW_BYTES_MAX,
-  WINDOW_BYTES_MIN,
-  WINDOW_POOL_BYTES,
 } from '../../../../../protocol/runtime/p2p/receive-windows.js';
 import { YAMUX_STATE_ESTABLISHED } from '../../../../../protocol/runtime/p2p/window-updates.js';
 
@@ -14,9 +14,9 @@ function host() {
   return (roundTripMs = 150) => {
     const stream = {
       state: YAMUX_STATE_ESTABLISHED,
-      recvWindow: WINDOW_BYTES_MIN,
-      recvWindowCapacity: WINDOW_BYTES_MIN,
-      maxStreamWindowSize: WINDOW_BYTES_GUARANTEED,
+      recvWindow: RECEIVE_WINDOW_BYTES_MIN,
+      recvWindowCapacity: RECEIVE_WINDOW_BYTES_MIN,
+      maxStreamWindowSize: RECEIVE_WINDOW_BYTES_GUARANTEED,
       maxReadBufferLength: 0,
       sendWindowUpdate() {
         expect(this.recvWindow).toBeGreaterThanOrEqual(this.recvWindowCapacity);
@@ -39,26 +39,26 @@ function host() {
 }
 
 it('a window grows to the maximum at high latency, and does not use the pool at low latency', () => {
-  expect(host()(150).receive()).toBe(WINDOW_BYTES_MAX);
-  expect(host()(1).receive()).toBe(WINDOW_BYTES_GUARANTEED);
+  expect(host()(150).receive()).toBe(RECEIVE_WINDOW_BYTES_MAX);
+  expect(host()(1).receive()).toBe(RECEIVE_WINDOW_BYTES_GUARANTEED);
 });
 
 it('a window shrinks to two round trips of data when throughput drops', () => {
   const { receive } = host()();
   receive();
-  expect(receive({ rounds: 200, bytes: 100_000 })).toBe(WINDOW_BYTES_MIN + 200_000);
+  expect(receive({ rounds: 200, bytes: 100_000 })).toBe(RECEIVE_WINDOW_BYTES_MIN + 200_000);
 });
 
 it('a slow reader gets no large window', () => {
-  expect(host()().receive({ everyMs: 3000 })).toBeLessThan(2 * WINDOW_BYTES_MIN);
+  expect(host()().receive({ everyMs: 3000 })).toBeLessThan(2 * RECEIVE_WINDOW_BYTES_MIN);
 });
 
 it('all streams share one pool, and a closed stream returns its part', () => {
   const open = host();
   const streams = Array.from({ length: 20 }, () => open());
-  const borrowed = streams.map(({ receive }) => receive() - WINDOW_BYTES_GUARANTEED);
-  expect(borrowed.reduce((sum, bytes) => sum + bytes)).toBe(WINDOW_POOL_BYTES);
+  const borrowed = streams.map(({ receive }) => receive() - RECEIVE_WINDOW_BYTES_GUARANTEED);
+  expect(borrowed.reduce((sum, bytes) => sum + bytes)).toBe(RECEIVE_WINDOW_POOL_BYTES);
   expect(borrowed.at(-1)).toBe(0);
   streams[0]?.close();
-  expect(open().receive()).toBe(WINDOW_BYTES_MAX);
+  expect(open().receive()).toBe(RECEIVE_WINDOW_BYTES_MAX);
 });

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import {
   raceWithAbortSignal,
+  runWithTimeout,
   startDeadline,
   waitAtMost,
-  within,
 } from '../../../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
@@ -14,7 +14,7 @@ const untilAborted = (signal: AbortSignal) =>
 it('aborts work exactly at the deadline of the injected clock', async () => {
   const clock = new ManualClock();
   let given: AbortSignal | undefined;
-  const waits = within(clock, 1000, undefined, (limit) => {
+  const waits = runWithTimeout(clock, 1000, undefined, (limit) => {
     given = limit;
     return untilAborted(limit);
   });
@@ -27,19 +27,19 @@ it('aborts work exactly at the deadline of the injected clock', async () => {
 it("aborts work with the reason of the caller's signal, even if it is already aborted", async () => {
   const clock = new ManualClock();
   const given = new AbortController();
-  const waits = within(clock, 1000, given.signal, untilAborted);
+  const waits = runWithTimeout(clock, 1000, given.signal, untilAborted);
   const reason = new Error('the client went away');
   given.abort(reason);
   await expect(waits).rejects.toBe(reason);
-  await expect(within(clock, 1000, given.signal, async (limit) => limit.throwIfAborted())).rejects.toBe(reason);
+  await expect(runWithTimeout(clock, 1000, given.signal, async (limit) => limit.throwIfAborted())).rejects.toBe(reason);
 });
 
 it('leaves no timer behind, however the work finishes', async () => {
   const clock = new ManualClock();
   const limits: AbortSignal[] = [];
-  expect(await within(clock, 1000, undefined, async (limit) => limits.push(limit))).toBe(1);
+  expect(await runWithTimeout(clock, 1000, undefined, async (limit) => limits.push(limit))).toBe(1);
   await expect(
-    within(clock, 1000, undefined, async (limit) => {
+    runWithTimeout(clock, 1000, undefined, async (limit) => {
       limits.push(limit);
       throw new Error('refused');
     }),

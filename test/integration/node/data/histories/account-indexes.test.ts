@@ -1,0 +1,303 @@
+/** Checks that running totals and cached history rows match a full scan of the records, for any order of entries. */
+import fc from 'fast-check';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { LiveJobStateTracker } from '../../../../../node/data/datasets/activity.js';
+import type { HistoryContentsQuery } from '../../../../../node/data/datasets/contents.js';
+import { UPDATE_TIME_SLACK_MS } from '../../../../../node/data/datasets/contents.js';
+import type { LiveJobStates } from '../../../../../node/data/datasets/item-info.js';
+import { compareJobsNewestFirst, type JobQuery, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
+import { getJobState, type JobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
+import { listHistoryItems } from '../../../../../node/data/datasets/listing.js';
+import { listHistoryItemsLazily } from '../../../../../node/data/datasets/long-lists.js';
+import { INDEX_RECORDS_PER_BATCH, IndexBacklog } from '../../../../../node/data/histories/backlog.js';
+import { Histories } from '../../../../../node/data/histories/histories.js';
+import { HistoryRowBlocks } from '../../../../../node/data/histories/row-blocks.js';
+import { computeHistoryStats, getHistoryUpdateTime } from '../../../../../node/data/histories/stats.js';
+import { entryToPatches } from '../../../../../protocol/account/entries.js';
+import { type DraftEntry, getWriteStamp } from '../../../../../protocol/account/entry.js';
+import type { HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';
+import { formatHybridTime } from '../../../../../protocol/log/hybrid-clock.js';
+import { RecordIndex } from '../../../../../protocol/log/record-index.js';
+import { MaterialisedAccountView } from '../../../../../protocol/log/view.js';
+import { yieldToEventLoop } from '../../../../../protocol/runtime/clock.js';
+import { Listeners } from '../../../../../protocol/runtime/waiting/listeners.js';
+import {
+  ACCOUNT,
+  datasetCreated,
+  HISTORY,
+  historyCreated,
+  jobEnded,
+  jobSubmitted,
+  manualClock,
+  openTestLog,
+  removeTestLogs,
+  singleFileContent,
+  toHexEntityId,
+} from '../../../../fixtures/protocol/log/fixture.js';
+
+const HISTORIES = [HISTORY, toHexEntityId(0xb2)];
+const BLOBS = ['a', 'b', 'c'].map((letter) => `bafkr4i${letter.repeat(52)}`);
+const among = (first: number, count: number) => fc.nat(count - 1).map((number) => toHexEntityId(first + number));
+const [dataset, collection, job] = [among(0xc0, 8), among(0xd0, 3), among(0xe0, 3)];
+const history = fc.constantFrom(HISTORY, ...HISTORIES);
+/** History item numbers, chosen to collide and to fall on both sides of row block boundaries. */
+const hid = fc.constantFrom(1, 2, 3, 255, 256, 257, 600, 5000);
+const content = fc.nat(2).map((number) => singleFileContent(BLOBS[number] as string, 5 + number));
+const some = (fields: Record<string, fc.Arbitrary<unknown>>) =>
+  fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<DraftEntry['payload']>;
+const marks = { deleted: fc.boolean(), visible: fc.boolean(), name: fc.constantFrom('x', 'y') };
+const element = fc.oneof(
+  { weight: 3, arbitrary: dataset.map((id) => ({ identifier: id, kind: 'dataset', id })) },
+  collection.map((id) => ({ identifier: id, kind: 'collection', id })),
+);
+const elements = fc.array(element, { maxLength: 2 });
+const rank = { epoch: fc.nat(1), attempt: fc.integer({ min: 1, max: 2 }) };
+const entry = (type: string, fields: Record<string, fc.Arbitrary<unknown>>, optional = some({})) =>
+  fc.tuple(fc.record(fields), optional).map(([must, may]) => ({ type, payload: { ...must, ...may } }) as DraftEntry);
+
+const draft: fc.Arbitrary<DraftEntry> = fc.oneof(
+  fc
+    .tuple(dataset, hid, history, content)
+    .map(([id, at, history, content]) => datasetCreated(id, at, { history, content })),
+  fc
+    .tuple(dataset, hid, history, job)
+    .map(([id, at, history, job]) => datasetCreated(id, at, { history, job, output: 'out' })),
+  fc.tuple(job, dataset).map(([id, output]) => jobSubmitted(id, output)),
+  fc.tuple(job, content, fc.record(rank)).map(([id, out, run]) => jobEnded(id, { ...run, outputs: { out } })),
+  fc.tuple(job, fc.record(rank)).map(([id, run]) => jobEnded(id, { ...run, state: 'error' })),
+  entry('job.started', { id: job, attempt: rank.attempt, executor: fc.constant('a'), startedAt: fc.constant(1) }),
+  entry('job.cancelled', { id: job }),
+  entry('dataset.updated', { id: dataset }, some(marks)),
+  entry('dataset.purged', { id: dataset }),
+  entry('dataset.files', { id: dataset, part: fc.nat(1), ...rank, files: content.map(({ files }) => files) }),
+  entry('item.hid', { kind: fc.constant('dataset'), id: dataset, hid }),
+  entry('item.hid', { kind: fc.constant('collection'), id: collection, hid }),
+  entry(
+    'collection.created',
+    {
+      id: collection,
+      history,
+      hid,
+      elements,
+      name: marks.name,
+      collectionType: fc.constant('list'),
+      createdAt: fc.nat(3),
+    },
+    fc.oneof(some({ job, implicit: fc.boolean(), discovered: fc.boolean() }), some({ parent: collection })),
+  ),
+  entry('collection.elements', { id: collection, part: fc.nat(1), ...rank, elements }),
+  entry('collection.updated', { id: collection }, some(marks)),
+);
+
+const START = manualClock().ms;
+const STEP_MS = 1000;
+const filter = fc.oneof(
+  fc.tuple(fc.constantFrom('deleted', 'visible', 'purged'), fc.constantFrom('true', 'false', 'any')),
+  fc.tuple(fc.constantFrom('hid-ge', 'hid-gt', 'hid-le', 'hid-lt', 'hid-eq'), hid.map(String)),
+  fc.tuple(
+    fc.constantFrom('update_time-ge', 'update_time-gt'),
+    fc.nat(60).map((steps) => new Date(START + UPDATE_TIME_SLACK_MS + steps * STEP_MS).toISOString()),
+  ),
+  fc.tuple(fc.constant('state'), fc.constantFrom('ok', 'new', 'paused', 'running')),
+  fc.constantFrom<[string, string]>(['name-contains', 'x'], ['history_content_type', 'dataset']),
+);
+const query: fc.Arbitrary<HistoryContentsQuery> = fc
+  .tuple(
+    fc.array(filter, { maxLength: 2 }),
+    fc.record(
+      {
+        order: fc.constantFrom('hid', 'hid-asc', 'hid-dsc,name', 'name', 'update_time'),
+        offset: fc.nat(3),
+        limit: fc.nat(4),
+        visible: fc.boolean(),
+      },
+      { requiredKeys: [] },
+    ),
+  )
+  .map(([filters, rest]) => ({ q: filters.map(([name]) => name), qv: filters.map(([, value]) => value), ...rest }));
+
+type Step =
+  | { draft: DraftEntry; written: number }
+  | { job: string; state: LocalJobState['state'] | 'forgotten' }
+  | { history: string; query: HistoryContentsQuery };
+
+const step: fc.Arbitrary<Step> = fc.oneof(
+  // An entry's write time is independent of its arrival order, as in a merge.
+  { weight: 6, arbitrary: fc.record({ draft, written: fc.nat(100) }) },
+  { weight: 2, arbitrary: fc.record({ job, state: fc.constantFrom('waiting', 'running', 'paused', 'forgotten') }) },
+  { weight: 2, arbitrary: fc.record({ history, query }) },
+);
+
+function createFixture() {
+  const clock = manualClock();
+  const view = new MaterialisedAccountView(ACCOUNT);
+  const locals = new Map<string, LocalJobState>();
+  const changes = new Listeners<{ account: string; job: string; state: JobState }>();
+  const forgotten = new Listeners<{ account: string; job: string }>();
+  const activity = new LiveJobStateTracker({
+    clock,
+    jobs: {
+      local: (id) => locals.get(id),
+      onChange: (listener) => changes.add(listener),
+      onForgotten: (listener) => forgotten.add(listener),
+    },
+  });
+  /** A `LiveJobStates` without change notifications, which forces every query to do a full scan. */
+  const scanning: LiveJobStates = { local: (id) => activity.local(id), touchedAt: (id) => activity.touchedAt(id) };
+  const apply = ({ type, payload }: DraftEntry, written: number) => {
+    const stamp = getWriteStamp({ time: formatHybridTime(START + written, 0), writer: toHexEntityId(1) });
+    for (const patch of entryToPatches(type, payload)) view.apply(patch, stamp, clock.ms);
+    if (type !== 'job.outcome') return;
+    locals.delete(String(payload.id));
+    changes.tell({ account: ACCOUNT, job: String(payload.id), state: 'ok' });
+  };
+  const move = (id: string, state: LocalJobState['state'] | 'forgotten') => {
+    const record = view.get('job', id);
+    if (record === undefined || record.outcome) return;
+    if (state === 'forgotten') {
+      locals.delete(id);
+      forgotten.tell({ account: ACCOUNT, job: id });
+      return;
+    }
+    locals.set(id, { state, reason: 'why' });
+    changes.tell({ account: ACCOUNT, job: id, state });
+  };
+  for (const id of HISTORIES) apply(historyCreated(id), 0);
+  return { clock, view, activity, walking: scanning, apply, move };
+}
+
+function expectAgreement(
+  { view, activity, walking }: ReturnType<typeof createFixture>,
+  id: string,
+  query: HistoryContentsQuery,
+) {
+  const record = view.get('history', id) as HistoryRecord;
+  const [kept, walked] = [activity, walking].map((by) => {
+    const changedAt = getHistoryUpdateTime(view, record, by);
+    const { idRuns: _, ids, ...stats } = computeHistoryStats(view, record, by);
+    const lists = [
+      listHistoryItems(view, [id], query, by),
+      listHistoryItems(view, [id], {}, by),
+      listHistoryItems(view, HISTORIES, query, by),
+    ];
+    return { changedAt, stats, lists, ids: Object.entries(ids).map(([state, all]) => [state, all.toSorted()]) };
+  });
+  expect(kept).toEqual(walked);
+
+  const state = (one: JobRecord) => getJobState(one, activity.local(one.id));
+  for (const orderBy of ['create_time', 'update_time'] as const) {
+    const all = [...view.list('job')].sort(compareJobsNewestFirst(orderBy));
+    const select = (more: Partial<JobQuery>) => selectJobs(view, { orderBy, ...more }, state);
+    expect(select({ offset: 1, limit: 1 })).toEqual(all.slice(1, 2));
+    expect(select({ states: ['ok', 'new'] })).toEqual(all.filter((one) => ['ok', 'new'].includes(state(one))));
+  }
+  expect(view.openJobs()).toEqual([...view.list('job')].filter(({ outcome }) => outcome === undefined));
+}
+
+it('totals, pages and job lists match a full scan, whenever they are read', () => {
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 30, maxLength: 70 }), (steps) => {
+      const all = createFixture();
+      for (const one of steps) {
+        all.clock.ms += STEP_MS;
+        if ('draft' in one) all.apply(one.draft, one.written);
+        else if ('job' in one) all.move(one.job, one.state);
+        else expectAgreement(all, one.history, one.query);
+      }
+      for (const id of HISTORIES) expectAgreement(all, id, {});
+    }),
+    { seed: 50, numRuns: 150 },
+  );
+});
+
+it('history stats do not collect ids until the ids are read', async () => {
+  onTestFinished(removeTestLogs);
+  const { view, activity, clock, apply } = createFixture();
+  apply(datasetCreated(toHexEntityId(0xc0), 1, { content: singleFileContent('a-blob') }), 1);
+  const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
+  const idRuns = vi.spyOn(HistoryRowBlocks.prototype, 'idRuns');
+  onTestFinished(() => idRuns.mockRestore());
+  const stats = histories.stats(view, view.get('history', HISTORY) as HistoryRecord);
+  expect([stats.count, idRuns.mock.calls]).toEqual([1, []]);
+  expect(stats.ids).toEqual({ ok: [toHexEntityId(0xc0)] });
+});
+
+it('`related` finds an item, its inputs and the items derived from it', async () => {
+  const { view, activity, apply } = createFixture();
+  apply(datasetCreated(toHexEntityId(0xc1), 1), 1);
+  for (const hid of [2, 3, 4]) {
+    const { type, payload } = jobSubmitted(toHexEntityId(0xe0 + hid), toHexEntityId(0xc0 + hid));
+    apply(
+      { type, payload: { ...payload, inputs: { in: [{ kind: 'dataset', id: toHexEntityId(0xc0 + hid - 1) }] } } },
+      hid,
+    );
+    apply(datasetCreated(toHexEntityId(0xc0 + hid), hid, { job: toHexEntityId(0xe0 + hid), output: 'out' }), hid);
+  }
+  const hids = async (query: HistoryContentsQuery) =>
+    Array.from((await listHistoryItemsLazily(view, [HISTORY], query, activity)).items, ({ hid }) => hid);
+  expect(await hids({ q: ['related'], qv: ['2'] })).toEqual([1, 2, 3]);
+  expect(await hids({ q: ['hid-gt', 'related-eq'], qv: ['2', '3'], order: 'name,hid-dsc' })).toHaveLength(2);
+});
+
+it('indexes built in batches include changes made between batches', () => {
+  const [one, other] = HISTORIES as [string, string];
+  const outline = (number: number, history: string) => ({
+    id: toHexEntityId(number),
+    history,
+    from: [`job/${history}`],
+  });
+  const outlines = new RecordIndex();
+  outlines.load(
+    'dataset',
+    Array.from({ length: 5000 }, (_, number) => outline(number, one)),
+  );
+  const moved: string[] = [];
+  for (let piece = 0; outlines.indexSome(); piece++) {
+    for (const number of [piece, 4999 - piece, 5000 + piece]) {
+      outlines.set('dataset', outline(number, other));
+      moved.push(toHexEntityId(number));
+    }
+  }
+  expect(moved).toHaveLength(6);
+  expect(outlines.itemsOf(other)?.datasets).toEqual(new Set(moved));
+  expect(new Set(outlines.derivedFrom(`job/${other}`))).toEqual(new Set(moved.map((id) => `dataset/${id}`)));
+  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4996, 4996]);
+});
+
+it('a backlog runs one batch per tick for all waiters, and resolves even while it keeps growing', async () => {
+  let [added, seen, most] = [0, 0, 0];
+  const ids = new Set<string>();
+  const add = (count: number) => {
+    for (let left = count; left > 0; left--) ids.add(String(added++));
+  };
+  add(5 * INDEX_RECORDS_PER_BATCH);
+  const backlog = new IndexBacklog([{ ids, look: () => seen++ }]);
+  let isOver = false;
+  const waiting = Promise.all([backlog.shorten(), backlog.shorten()]).then(() => {
+    isOver = true;
+  });
+  for (let turn = 0; turn < 10 && !isOver; turn++) {
+    const before = seen;
+    await yieldToEventLoop();
+    most = Math.max(most, seen - before);
+    add(2 * INDEX_RECORDS_PER_BATCH);
+  }
+  expect({ isOver, most }).toEqual({ isOver: true, most: INDEX_RECORDS_PER_BATCH });
+  await waiting;
+});
+
+it('a record that could not be read is retried', async () => {
+  const ids = new Set(Array.from({ length: 2 * INDEX_RECORDS_PER_BATCH }, (_, number) => String(number)));
+  const seen = new Set<string>();
+  let isBroken = true;
+  const look = (id: string) => {
+    if (isBroken && id === '7') throw new Error('the disk fails');
+    seen.add(id);
+  };
+  const backlog = new IndexBacklog([{ ids, look }]);
+  await expect(backlog.shorten()).rejects.toThrow('the disk fails');
+  isBroken = false;
+  await backlog.shorten();
+  backlog.clear();
+  expect(seen.size).toBe(2 * INDEX_RECORDS_PER_BATCH);
+});
