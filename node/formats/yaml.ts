@@ -1,4 +1,6 @@
 /**
+ * This folder parses and detects file formats, without knowledge of accounts or jobs.
+ *
  * Reads and writes users' YAML within the limits of docs/reference/limits.md. The library's own guards are not enough:
  * its alias count misses empty lists, its search for duplicate keys is quadratic, and it collects every error of a
  * document.

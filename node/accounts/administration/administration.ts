@@ -1,4 +1,8 @@
-/** Lists, disables and purges users for this node's administrators. See docs/design/decisions/079-administrators.md. */
+/**
+ * This folder lets administrators manage users, wherever their home nodes are.
+ *
+ * Lists, disables and purges users for this node's administrators. See docs/design/decisions/079-administrators.md.
+ */
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
 import { readJson } from '../../../protocol/runtime/store/store.js';

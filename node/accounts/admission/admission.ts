@@ -1,4 +1,6 @@
 /**
+ * This folder decides who may register and use an account.
+ *
  * Applies the admission policy to accounts, and tracks pending steps such as e-mail verification.
  * That state is stored in reserved account preferences, so it follows the user to another home node and older nodes
  * replicate it unchanged. No route lets a user choose the name of a preference.

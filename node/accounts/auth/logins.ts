@@ -1,4 +1,8 @@
-/** Verifies passwords against the directory or, while it is unreachable, against the logs of this node's accounts. */
+/**
+ * This folder authenticates users by password, session, API key or ticket.
+ *
+ * Verifies passwords against the directory or, while it is unreachable, against the logs of this node's accounts.
+ */
 import type { AccountLog, EntriesAppliedEvent, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';

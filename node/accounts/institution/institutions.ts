@@ -1,4 +1,6 @@
 /**
+ * This folder stores and resolves each institution's roles, groups and quotas.
+ *
  * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the
  * institutions whose users it hosts or whose data its users read. See docs/design/decisions/078-institution-log.md.
  */

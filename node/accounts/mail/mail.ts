@@ -1,4 +1,6 @@
 /**
+ * This folder sends e-mail to users.
+ *
  * The outgoing e-mail queue. A message is persisted before it is acknowledged, and stays on disk until the mail server
  * accepts it or rejects it permanently, or until it expires.
  */

@@ -1,4 +1,6 @@
 /**
+ * This folder implements Galaxy's notifications and broadcasts.
+ *
  * User notifications. They are stored in the recipient's account log, so they follow the user between nodes.
  * Notification settings are an account preference, which urgent notifications ignore.
  */

@@ -1,4 +1,8 @@
-/** OpenID Connect client: authorisation code flow with PKCE, state and nonce. The only importer of openid-client. */
+/**
+ * This folder implements sign-in through OpenID Connect providers.
+ *
+ * OpenID Connect client: authorisation code flow with PKCE, state and nonce. The only importer of openid-client.
+ */
 import { readFile } from 'node:fs/promises';
 import * as client from 'openid-client';
 import { z } from 'zod';

@@ -1,4 +1,8 @@
-/** Routes for listing, reading, updating and deleting datasets: /api/datasets. */
+/**
+ * This folder has the routes for datasets, collections, datatypes and genomes.
+ *
+ * Routes for listing, reading, updating and deleting datasets: /api/datasets.
+ */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';

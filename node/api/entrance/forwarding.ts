@@ -1,4 +1,8 @@
-/** Forwards HTTP requests to other peers through the tunnel, retrying only when no effect can be duplicated. */
+/**
+ * This folder routes requests for accounts whose home is another node.
+ *
+ * Forwards HTTP requests to other peers through the tunnel, retrying only when no effect can be duplicated.
+ */
 import type { Writable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountIdOrLogin } from '../../../protocol/calls/fallback-routing.js';

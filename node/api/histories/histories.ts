@@ -1,4 +1,8 @@
-/** Routes for listing, creating, updating and deleting histories: /api/histories. */
+/**
+ * This folder has the routes for histories, their contents and their archives.
+ *
+ * Routes for listing, creating, updating and deleting histories: /api/histories.
+ */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';

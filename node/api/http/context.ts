@@ -1,4 +1,6 @@
 /**
+ * This folder has what all routes share: authentication, validation, body parsing and error responses.
+ *
  * The dependencies available to routes, and the caller's identity. A route file picks what it needs from `ApiDeps`,
  * validates input with zod, calls the domain services and serialises the result. It contains no business logic.
  */

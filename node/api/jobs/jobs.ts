@@ -1,4 +1,8 @@
-/** Routes for inspecting, searching, cancelling and rerunning jobs: /api/jobs. */
+/**
+ * This folder has the routes for jobs and interactive tools.
+ *
+ * Routes for inspecting, searching, cancelling and rerunning jobs: /api/jobs.
+ */
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';

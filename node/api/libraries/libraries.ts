@@ -1,4 +1,8 @@
-/** Routes for data libraries and their permissions: /api/libraries. */
+/**
+ * This folder has the routes for data libraries.
+ *
+ * Routes for data libraries and their permissions: /api/libraries.
+ */
 
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';

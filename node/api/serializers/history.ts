@@ -1,4 +1,8 @@
-/** Serialises histories for Galaxy's API. */
+/**
+ * This folder converts stored records to the response formats of Galaxy's API.
+ *
+ * Serialises histories for Galaxy's API.
+ */
 import { createHash } from 'node:crypto';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {

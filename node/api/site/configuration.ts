@@ -1,4 +1,6 @@
 /**
+ * This folder has the routes about the node as a whole, such as its configuration, status and health.
+ *
  * Routes for /api/configuration, which controls what the client shows. Galaxy does not type this object, so it lists
  * the fields that the client or BioBlend is known to read.
  */

@@ -1,4 +1,6 @@
 /**
+ * This folder has the routes that list, install and run tools.
+ *
  * Routes for listing tools, building their forms and running them: /api/tools. Tool ids may contain spaces and slashes.
  */
 import { createHash } from 'node:crypto';

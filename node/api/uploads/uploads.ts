@@ -1,4 +1,8 @@
-/** Upload routes: resumable TUS uploads (/api/upload/resumable_upload) and /api/tools/fetch. */
+/**
+ * This folder has the routes that bring data in: uploads, URLs, file sources and landing requests.
+ *
+ * Upload routes: resumable TUS uploads (/api/upload/resumable_upload) and /api/tools/fetch.
+ */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';

@@ -1,4 +1,8 @@
-/** Routes for accounts, disk usage and client settings: /api/users. See also user-keys.ts and user-forms.ts. */
+/**
+ * This folder has the routes for sign-in, preferences and user administration.
+ *
+ * Routes for accounts, disk usage and client settings: /api/users. See also user-keys.ts and user-forms.ts.
+ */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';

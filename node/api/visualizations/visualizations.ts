@@ -1,4 +1,8 @@
-/** Routes for saved visualisations: /api/visualizations, the display page and the attributes form. */
+/**
+ * This folder has the routes for visualisations and pages.
+ *
+ * Routes for saved visualisations: /api/visualizations, the display page and the attributes form.
+ */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';

@@ -1,4 +1,8 @@
-/** Routes for listing, downloading, updating and versioning workflows. Creation is in workflow-imports.ts. */
+/**
+ * This folder has the routes for workflows and their invocations.
+ *
+ * Routes for listing, downloading, updating and versioning workflows. Creation is in workflow-imports.ts.
+ */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';

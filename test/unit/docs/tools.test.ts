@@ -252,7 +252,7 @@ describe('unsupported elements and attributes', () => {
     '<action>': 'a custom Python action that runs inside the server',
     '<type>': 'a custom Python tool class that runs inside the server',
     '<expression>': 'outside an [expression tool](#expression-tools): JavaScript in a wrapper',
-    '<entry_points>': 'outside an [interactive tool](#interactive-tools): network access to a running job',
+    '<entry_points>': 'outside an [interactive tool](../tools/interactive.md): network access to a running job',
     '<request_param_translation>': 'outside a data source: translation of the request parameters from another site',
     '<credentials>': 'secrets for tools; optional ones are ignored with a note',
     'tool_type="other"': 'any type but the default, `expression`, `data_source`, `interactive` and `manage_data`',
