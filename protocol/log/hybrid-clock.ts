@@ -60,6 +60,8 @@ export class HybridClock {
       this.counter = 0;
     } else if (this.counter < COUNTER_MAX) this.counter++;
     else {
+      // An entry with an out-of-range timestamp would be stored, but no reader would accept it.
+      if (this.ms >= HYBRID_CLOCK_MS_MAX) throw new Error('the hybrid clock has reached its maximum');
       this.ms++;
       this.counter = 0;
     }

@@ -59,6 +59,11 @@ describe('the hybrid clock', () => {
     expect(parseHybridTime(next)).toBeDefined();
   });
 
+  it('throws instead of issuing a timestamp past the maximum', () => {
+    const clock = new HybridClock({ clock: { now: () => 5 } }, formatHybridTime(HYBRID_CLOCK_MS_MAX, 0xffff));
+    expect(() => clock.tick()).toThrow('maximum');
+  });
+
   it('has timestamps that sort the same as text and as numbers', () => {
     fc.assert(
       fc.property(time, time, (a, b) => {
