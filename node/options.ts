@@ -203,7 +203,7 @@ export const NODE_OPTIONS = {
   'jobs.slots': defineLiveOption(
     z.number().int().min(1).max(10_000),
     2,
-    'Maximum number of jobs that run at the same time on this machine.',
+    'Number of job slots on this machine. A running job takes one slot for each of its cores.',
   ),
   'jobs.cores': defineLiveOption(
     z.number().int().min(1).max(10_000).nullable(),
@@ -353,7 +353,7 @@ export const NODE_OPTIONS = {
   'interactive.publicUrl': defineOption(
     publicUrl.nullable(),
     null,
-    'A second URL of this node, with its own host name, that serves interactive tools and is never proxied.\nAn entrance cannot serve interactive tools without it.',
+    'A second URL of this node, with its own host name, that serves interactive tools and never proxies requests to other nodes.\nAn entrance cannot serve interactive tools without it.',
   ),
   'interactive.walltimeMinutes': defineLiveOption(
     z.number().positive(),

@@ -18,9 +18,7 @@ interface DrainFlags extends CommonCliFlags {
 
 export function addLeaveCommands(program: Command, optionsOf: OptionsResolver<NodeOptions>): void {
   addCommonFlags(program.command('drain'))
-    .description(
-      'Leave the network permanently: hand over all users and data to other nodes, then exit with a receipt.',
-    )
+    .description('Leave the network: hand over all users and data to other nodes, save a receipt, and exit with 0.')
     .option('--dry-run', 'only show what would be handed over, and whether the drain is possible')
     .option('--accept-copies <n>', 'accept fewer verified holders than the network requires', parsePositiveIntegerFlag)
     .option(

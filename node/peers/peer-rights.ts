@@ -26,7 +26,7 @@ export interface PeerAccessPolicyDeps {
 /** The options that restrict peers' access. Read at each check, because they can change while the node runs. */
 export interface PeerAccessPolicyOptions {
   mayHoldFrom: readonly string[] | null;
-  /** @deprecated This option is ignored, because the list never excludes the repository. */
+  /** @deprecated Ignored: the coordinator's repository may read regardless of `replication.maySendTo`. */
   maySendTo?: readonly string[] | null;
 }
 

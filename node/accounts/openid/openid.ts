@@ -18,7 +18,7 @@ export const openIdErrors = defineErrors('openid', {
   },
   away: {
     kind: 'unavailable',
-    say: 'The identity provider {provider} could not be reached: {reason}.',
+    say: 'The identity provider {provider} cannot be used at the moment: {reason}.',
     mend: 'Try again later, or sign in with your password.',
   },
   refused: {

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { booleanParam, integerParam, stringListParam } from './validation.js';
 
-/** Maximum number of rows in one response. Clients must page for more. */
+/** The largest `limit` that a client may request in a list query. */
 const ROWS_MAX = 100_000;
 
 export const pagingParams = {

@@ -70,7 +70,7 @@ export class ResultConflictResolver {
           signal.throwIfAborted();
           this.deps.logger.info(
             { account, reason: describeError(error) },
-            'failed to resolve conflicting job results, will retry',
+            'conflicting job results are not resolved yet; will retry',
           );
           for (const job of jobs) work.ended.add(job);
           work.isDue = true;

@@ -81,7 +81,7 @@ export function describeLaunchFailure(
     const { engine, image } = place;
     const isAbsent = !place.pull && hasImageStore(engine) && /image/i.test(errorLine);
     const hint = isAbsent
-      ? ` Images are not downloaded automatically; ask the administrator to run "${engine} pull ${image}".`
+      ? ` The image of this tool is not downloaded automatically; ask the administrator to run "${engine} pull ${image}".`
       : '';
     return `The container for this tool (${engine}, ${image}) could not be started${reason}.${hint}`;
   }

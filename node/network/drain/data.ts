@@ -361,7 +361,7 @@ export class DataDrainStep implements NodeDrainStep {
         signal.throwIfAborted();
         this.deps.logger.info(
           { peer, account, reason: describeError(error) },
-          'failed to send an account log to a holder',
+          'a holder did not accept an account log',
         );
       }
     }

@@ -154,7 +154,7 @@ export class ToolCapabilityReporter implements LifecycleService {
         if (!signal.aborted)
           this.deps.logger.info(
             { reason: describeError(error) },
-            'failed to report tools and account needs to the coordinator; will retry',
+            'tools and account needs are not reported to the coordinator yet; will retry',
           );
         return false;
       }

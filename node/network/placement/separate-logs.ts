@@ -276,7 +276,7 @@ export class PlacementRestrictedLogReplicator implements LifecycleService {
         if (failures++ === 0)
           logger.info(
             { account, peer, reason: describeError(error) },
-            'failed to send a restricted account log to a holder; will retry',
+            'a holder has not accepted a restricted account log yet; will retry',
           );
       }
       copies.sending.set(peer, failures);

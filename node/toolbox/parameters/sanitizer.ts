@@ -84,7 +84,7 @@ function validCharacters(given: XmlElement): Set<string> {
 
 /**
  * Expands a character set such as `string.letters,string.digits` or `string.letters + "-_"`. Text after a semicolon is
- * ignored.
+ * ignored up to the next comma.
  */
 function expandCharacterSets(written: string): string {
   return splitOutsideQuotes(written, ',')

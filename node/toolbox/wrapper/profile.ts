@@ -62,7 +62,7 @@ export const TOOL_PROFILE_CHANGES: readonly ToolProfileChange[] = [
   { since: '20.05', name: 'typedJson', what: 'JSON config files use null and lists' },
   { since: '20.09', name: 'strictShell', what: 'the command stops at the first step that fails (set -e)' },
   { since: '20.09', name: 'elementOrder', what: 'tests check the order of collection elements' },
-  { since: '21.09', name: 'trimFromWorkDir', what: 'whitespace around from_work_dir is significant' },
+  { since: '21.09', name: 'trimFromWorkDir', what: 'whitespace around from_work_dir is no longer trimmed' },
   { since: '21.09', name: 'data-sources', what: 'data source tools must provide their own Python' },
   { since: '23.0', name: 'emptyTextIsNone', what: 'an empty optional text parameter is None in templates' },
   { since: '24.0', name: 'data-sources', what: 'data source tools get declared request parameters only' },

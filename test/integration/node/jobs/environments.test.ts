@@ -595,7 +595,7 @@ describe('a tool in a container', () => {
     const { outcome } = await run();
     expect(outcome).toMatchObject({ state: 'error' });
     expect(outcome.message).toMatch(
-      /^The container for this tool \(podman, localhost\/galaxy-test\/none:1\) could not be started: Error: .*image not known\. Images are not downloaded automatically; ask the administrator to run "podman pull localhost\/galaxy-test\/none:1"\.$/,
+      /^The container for this tool \(podman, localhost\/galaxy-test\/none:1\) could not be started: Error: .*image not known\. The image of this tool is not downloaded automatically; ask the administrator to run "podman pull localhost\/galaxy-test\/none:1"\.$/,
     );
   });
 });

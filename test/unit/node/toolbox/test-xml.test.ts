@@ -176,7 +176,7 @@ describe('test expectations', () => {
 describe('an invalid test reports its problem without affecting other tests', () => {
   it.each([
     ['<param value="1"/>', '<param> has no name'],
-    ['<conditional><param name="a" value="1"/></conditional>', 'a <conditional> has no name'],
+    ['<conditional><param name="a" value="1"/></conditional>', '<conditional> has no name'],
     ['<param name="a" value_json="{"/>', 'value_json is not JSON'],
     ['<output file="x"/>', '<output> has no name'],
     ['<output name="o"/>', '<output name="o"> defines nothing to check'],

@@ -116,6 +116,10 @@ describe('inspection reports', () => {
     });
   });
 
+  it('the singular for one line, as in Galaxy', async () => {
+    expect(await datatypes.inspect(await file('one\n'), 'txt')).toMatchObject({ blurb: '1 line' });
+  });
+
   it('the columns of a table, their types and names', async () => {
     const text = '#id\tvalue\tnote\n1\t2.5\tx\n2\t\ty\n-3\t1e4\t7\n';
     expect(await datatypes.inspect(await file(text), 'tabular')).toMatchObject({
